@@ -5,7 +5,6 @@ import shutil
 import tempfile
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from pathlib import Path
-from typing import NoReturn
 
 # Read as gRPC is imported. With its support of forks, a program that a test starts can be aborted between fork and
 # exec by a thread that gRPC starts in the child, or find gRPC's complaint in its log.
@@ -15,15 +14,13 @@ import pytest
 from hypothesis import settings
 from xdist.scheduler import LoadScopeScheduling
 
-from apiserver import ApiServer, lacking
-from peers.fakepeer import FakePeer
-from peers.inn import NEWS_BIN, InnPeer
-from peers.innsend import InnSender
-from ports import free_port
-
-CHECKOUT = Path(__file__).parent.parent
-SHARED = Path(os.environ.get("FOREBAY_SHARED", CHECKOUT.parent / "shared"))
-SCALE = int(os.environ.get("SCALE", "1"))
+from support.common.environment import SCALE
+from support.common.ports import free_port
+from support.common.prerequisites import missing
+from support.kube.apiserver import ApiServer, lacking
+from support.peers.fakepeer import FakePeer
+from support.peers.inn import NEWS_BIN, InnPeer
+from support.peers.innsend import InnSender
 
 # A machine that stands still for a while is no fault of what is tested.
 settings.register_profile("patient", deadline=None)
@@ -60,13 +57,6 @@ def scale() -> int:
     return SCALE
 
 
-def missing(reason: str) -> NoReturn:
-    """Skip the test; where CI installs everything, what is missing is a failure."""
-    if os.environ.get("CI"):
-        pytest.fail(f"{reason}, and CI is set")
-    pytest.skip(reason)
-
-
 @pytest.fixture(scope="session")
 def apiserver(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiServer]:
     """A real API server with the custom resources; one for all tests, each of which takes a namespace of its own."""
@@ -78,13 +68,6 @@ def apiserver(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiServer]:
         yield server
     finally:
         server.stop()
-
-
-def peer_script(name: str) -> Path:
-    script = SHARED / "peers" / name
-    if not script.is_file():
-        missing(f"needs {name} in the folder that FOREBAY_SHARED names")
-    return script
 
 
 def need_inn() -> None:
@@ -107,12 +90,11 @@ def news_folder() -> Iterator[Path]:
 async def make_inn(news_folder: Path) -> AsyncIterator[Callable[[], InnPeer]]:
     """Make INN peers, not started; those that are running at the end are killed."""
     need_inn()
-    script = peer_script("inn-peer.sh")
     made: list[InnPeer] = []
 
     def make() -> InnPeer:
         port = free_port()
-        made.append(InnPeer(script, news_folder / str(port), port))
+        made.append(InnPeer(news_folder / str(port), port))
         return made[-1]
 
     yield make
@@ -138,11 +120,10 @@ def inn_sender(news_folder: Path) -> InnSender:
 @pytest.fixture
 async def fake_peer() -> AsyncIterator[Callable[..., Awaitable[FakePeer]]]:
     """Start scripted peers: `await fake_peer("431", "--after", 5)`; each is stopped at the end."""
-    script = peer_script("fakepeer.py")
     started: list[FakePeer] = []
 
     async def start(mode: str = "ok", *options: object, port: int = 0) -> FakePeer:
-        peer = FakePeer(script, mode, *options, port=port)
+        peer = FakePeer(mode, *options, port=port)
         await peer.start()
         started.append(peer)
         return peer

@@ -18,7 +18,7 @@ from typing import Any
 
 from bench.common import MIB, cost, in_turns, ratio_line
 from bench.programs import Program, program
-from ports import free_port
+from support.common.ports import free_port
 
 SCALE = int(os.environ.get("SCALE", "1"))
 SIDES = ("ours", "rival")

@@ -20,7 +20,7 @@ from typing import Any
 import uvloop
 
 from bench.programs import LONGEST, measured, tell, told_to_go_on
-from eventually import eventually
+from support.common.eventually import eventually
 
 OCTETS = 64
 BATCH = 400

@@ -25,7 +25,7 @@ from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.nocheck import NoCheckSettings
 from forebay.outfeed.token import Token, message_key
 
-PEER = Path(__file__).parent.parent / "peers" / "discard.py"
+PEER = Path(__file__).parent.parent / "support" / "peers" / "discard.py"
 
 
 class MemoryFeed:

@@ -7,13 +7,13 @@ from collections.abc import Awaitable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from announcerserver import AnnouncerServer
 from bench import httpload
 from bench.common import cost, in_turns, scratch_folder
 from bench.crowds import Crowd
-from eventually import eventually
-from ports import free_port
-from processes import Running
+from support.announcer.server import AnnouncerServer
+from support.common.eventually import eventually
+from support.common.ports import free_port
+from support.common.processes import Running
 
 UPSTREAMS = 100
 MILLISECONDS = 50

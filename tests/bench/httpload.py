@@ -7,8 +7,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from bench.crowds import Crowd, target
-from peers.process import run
-from processes import Running
+from support.common.processes import Running
+from support.peers.process import run
 
 SCRIPT = Path(__file__).with_name("announces.lua")
 THREADS, CONNECTIONS = 1, 64

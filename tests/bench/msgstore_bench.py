@@ -15,9 +15,9 @@ import uvloop
 
 sys.path.insert(0, str(Path(__file__).parents[1]))
 
-from eventually import eventually
 from forebay.msgstore import MessageStore, Put, RealDisk, StoreSettings
-from messagestores import abandon
+from support.common.eventually import eventually
+from support.common.messagestores import abandon
 
 SENDERS = 8
 FILE = StoreSettings().file_size

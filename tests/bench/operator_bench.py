@@ -13,12 +13,12 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parents[1]))
 
-import podnetwork
-from apiserver import ApiServer, lacking
 from bench.common import MIB, scratch_folder
-from eventually import eventually
-from kubeclient import KubeClient
-from operatorsite import Site, hub, is_ready, peerfeed, start_node
+from support.common.eventually import eventually
+from support.kube import podnetwork
+from support.kube.apiserver import ApiServer, lacking
+from support.kube.client import KubeClient
+from support.kube.operatorsite import Site, hub, is_ready, peerfeed, start_node
 
 PEERS = 50 * int(os.environ.get("SCALE", "1"))
 GOAL_SECONDS, GOAL_REQUESTS, GOAL_MIB = 60, 6, 200

@@ -17,12 +17,12 @@ import os
 import statistics
 from collections.abc import Awaitable, Callable, Iterator
 
-import corpus
-from articles import Article
 from bench.common import MIB, in_turns, ratio_line
 from bench.receivers import MakeReceiver, discarding, innd
 from bench.rivals import LARGE, SMALL, innfeed_rate, innfeed_spool, sendall_rate
 from bench.sendings import Spent, backlog_memory, drain_rate, fan_out_rate, live_rate, offer_rate, queue_rate
+from support.outfeed import corpus
+from support.outfeed.articles import Article
 
 FAN_OUT = (1, 10, 50)
 """Numbers of peers."""

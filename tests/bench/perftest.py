@@ -7,15 +7,15 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from bench.loads import ACK_EVERY, PREFETCH, Load, Second
-from conftest import SHARED
-from peers.process import run
-from peers.rabbitmq import RabbitMq
+from support.common.environment import PEER_SCRIPTS
+from support.peers.process import run
+from support.peers.rabbitmq import RabbitMq
 
 JARS = Path(os.environ.get("PERFTEST_JARS", Path.home() / ".cache/forebay-perftest"))
 WARM_UP = 3.0
 """Seconds until Java has compiled what it runs."""
 INSTALL = (
-    f"mvn -q -f {SHARED}/peers/pom.xml dependency:copy-dependencies -DoutputDirectory={JARS} -DincludeScope=runtime"
+    f"mvn -q -f {PEER_SCRIPTS}/pom.xml dependency:copy-dependencies -DoutputDirectory={JARS} -DincludeScope=runtime"
 )
 LINE = re.compile(
     r"id: \S+, time (?P<until>[\d.]+) s"

@@ -9,11 +9,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bench.common import scratch_folder
-from conftest import SHARED
-from peers.inn import InnPeer
-from ports import free_port
+from support.common.ports import free_port
+from support.peers.inn import InnPeer
 
-DISCARD = Path(__file__).parent.parent / "peers" / "discard.py"
+DISCARD = Path(__file__).parent.parent / "support" / "peers" / "discard.py"
 
 
 class Receiver:
@@ -81,7 +80,7 @@ async def discarding() -> AsyncIterator[Receiver]:
 async def innd() -> AsyncIterator[Receiver]:
     """A real INN with an empty spool."""
     with scratch_folder() as folder:
-        peer = InnPeer(SHARED / "peers" / "inn-peer.sh", folder / "peer", free_port())
+        peer = InnPeer(folder / "peer", free_port())
         await peer.start()
         receiver = Receiver(peer.port)
         pid = int((folder / "peer" / "pid").read_text())

@@ -13,12 +13,12 @@ import socket
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-import corpus
-from articles import Article
 from bench.common import in_turns, scratch_folder
 from bench.receivers import RECEIVERS, MakeReceiver, discarding
 from bench.sendings import Spent
-from peers.innsend import InnSender
+from support.outfeed import corpus
+from support.outfeed.articles import Article
+from support.peers.innsend import InnSender
 
 SMALL = 2_048
 LARGE = 750_000

@@ -21,8 +21,8 @@ from pathlib import Path
 from bench import programs
 from bench.common import in_turns, ratio_line
 from bench.programs import Program
-from ports import free_port
-from routerprocess import router_process
+from support.common.ports import free_port
+from support.programs.routerprocess import router_process
 
 SCALE = int(os.environ.get("SCALE", "1"))
 OCTETS = 256

@@ -5,12 +5,12 @@ import time
 from collections.abc import AsyncIterator, Iterable, Sequence
 from contextlib import asynccontextmanager
 
-from articles import Article
 from bench.common import cost, scratch_folder
 from bench.receivers import MakeReceiver, Receiver, discarding
-from outfeedserver import OutfeedServer
-from peers.valkey import run_valkey
-from ports import free_port
+from support.common.ports import free_port
+from support.outfeed.articles import Article
+from support.outfeed.server import OutfeedServer
+from support.peers.valkey import run_valkey
 
 PEER = "peer"
 PATIENCE = 300.0

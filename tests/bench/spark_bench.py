@@ -21,8 +21,8 @@ from redis import Redis
 from bench import verify_bench
 from bench.sparkjobs import job, warmed_up
 from forebay.spill.keys import Kind, OwnerKeys, owner_of, registry_key
-from peers.valkey import Valkey, run_valkey
-from spillcontents import SERVICE, UID, Segment, fill, streams, token
+from support.peers.valkey import Valkey, run_valkey
+from support.spill.contents import SERVICE, UID, Segment, fill, streams, token
 
 ENTRIES = 200_000 * int(os.environ.get("SCALE", "1"))
 ROTATE_BYTES = 10_000_000

@@ -25,15 +25,13 @@ from typing import NamedTuple
 from bench import barestream, perftest, storeload
 from bench.common import MIB, cost, in_turns, ratio_line
 from bench.loads import Load, Second, steady_p99, steady_rate
-from conftest import SHARED
-from peers import rabbitmq
-from peers.rabbitmq import RabbitMq, run_rabbitmq
-from storecommand import run_store
+from support.peers import rabbitmq
+from support.peers.rabbitmq import RabbitMq, run_rabbitmq
+from support.store.storecommand import run_store
 
 SCALE = int(os.environ.get("SCALE", "1"))
 MILLION = 100_000 * SCALE
 """As many as CI has the time for."""
-SCRIPT = SHARED / "peers" / "rabbitmq.sh"
 
 PutUnder = Callable[[Load], Awaitable[list[Second]]]
 
@@ -182,9 +180,9 @@ async def main() -> None:
     parser.add_argument("--rows", nargs="*", default=[])
     parser.add_argument("--folder", type=Path, default=Path(tempfile.gettempdir()))
     options = parser.parse_args()
-    if reason := rabbitmq.lacking(SCRIPT) or perftest.lacking():
+    if reason := rabbitmq.lacking() or perftest.lacking():
         sys.exit(reason)
-    async with run_rabbitmq(SCRIPT, options.folder) as broker:
+    async with run_rabbitmq(options.folder) as broker:
         bench = Bench(broker, options.folder, options.rounds, options.seconds)
         for name in options.rows or bench.measures:
             await bench.measures[name]()

@@ -15,9 +15,9 @@ from pathlib import Path
 import uvloop
 
 from bench.loads import PREFETCH, Load, Second
-from eventually import eventually
 from forebay.client import PublishSettings, Store, make_message
 from forebay.client.publisher import Publisher
+from support.common.eventually import eventually
 
 ADDRESS = "bench"
 """Of every message."""

@@ -5,12 +5,9 @@ from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from pathlib import Path
 from typing import NamedTuple
 
-from announcerserver import AnnouncerServer
 from bench.common import scratch_folder
-from conftest import SHARED
-from peers import npmtracker, opentracker
-
-SCRIPT = SHARED / "peers" / "opentracker.sh"
+from support.announcer.server import AnnouncerServer
+from support.peers import npmtracker, opentracker
 
 
 class Place(NamedTuple):
@@ -46,7 +43,7 @@ async def ours(torrents: Sequence[bytes]) -> AsyncIterator[Place]:
 @asynccontextmanager
 async def open_tracker(torrents: Sequence[bytes]) -> AsyncIterator[Place]:
     """Debian's opentracker, which serves no torrents but those that it is given."""
-    with opentracker.run_opentracker(SCRIPT, torrents) as place:
+    with opentracker.run_opentracker(torrents) as place:
         yield Place(*place)
 
 
@@ -60,6 +57,4 @@ async def npm(torrents: Sequence[bytes]) -> AsyncIterator[Place]:
 
 def lacking() -> str:
     """What is missing here to run them, with the remedy; empty when nothing is."""
-    if reason := opentracker.lacking() or npmtracker.lacking():
-        return reason
-    return "" if SCRIPT.is_file() else f"needs {SCRIPT.name} in the folder that FOREBAY_SHARED names"
+    return opentracker.lacking() or npmtracker.lacking()

@@ -15,7 +15,7 @@ import time
 from collections.abc import Sequence
 
 from bench.crowds import Crowd, packet
-from peers.process import run
+from support.peers.process import run
 
 SOCKETS, WINDOW = 16, 8
 """Sockets, and packets of each that are under way."""

@@ -13,8 +13,8 @@ from pathlib import Path
 
 from bench.common import MIB, ratio_line
 from bench.sparkjobs import job, warmed_up
-from datafolders import message_files, opened
 from forebay.msgstore import StoreSettings
+from support.spark.datafolders import message_files, opened
 
 ARTICLES = 250_000 * int(os.environ.get("SCALE", "1"))
 SIZE = 4000

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
 
-from kubeaccess import KubectlError, program, run_kubectl
+from support.kube.access import KubectlError, program, run_kubectl
 
 T = TypeVar("T")
 Body = dict[str, Any]

@@ -13,12 +13,12 @@ from pathlib import Path
 
 import pytest
 
-from conftest import missing
 from e2e.cluster import Cluster, GuardError
 from e2e.news import KINDS, News
 from e2e.release import Release
-from kubeaccess import KubectlError, program
-from operatorsite import QUICKSTART
+from support.common.prerequisites import missing
+from support.kube.access import KubectlError, program
+from support.kube.operatorsite import QUICKSTART
 
 RELEASE, NEWS, SCRATCH = "forebay-e2e", "forebay-e2e-news", "forebay-e2e-scratch"
 LONGEST = 1200

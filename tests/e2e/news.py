@@ -10,12 +10,12 @@ from typing import Any
 
 from grpc.aio import Channel
 
-from authority import mount
 from e2e.cluster import Body, Cluster, until
 from forebay.client import AnnouncerClient, OutfeedClient
 from forebay.client.router import RouterClient
 from forebay.runtime import CertificateFolder, ChannelSettings, ClientChannel
-from kubeaccess import program
+from support.common.authority import mount
+from support.kube.access import program
 
 KINDS = (
     "spills,outfeeds,peerfeeds,stores,storequeues,announcers,forwarders,routers,routerlinks,conduitnodes,compactions"

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from e2e.cluster import Body, Cluster, until
-from helmchart import CHART, helm
-from kubeaccess import KubectlError
-from operatorprocess import is_fault
+from support.kube.access import KubectlError
+from support.kube.helmchart import CHART, helm
+from support.kube.operatorprocess import is_fault
 
 GROUP = "forebay.dev"
 OPERATOR = "app.kubernetes.io/name=forebay-operator"

@@ -12,7 +12,7 @@ from e2e.cluster import Body, until
 from e2e.helperpod import helper_pod
 from e2e.news import News
 from e2e.release import Release
-from kubeaccess import program
+from support.kube.access import program
 
 PROGRAM = Path(__file__).with_name("routerprogram.py")
 TLS = "/etc/tls"

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from conftest import missing
-from kubeaccess import program
+from support.common.prerequisites import missing
+from support.kube.access import program
 
 TABLE = "severed"
 RULES = f"""

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from e2e.cluster import until
 from e2e.news import News
-from kubeaccess import program
+from support.kube.access import program
 
 PROGRAM = Path(__file__).with_name("storeload.py")
 END_SECONDS = 60

@@ -12,12 +12,12 @@ from e2e.conftest import SCRATCH
 from e2e.helperpod import helper_pod, helper_service
 from e2e.news import News, condition
 from e2e.release import Release
-from eventually import eventually
 from forebay.announcer.lasting.snapshotfile import NAME
-from kubeaccess import KubectlError
-from operatorsite import forwarder, resource, tracker
+from support.common.eventually import eventually
+from support.kube.access import KubectlError
+from support.kube.operatorsite import forwarder, resource, tracker
 
-CLIENT = Path(__file__).parents[1] / "announceclient.py"
+CLIENT = Path(__file__).parents[1] / "support" / "announcer" / "announceclient.py"
 SCRIPTED = Path(__file__).with_name("scriptedtracker.py")
 POD = "swarm-announcer-0"
 PORT, SCRIPTED_PORT = 6969, 8080

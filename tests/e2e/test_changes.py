@@ -1,7 +1,7 @@
 """Edits of a running feed."""
 
 from e2e.news import News
-from eventually import eventually
+from support.common.eventually import eventually
 
 
 async def peers(news: News) -> dict:

@@ -13,9 +13,9 @@ from e2e.cluster import Body, Cluster, until
 from e2e.conftest import SCRATCH
 from e2e.news import News, condition
 from e2e.release import Release
-from eventually import eventually
-from operatorsite import hub, peerfeed, resource
-from sparkoperator import SparkOperator, spark_applications
+from support.common.eventually import eventually
+from support.kube.operatorsite import hub, peerfeed, resource
+from support.spark.sparkoperator import SparkOperator, spark_applications
 
 ARTICLES = 400
 MEGABYTE = 1_000_000

@@ -7,15 +7,15 @@ from pathlib import Path
 
 import pytest
 
-from conduitcalls import WITHIN, Attached, attached
 from e2e.cluster import Body, Cluster, until
 from e2e.conftest import NEWS, SCRATCH
 from e2e.helperpod import helper_pod
 from e2e.news import News, condition
 from e2e.release import Release
 from e2e.routercast import Running, running
-from kubeaccess import KubectlError
-from operatorsite import press
+from support.conduit.calls import WITHIN, Attached, attached
+from support.kube.access import KubectlError
+from support.kube.operatorsite import press
 
 NAME, OUTSIDE = "press", "outside"
 PODS = [f"{NAME}-conduitnode-{number}" for number in range(2)]

@@ -5,8 +5,8 @@ import pytest
 from e2e.cluster import until
 from e2e.news import News
 from e2e.release import Release
-from eventually import eventually
 from forebay.client import Outcome
+from support.common.eventually import eventually
 
 ACCEPTED = str(Outcome.OUTCOME_ACCEPTED)
 TAKEN = {ACCEPTED, str(Outcome.OUTCOME_DUPLICATE)}

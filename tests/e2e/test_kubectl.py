@@ -12,7 +12,7 @@ import pytest
 
 from e2e.cluster import until
 from e2e.news import News
-from examples import FOLDER
+from support.outfeed.examples import FOLDER
 
 PLUGIN = Path(sys.executable).with_name("kubectl-forebay")
 

@@ -6,9 +6,9 @@ import pytest
 from e2e.cluster import Cluster, until
 from e2e.news import News
 from e2e.release import Release
-from eventually import eventually
-from examples import example_articles
 from forebay.client import Outcome
+from support.common.eventually import eventually
+from support.outfeed.examples import example_articles
 
 
 async def offer_all(news: News, outfeed: str) -> set[int]:

@@ -3,8 +3,8 @@
 import pytest
 
 from e2e.news import News
-from kubeaccess import KubectlError
-from operatorsite import hub, peerfeed, resource
+from support.kube.access import KubectlError
+from support.kube.operatorsite import hub, peerfeed, resource
 
 WRONG = {
     "a port that is none": (hub(listeners={"grpc": {"port": 70000}})[1], "port"),

@@ -6,7 +6,7 @@ from e2e.cluster import until
 from e2e.conftest import SCRATCH
 from e2e.news import News
 from e2e.release import Release
-from operatorsite import hub, peerfeed
+from support.kube.operatorsite import hub, peerfeed
 
 GONE_SECONDS = 120
 """The goal is 60."""

@@ -7,7 +7,7 @@ import pytest
 from e2e.cluster import Cluster
 from e2e.release import Release
 from forebay_operator.permissions import PERMISSIONS, Scope
-from kubeaccess import KubectlError
+from support.kube.access import KubectlError
 
 VERBS = ("get", "list", "watch", "create", "update", "patch", "delete", "deletecollection")
 

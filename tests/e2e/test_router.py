@@ -11,15 +11,15 @@ from typing import Any
 import pytest
 from cryptography.x509 import DNSName
 
-from authority import Authority
 from e2e.cluster import Body, Cluster, until
 from e2e.conftest import NEWS, SCRATCH
 from e2e.news import News, condition
 from e2e.release import Release
 from e2e.routercast import TLS, asked, logged, member_pod, numbers, pod_of, running, service_of
 from e2e.test_kubectl import PLUGIN
-from kubeaccess import KubectlError
-from operatorsite import chat, routerlink, secret
+from support.common.authority import Authority
+from support.kube.access import KubectlError
+from support.kube.operatorsite import chat, routerlink, secret
 
 CHAT, FAR = "chat", "far"
 """Routers of the domains near, of three pods, and distant, in the other namespace."""

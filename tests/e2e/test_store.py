@@ -10,9 +10,9 @@ from e2e.conftest import SCRATCH
 from e2e.news import News, condition
 from e2e.release import Release
 from forebay.pb.store.v1 import store_pb2 as pb
-from kubeaccess import KubectlError
-from operatorsite import EXAMPLES, resource
-from storecalls import numbered, publish, queues, take
+from support.kube.access import KubectlError
+from support.kube.operatorsite import EXAMPLES, resource
+from support.store.calls import numbered, publish, queues, take
 
 POD = "main-store-0"
 MESSAGES = 500

@@ -13,11 +13,11 @@ from e2e.news import News, condition
 from e2e.release import Release
 from e2e.severing import severed
 from e2e.storeclient import StoreClient, client_in
-from eventually import eventually
 from forebay.pb.store.v1 import store_pb2 as pb
-from kubeaccess import KubectlError
-from operatorsite import resource
-from storecalls import numbered, publish, queues, take
+from support.common.eventually import eventually
+from support.kube.access import KubectlError
+from support.kube.operatorsite import resource
+from support.store.calls import numbered, publish, queues, take
 
 NAME = "trio"
 PODS = [f"{NAME}-store-{ordinal}" for ordinal in range(3)]

@@ -12,7 +12,7 @@ import yaml
 from e2e.cluster import Cluster, until
 from e2e.news import News
 from e2e.release import Release
-from helmchart import CHART, helm
+from support.kube.helmchart import CHART, helm
 
 CHECKOUT = CHART.parent.parent
 
@@ -63,7 +63,7 @@ def test_an_uninstalled_operator_leaves_everything_and_a_new_one_takes_it_over(n
 
 
 def test_without_the_operator_resources_can_be_deleted(scratch: News, release: Release):
-    from operatorsite import hub, peerfeed
+    from support.kube.operatorsite import hub, peerfeed
 
     scratch.apply(*hub(), peerfeed("one"))
     scratch.until_ready()

@@ -1,8 +1,8 @@
 import pytest
 
-from articles import without_path
-from examples import example_articles
-from nntp import NntpSender
+from support.outfeed.articles import without_path
+from support.outfeed.examples import example_articles
+from support.outfeed.nntp import NntpSender
 
 pytestmark = pytest.mark.inn
 

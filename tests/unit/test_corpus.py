@@ -2,9 +2,8 @@ import itertools
 
 import pytest
 
-import articles
-import corpus
-from articles import Article
+from support.outfeed import articles, corpus
+from support.outfeed.articles import Article
 
 
 @pytest.fixture(scope="module")

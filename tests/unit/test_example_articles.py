@@ -6,8 +6,8 @@ from email.utils import parsedate_to_datetime
 
 import pytest
 
-from articles import Article
-from examples import FOLDER, example_articles
+from support.outfeed.articles import Article
+from support.outfeed.examples import FOLDER, example_articles
 
 MANDATORY = ("path", "from", "newsgroups", "subject", "date", "message-id")  # RFC 5536, section 3.1
 

@@ -2,7 +2,7 @@ from itertools import combinations
 
 import pytest
 
-from ports import HIGHEST, LOWEST, free_port, share
+from support.common.ports import HIGHEST, LOWEST, free_port, share
 
 
 @pytest.fixture

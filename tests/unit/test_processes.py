@@ -5,7 +5,7 @@ from pathlib import Path
 import grpc
 import pytest
 
-from processes import Running
+from support.common.processes import Running
 
 CHILDREN = 60
 """Of so many, a few were aborted before they ran, each time that gRPC had its way with forks."""

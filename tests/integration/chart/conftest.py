@@ -2,8 +2,8 @@
 
 import pytest
 
-from conftest import missing
-from kubeaccess import binaries, program
+from support.common.prerequisites import missing
+from support.kube.access import binaries, program
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 import yaml
 
-from conftest import missing
-from helmchart import CHART
+from support.common.prerequisites import missing
+from support.kube.helmchart import CHART
 
 ALERTS = CHART / "files" / "alerts.yaml"
 RULES = {rule["alert"]: rule for group in yaml.safe_load(ALERTS.read_text())["groups"] for rule in group["rules"]}

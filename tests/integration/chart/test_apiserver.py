@@ -5,7 +5,7 @@ from functools import partial
 
 import pytest
 
-from helmchart import CHART, HelmError, helm, of_kind, only, render
+from support.kube.helmchart import CHART, HelmError, helm, of_kind, only, render
 
 from .samples import each_sample, rendered
 

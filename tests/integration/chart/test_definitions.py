@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from helmchart import CHART, of_kind, render
+from support.kube.helmchart import CHART, of_kind, render
 
 FILES = sorted((CHART / "files" / "crds").glob("*.yaml"))
 KEEP = "helm.sh/resource-policy"

@@ -4,7 +4,7 @@ import tarfile
 
 import pytest
 
-from helmchart import CHART, helm
+from support.kube.helmchart import CHART, helm
 
 
 @pytest.fixture(scope="module")

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from helmchart import CHART, helm, of_kind, only, render
+from support.kube.helmchart import CHART, helm, of_kind, only, render
 
 from .samples import PODS, SAMPLES, each_sample, rendered
 

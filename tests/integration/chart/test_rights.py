@@ -3,7 +3,7 @@
 import pytest
 
 from forebay_operator.permissions import PERMISSIONS, Scope
-from helmchart import of_kind, render
+from support.kube.helmchart import of_kind, render
 
 from .samples import SAMPLES, each_sample, rendered
 

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from helmchart import HelmError, render
+from support.kube.helmchart import HelmError, render
 
 FAULTS = {
     "unknown-top": ({"namespace": ["news"]}, "namespace"),

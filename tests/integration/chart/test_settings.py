@@ -3,7 +3,7 @@
 import pytest
 
 from forebay_operator.settings import Settings, read_settings
-from helmchart import of_kind
+from support.kube.helmchart import of_kind
 
 from .samples import PODS, SAMPLES, SPREAD, rendered
 

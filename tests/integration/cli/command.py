@@ -9,8 +9,8 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import NamedTuple
 
-from eventually import eventually
-from ports import free_port
+from support.common.eventually import eventually
+from support.common.ports import free_port
 
 CHECKOUT = Path(__file__).parents[3]
 QUICKSTART = CHECKOUT / "examples" / "quickstart"

@@ -6,16 +6,16 @@ import json
 import pytest
 import yaml
 
-from eventually import eventually
 from forebay.cli.plainmessage import short_name
 from forebay.client import AnnouncerClient
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from forebay.runtime.document import ConfigDocument, encode
 from integration.cli.command import CHECKOUT, forebay, started
-from manifests import NAMESPACE
-from manifests import announcer as announcer_manifest
-from ports import free_port, loopbacks
-from trackers import HttpTracker
+from support.announcer.trackers import HttpTracker
+from support.common.eventually import eventually
+from support.common.manifests import NAMESPACE
+from support.common.manifests import announcer as announcer_manifest
+from support.common.ports import free_port, loopbacks
 
 CONDITION = pb.Forwarder.DESCRIPTOR.fields_by_name["condition"]
 HASH = "0123456789abcdef0123456789abcdef01234567"

@@ -6,13 +6,13 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from conduitserver import ConduitServer
-from eventually import eventually
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.client.conduitservice import ConduitClient
 from forebay.runtime import UnavailableError
 from integration.cli.command import CHECKOUT, FOREBAY, forebay, started
-from ports import free_port
+from support.common.eventually import eventually
+from support.common.ports import free_port
+from support.conduit.server import ConduitServer
 
 FOLDER = CHECKOUT / "examples" / "conduit"
 PORTS = (7448, 7449, 7450, 7451, 9449, 9451)

@@ -5,11 +5,11 @@ import json
 
 import zenoh
 
-from eventually import eventually
 from forebay.client.conduit import ConduitNodeSettings, Node
 from integration.cli.command import forebay, started
-from ports import free_port
-from zenohprogram import ALONE, program
+from support.common.eventually import eventually
+from support.common.ports import free_port
+from support.conduit.zenohprogram import ALONE, program
 
 
 async def test_samples_go_over_until_a_signal_ends_it(tmp_path):

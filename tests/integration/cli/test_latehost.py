@@ -2,11 +2,11 @@ import asyncio
 
 import pytest
 
-from eventually import eventually
-from fakeclock import settle
 from forebay.cli.ensemble import LateHost
 from forebay.runtime import ConfigDocument, HostSettings
 from integration.runtime.echo import EchoService
+from support.common.eventually import eventually
+from support.common.fakeclock import settle
 
 
 @pytest.fixture

@@ -9,13 +9,13 @@ import aiohttp
 import pytest
 from cryptography import x509
 
-from authority import Authority
 from forebay.client import ConfigClient, OutfeedClient
 from forebay.runtime.document import ConfigDocument, encode
 from forebay.runtime.secret import Secret
-from manifests import NAMESPACE, outfeed, peerfeed, spill
-from peers.valkey import run_valkey
-from ports import free_port, loopbacks
+from support.common.authority import Authority
+from support.common.manifests import NAMESPACE, outfeed, peerfeed, spill
+from support.common.ports import free_port, loopbacks
+from support.peers.valkey import run_valkey
 
 from .command import forebay, started
 

@@ -6,7 +6,7 @@ import signal
 import pytest
 from cryptography import x509
 
-from authority import Authority
+from support.common.authority import Authority
 
 from .command import ARTICLES, forebay, quickstart, started
 

@@ -4,7 +4,7 @@ import pytest
 
 from forebay.spill import Kind
 from integration.spill.conftest import connect
-from peers.valkey import run_valkey
+from support.peers.valkey import run_valkey
 
 from .command import forebay
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from eventually import eventually
+from support.common.eventually import eventually
 
 from .command import ARTICLES, forebay, quickstart, started
 

@@ -6,11 +6,11 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from eventually import eventually
 from forebay.client.router import Process, RouterClient
 from forebay.runtime import UnavailableError
 from integration.cli.command import CHECKOUT, forebay, started
-from ports import free_port
+from support.common.eventually import eventually
+from support.common.ports import free_port
 
 FOLDER = CHECKOUT / "examples" / "router"
 PORTS = (7720, 7721, 7722, 9720, 9721, 9722)

@@ -6,8 +6,8 @@ import signal
 
 import pytest
 
-from eventually import eventually
-from ports import free_port
+from support.common.eventually import eventually
+from support.common.ports import free_port
 
 from .command import ARTICLES, forebay, started
 

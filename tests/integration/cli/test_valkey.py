@@ -4,10 +4,10 @@ import signal
 import pytest
 from redis.asyncio import Redis
 
-from eventually import eventually
 from forebay.api.v1alpha1 import API_VERSION, Spill
 from forebay.cli.errors import ValkeyError
 from forebay.cli.valkey import Valkey, Valkeys
+from support.common.eventually import eventually
 
 LIMITS = {"maxmemory": "100000000", "appendfsync": "everysec"}
 

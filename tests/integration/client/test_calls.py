@@ -3,11 +3,11 @@
 import pytest
 from cryptography.x509 import DNSName
 
-from authority import Authority
 from forebay.client import ConfigClient, OutfeedClient, PeerState
 from forebay.runtime import AddressError, CertificateFolder, ConfigDocument, NotFoundError, UnavailableError
 from forebay.runtime.document import decode
 from forebay.runtime.tls import server_credentials
+from support.common.authority import Authority
 
 from .scripted import ScriptedConfig, ScriptedOutfeed, listening
 

@@ -4,7 +4,6 @@ import asyncio
 
 import pytest
 
-from eventually import eventually
 from forebay.client import OfferSettings, Outcome, OutfeedClient, ProtocolError, Tally
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime import (
@@ -13,7 +12,8 @@ from forebay.runtime import (
     ResourceExhaustedError,
     UnavailableError,
 )
-from ports import free_port
+from support.common.eventually import eventually
+from support.common.ports import free_port
 
 from .scripted import ScriptedOutfeed, listening
 

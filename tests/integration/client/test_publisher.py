@@ -4,11 +4,11 @@ import asyncio
 
 import pytest
 
-from eventually import eventually
 from forebay.client import ClosedError, NotKeptError, ProtocolError, PublishSettings, PublishTally, Store, make_message
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import BackoffSettings, InvalidArgumentError, UnavailableError
-from ports import free_port
+from support.common.eventually import eventually
+from support.common.ports import free_port
 
 from .scriptedstore import ScriptedStore, serving
 

@@ -17,8 +17,8 @@ from forebay.client.conduit import (
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.errors import WindowFullError
 from forebay.conduit.core.session.events import PeerChange
-from lossyproxy import LossyProxy
-from ports import free_port
+from support.common.lossyproxy import LossyProxy
+from support.common.ports import free_port
 
 URI = "/field/pump"
 

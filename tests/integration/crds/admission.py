@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from typing import Any
 from urllib.parse import urlsplit
 
-from kubeaccess import Access
+from support.kube.access import Access
 
 
 class Admission:

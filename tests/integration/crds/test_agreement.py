@@ -6,8 +6,8 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from conftest import SCALE
 from forebay.api.manifests import read_object
+from support.common.environment import SCALE
 
 from .admission import admission
 

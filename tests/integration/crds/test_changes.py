@@ -5,7 +5,7 @@ from itertools import count
 
 import pytest
 
-from kubeaccess import KubectlError
+from support.kube.access import KubectlError
 
 FROM_SECRET = {"urlFrom": {"secretRef": {"name": "redis", "key": "url"}}}
 

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from forebay.api.v1alpha1 import KINDS
-from kubeaccess import KubectlError
+from support.kube.access import KubectlError
 
 READY = {
     "type": "Ready",

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from kubeaccess import KubectlError
-from wrongmanifests import FOLDER, WRONG
+from support.common.wrongmanifests import FOLDER, WRONG
+from support.kube.access import KubectlError
 
 
 def refusal(apiserver, *arguments, **options):

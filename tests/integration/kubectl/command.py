@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 from typing import NamedTuple
 
-from kubeaccess import program
+from support.kube.access import program
 
 PLUGIN = Path(sys.executable).with_name("kubectl-forebay")
 STANDIN = Path(__file__).with_name("standin.py")

@@ -2,9 +2,9 @@ import base64
 
 import pytest
 
-from authority import Authority
-from kubeaccess import in_thread
-from kubeclient import KubeClient
+from support.common.authority import Authority
+from support.kube.access import in_thread
+from support.kube.client import KubeClient
 
 from .command import Plugin
 

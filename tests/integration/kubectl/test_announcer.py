@@ -8,7 +8,7 @@ from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from forebay.pb.announcer.v1.announcer_pb2_grpc import AnnouncerServiceServicer, add_AnnouncerServiceServicer_to_server
 from forebay.runtime import CertificateFolder
 from forebay.runtime.tls import server_credentials
-from ports import free_port
+from support.common.ports import free_port
 
 HASH = bytes(range(20))
 

@@ -12,7 +12,7 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime import CertificateFolder, PermissionDeniedError
 from forebay.runtime.interceptor import as_status
 from forebay.runtime.tls import server_credentials
-from ports import free_port
+from support.common.ports import free_port
 
 from ..client.scripted import ScriptedOutfeed, listening
 

@@ -7,11 +7,11 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from eventually import eventually
 from forebay.cli.kubectl.errors import KubectlError
 from forebay.cli.kubectl.portforward import PortForward
 from forebay.cli.kubectl.tunnel import tunnel
-from ports import free_port
+from support.common.eventually import eventually
+from support.common.ports import free_port
 
 from .command import STANDIN
 

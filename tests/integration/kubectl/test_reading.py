@@ -7,7 +7,7 @@ from cryptography.x509 import DNSName
 
 from forebay.cli.kubectl.main import app
 from forebay.runtime import CertificateFolder
-from kubeaccess import program
+from support.kube.access import program
 
 from .command import Result
 from .conftest import condition, made, pod_spec

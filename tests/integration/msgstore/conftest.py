@@ -5,9 +5,9 @@ import threading
 
 import pytest
 
-from diskindexes import IndexFolders
-from messagestores import opened
-from powerloss import PowerLossDisk, PowerLossFile
+from support.common.messagestores import opened
+from support.common.powerloss import PowerLossDisk, PowerLossFile
+from support.store.diskindexes import IndexFolders
 
 
 @pytest.fixture(params=["memory", "disk"], autouse=True)

@@ -7,16 +7,16 @@ import subprocess
 import sys
 import time
 from contextlib import suppress
-from pathlib import Path
 
 import pytest
 
-import gcprocess
-from eventually import eventually
 from forebay.msgstore import DiskIndex, MessageStore, Put, RealDisk, SlabIndex, StoreSettings
 from forebay.msgstore.collector import Collector
 from forebay.msgstore.pace import BEHIND
-from messagestores import body, collected, ids, message_id, opened
+from support.common.environment import TESTS
+from support.common.eventually import eventually
+from support.common.messagestores import body, collected, ids, message_id, opened
+from support.programs import gcprocess
 
 FILE = 1 << 20
 SETTINGS = StoreSettings(file_size=FILE, reserve=0)
@@ -111,11 +111,8 @@ class Victim:
     """The process, and what it must find again."""
 
     def __init__(self, folder, seed, index_kind, stage="any", run=1):
-        command = [sys.executable, gcprocess.__file__, folder, seed, index_kind, stage, run]
-        path = str(Path(gcprocess.__file__).parent)
-        self.process = subprocess.Popen(
-            list(map(str, command)), stdout=subprocess.PIPE, text=True, env={"PYTHONPATH": path}
-        )
+        command = [sys.executable, "-m", gcprocess.__name__, folder, seed, index_kind, stage, run]
+        self.process = subprocess.Popen(list(map(str, command)), stdout=subprocess.PIPE, text=True, cwd=TESTS)
         self.owned = set()
         self.collections = 0
 

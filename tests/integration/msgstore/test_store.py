@@ -6,7 +6,6 @@ import time
 
 import pytest
 
-from eventually import eventually
 from forebay.msgstore import (
     COLD,
     MessageStore,
@@ -18,8 +17,9 @@ from forebay.msgstore import (
 )
 from forebay.msgstore import store as store_module
 from forebay.msgstore.reader import RUN
-from messagestores import SMALL, body, collected, ids, lost, message_id, opened, put, puts
-from powerloss import PowerLossFile
+from support.common.eventually import eventually
+from support.common.messagestores import SMALL, body, collected, ids, lost, message_id, opened, put, puts
+from support.common.powerloss import PowerLossFile
 
 
 def all_is_cold(monkeypatch, waiting=lambda: None):

@@ -4,10 +4,10 @@ import errno
 
 import pytest
 
-from eventually import eventually
 from forebay.msgstore import DiskFullError, Put, StoreFailedError, StoreSettings
-from messagestores import ids, lost, message_id, opened, put, puts
-from powerloss import PowerLossDisk
+from support.common.eventually import eventually
+from support.common.messagestores import ids, lost, message_id, opened, put, puts
+from support.common.powerloss import PowerLossDisk
 
 
 async def test_full_disk_refuses_and_keeps_nothing_of_the_batch(disk, store):

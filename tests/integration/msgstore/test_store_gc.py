@@ -8,10 +8,10 @@ from contextlib import suppress
 
 import pytest
 
-from eventually import eventually
 from forebay.msgstore import DiskFullError, MessageStore, RealDisk, StoreFailedError, StoreSettings
-from messagestores import SMALL, body, collected, ids, lost, opened, put, puts
-from powerloss import PowerLossDisk, PowerLossFile
+from support.common.eventually import eventually
+from support.common.messagestores import SMALL, body, collected, ids, lost, opened, put, puts
+from support.common.powerloss import PowerLossDisk, PowerLossFile
 
 FILES = StoreSettings(file_size=64 * 1024, reserve=0)
 

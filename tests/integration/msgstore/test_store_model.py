@@ -8,8 +8,8 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
 
 from forebay.msgstore import MessageStore
-from messagestores import SMALL, abandon, body, ids, message_id, put
-from powerloss import PowerLossDisk
+from support.common.messagestores import SMALL, abandon, body, ids, message_id, put
+from support.common.powerloss import PowerLossDisk
 
 NUMBERS = st.lists(st.integers(0, 60), min_size=1, max_size=25)
 

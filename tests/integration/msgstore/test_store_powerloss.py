@@ -5,10 +5,10 @@ from contextlib import suppress
 
 import pytest
 
-from eventually import eventually
 from forebay.msgstore import MessageStore, MessageStoreError, Put
-from messagestores import SMALL, abandon, body, collected, ids, message_id, opened, put, puts
-from powerloss import PowerLossDisk
+from support.common.eventually import eventually
+from support.common.messagestores import SMALL, abandon, body, collected, ids, message_id, opened, put, puts
+from support.common.powerloss import PowerLossDisk
 
 SEEDS = (None, 1, 2, 3)
 """How the unsynced fares: it is lost, or left in some shape by chance."""

@@ -2,9 +2,9 @@
 
 import asyncio
 
-from eventually import eventually
 from forebay.msgstore import MessageStore
-from messagestores import SMALL, abandon, collected, ids, lost, message_id, opened, put, puts
+from support.common.eventually import eventually
+from support.common.messagestores import SMALL, abandon, collected, ids, lost, message_id, opened, put, puts
 
 
 async def test_clean_restart_keeps_messages_and_references(disk):

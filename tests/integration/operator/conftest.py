@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
-import podnetwork
-from apiserver import ApiServer
-from conftest import missing
-from kubeclient import Body, KubeClient
-from operatorsite import Site, start_node
-from peers.gatedpeer import GatedPeer
-from processes import Running
+from support.common.prerequisites import missing
+from support.common.processes import Running
+from support.kube import podnetwork
+from support.kube.apiserver import ApiServer
+from support.kube.client import Body, KubeClient
+from support.kube.operatorsite import Site, start_node
+from support.peers.gatedpeer import GatedPeer
 
 MakeSite = Callable[..., Awaitable[Site]]
 

@@ -5,11 +5,11 @@ import json
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from apiserver import ApiServer
-from eventually import eventually
-from kubeaccess import in_thread
-from kubeclient import TOO_MANY, Body, KubeClient, path
-from operatorsite import Site, hub, peerfeed
+from support.common.eventually import eventually
+from support.kube.access import in_thread
+from support.kube.apiserver import ApiServer
+from support.kube.client import TOO_MANY, Body, KubeClient, path
+from support.kube.operatorsite import Site, hub, peerfeed
 
 HANDLED_SECONDS = 90
 """The goal is for an edit after the absence; the deadline is twice that."""

@@ -5,9 +5,9 @@ import asyncio
 import pytest
 import pytest_asyncio
 
-from announceclient import announce, scrape
-from eventually import eventually
-from operatorsite import Site, forwarder, resource, tracker
+from support.announcer.announceclient import announce, scrape
+from support.common.eventually import eventually
+from support.kube.operatorsite import Site, forwarder, resource, tracker
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 HASH, OTHER = bytes(range(20)), bytes(range(20, 40))

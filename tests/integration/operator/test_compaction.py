@@ -10,15 +10,15 @@ from pathlib import Path
 
 import pytest
 
-import sparkcrd
-from apiserver import ApiServer
-from compactionobjects import spark_run, spark_settings
-from eventually import eventually
 from forebay_operator.resources import spark_application
 from integration.operator.conftest import MakeSite, site_of
-from kubeaccess import KubectlError
-from kubeclient import Body, KubeError
-from operatorsite import Site, resource
+from support.common.eventually import eventually
+from support.kube.access import KubectlError
+from support.kube.apiserver import ApiServer
+from support.kube.client import Body, KubeError
+from support.kube.compactionobjects import spark_run, spark_settings
+from support.kube.operatorsite import Site, resource
+from support.spark import sparkcrd
 
 FIGURES = {"entriesIn": 9, "bytesIn": 612, "dropped": {"duplicate": 3}, "seconds": 1.5}
 ONCE = {"job": "compact-spill", "targetRef": {"kind": "Spill", "name": "main"}}

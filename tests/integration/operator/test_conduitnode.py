@@ -6,12 +6,12 @@ from contextlib import AsyncExitStack, asynccontextmanager
 import pytest
 import pytest_asyncio
 
-from authority import mount
-from conduitcalls import attached
-from eventually import eventually
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.runtime import CertificateFolder, ChannelSettings, ClientChannel
-from operatorsite import Site, press, resource, secret
+from support.common.authority import mount
+from support.common.eventually import eventually
+from support.conduit.calls import attached
+from support.kube.operatorsite import Site, press, resource, secret
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 PODS = [f"press-conduitnode-{number}" for number in range(2)]

@@ -5,8 +5,8 @@ import random
 
 import pytest
 
-from eventually import eventually
-from operatorsite import Site, hub, peerfeed
+from support.common.eventually import eventually
+from support.kube.operatorsite import Site, hub, peerfeed
 
 PEERS = 40
 

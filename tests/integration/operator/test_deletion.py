@@ -1,7 +1,7 @@
 """What is deleted goes, whether the operator is there or not."""
 
-from eventually import eventually
-from operatorsite import Site, hub, peerfeed
+from support.common.eventually import eventually
+from support.kube.operatorsite import Site, hub, peerfeed
 
 GONE_SECONDS = 120
 """The goal is 60."""

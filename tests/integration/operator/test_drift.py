@@ -5,8 +5,8 @@ import asyncio
 import pytest
 import pytest_asyncio
 
-from eventually import eventually
-from operatorsite import Site, hub
+from support.common.eventually import eventually
+from support.kube.operatorsite import Site, hub
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 OWNED = (

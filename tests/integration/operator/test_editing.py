@@ -5,10 +5,10 @@ import itertools
 import pytest
 import pytest_asyncio
 
-from eventually import eventually
 from forebay.client import ConfigClient, Outcome, PeerState
 from forebay.runtime import ConfigDocument, PermissionDeniedError
-from operatorsite import Site, hub, peerfeed, secret
+from support.common.eventually import eventually
+from support.kube.operatorsite import Site, hub, peerfeed, secret
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 serial = itertools.count(1)

@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from kubeclient import Body
-from operatorsite import API, Site
+from support.kube.client import Body
+from support.kube.operatorsite import API, Site
 
 QUIET_SECONDS = 60
 SEEN = (

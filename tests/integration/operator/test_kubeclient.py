@@ -7,8 +7,8 @@ from forebay_operator.errors import ConflictError, ForbiddenError, InvalidError,
 from forebay_operator.kube import KubeClient, connect
 from forebay_operator.kube.client import PAGE, TRIES
 from forebay_operator.kube.kinds import OUTFEED, POD, SECRET, SERVICE_MONITOR
-from kubeaccess import Access
-from ports import free_port
+from support.common.ports import free_port
+from support.kube.access import Access
 
 
 @pytest.fixture

@@ -6,7 +6,6 @@ from datetime import UTC, datetime
 
 import pytest
 
-from eventually import eventually
 from forebay.announcer.configuration import Surroundings as AnnouncerSurroundings
 from forebay.announcer.service import AnnouncerService
 from forebay.conduit.configuration import Surroundings as ConduitSurroundings
@@ -25,8 +24,20 @@ from forebay_operator.pods import PodClients
 from forebay_operator.pods.identity import write
 from forebay_operator.principals import OPERATOR, server_name, server_names
 from integration.runtime.echo import EchoService, hosted
-from manifests import announcer, conduitnode, forwarder, outfeed, peerfeed, router, routerlink, spill, store, storequeue
-from ports import free_port
+from support.common.eventually import eventually
+from support.common.manifests import (
+    announcer,
+    conduitnode,
+    forwarder,
+    outfeed,
+    peerfeed,
+    router,
+    routerlink,
+    spill,
+    store,
+    storequeue,
+)
+from support.common.ports import free_port
 
 SERVICE = "news/main-outfeed"
 NAME = server_name("main-outfeed", "news")

@@ -1,8 +1,8 @@
 """The example of the README, on a cluster."""
 
-from eventually import eventually
-from examples import example_articles
-from operatorsite import Site
+from support.common.eventually import eventually
+from support.kube.operatorsite import Site
+from support.outfeed.examples import example_articles
 
 LIMIT = 500_000
 """Largest article that west wants."""

@@ -2,7 +2,6 @@
 
 import pytest
 
-from eventually import eventually
 from forebay.api.v1alpha1 import API_VERSION, KINDS
 from forebay_operator.kube import kind_of
 from forebay_operator.resources import (
@@ -16,7 +15,8 @@ from forebay_operator.resources import (
     valkey_secret,
 )
 from forebay_operator.settings import Settings
-from kubeclient import APPLY, Body, KubeClient
+from support.common.eventually import eventually
+from support.kube.client import APPLY, Body, KubeClient
 
 RESTRICTED = {"pod-security.kubernetes.io/enforce": "restricted"}
 SETTINGS = Settings.model_validate(

@@ -6,10 +6,10 @@ import json
 import pytest
 import yaml
 
-from apiserver import ApiServer
-from eventually import eventually
 from forebay_operator.permissions import PERMISSIONS
-from operatorsite import Site, chat, forwarder, hub, peerfeed, press, routerlink, shop, storequeue, tracker
+from support.common.eventually import eventually
+from support.kube.apiserver import ApiServer
+from support.kube.operatorsite import Site, chat, forwarder, hub, peerfeed, press, routerlink, shop, storequeue, tracker
 
 Right = tuple[str, str, str]
 """Group, resource and verb."""

@@ -7,12 +7,12 @@ from datetime import UTC, datetime
 import pytest
 import pytest_asyncio
 
-from authority import mount
-from eventually import eventually
 from forebay.client.router import DroppedError, Process, ProcessSettings
 from forebay.runtime.certificates import AUTHORITIES, CHAIN, KEY
 from forebay_operator.certificates import Authority
-from operatorsite import Site, chat, resource, routerlink, secret
+from support.common.authority import mount
+from support.common.eventually import eventually
+from support.kube.operatorsite import Site, chat, resource, routerlink, secret
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 PODS = [f"east-router-{number}" for number in range(3)]

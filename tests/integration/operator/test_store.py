@@ -6,10 +6,10 @@ from contextlib import asynccontextmanager
 import pytest
 import pytest_asyncio
 
-from eventually import eventually
 from forebay.pb.store.v1 import store_pb2 as pb
-from operatorsite import Site, shop, storequeue
-from storecalls import numbered, publish, queues, take
+from support.common.eventually import eventually
+from support.kube.operatorsite import Site, shop, storequeue
+from support.store.calls import numbered, publish, queues, take
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 CONFIRMED, REFUSED = pb.OUTCOME_CONFIRMED, pb.OUTCOME_REFUSED

@@ -1,9 +1,9 @@
 """What the watches live through."""
 
-from apiserver import ApiServer
-from eventually import eventually
-from kubeaccess import in_thread
-from operatorsite import Site, hub, peerfeed
+from support.common.eventually import eventually
+from support.kube.access import in_thread
+from support.kube.apiserver import ApiServer
+from support.kube.operatorsite import Site, hub, peerfeed
 
 
 async def test_a_kind_that_goes_and_comes_back_is_followed_again(site: Site, apiserver: ApiServer):

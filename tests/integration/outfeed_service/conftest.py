@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from outfeedserver import OutfeedServer
-from peers.recordingpeer import RecordingPeer
-from peers.valkey import Valkey, run_valkey
+from support.outfeed.server import OutfeedServer
+from support.peers.recordingpeer import RecordingPeer
+from support.peers.valkey import Valkey, run_valkey
 
 
 @pytest.fixture

@@ -3,8 +3,8 @@
 import asyncio
 from functools import partial
 
-from corpus import synthetic
-from eventually import eventually
+from support.common.eventually import eventually
+from support.outfeed.corpus import synthetic
 
 from .waiting import has_deferred, has_spilled, ids, is_without_streams, keeps_bodies, streams
 

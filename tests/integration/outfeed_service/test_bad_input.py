@@ -4,11 +4,11 @@ import asyncio
 
 import pytest
 
-from articles import stuff
-from corpus import synthetic
-from eventually import eventually
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from nntp import NntpSender
+from support.common.eventually import eventually
+from support.outfeed.articles import stuff
+from support.outfeed.corpus import synthetic
+from support.outfeed.nntp import NntpSender
 
 from .waiting import ids
 

@@ -5,9 +5,9 @@ from uuid import uuid4
 import grpc
 import pytest
 
-from corpus import synthetic
-from eventually import eventually
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
+from support.common.eventually import eventually
+from support.outfeed.corpus import synthetic
 
 from .waiting import has_spilled, ids, is_without_streams, keeps_bodies
 

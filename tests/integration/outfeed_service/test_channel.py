@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from corpus import synthetic
-from eventually import eventually
-from peers.inn import NEWS_BIN
-from peers.process import as_news, run
+from support.common.eventually import eventually
+from support.outfeed.corpus import synthetic
+from support.peers.inn import NEWS_BIN
+from support.peers.process import as_news, run
 
 from .waiting import ids
 

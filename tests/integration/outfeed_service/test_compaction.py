@@ -7,13 +7,13 @@ from random import Random
 
 import pytest
 
-from compacting import KilledError, MortalClient, compact, of_articles, stage
-from corpus import synthetic
-from eventually import eventually
 from forebay.outfeed.token import Token
 from forebay.spill import TlsFiles
 from forebay.spill.compaction import Compactor
-from outfeedprocess import IDENTITY
+from support.common.eventually import eventually
+from support.outfeed.corpus import synthetic
+from support.outfeed.outfeedprocess import IDENTITY
+from support.spill.compacting import KilledError, MortalClient, compact, of_articles, stage
 
 from .waiting import has_deferred, has_spilled, ids, is_without_streams, keeps_bodies, streams
 

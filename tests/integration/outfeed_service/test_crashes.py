@@ -6,9 +6,9 @@ from random import Random, SystemRandom
 
 import pytest
 
-from conftest import SCALE
-from corpus import synthetic
-from nntp import NntpSender
+from support.common.environment import SCALE
+from support.outfeed.corpus import synthetic
+from support.outfeed.nntp import NntpSender
 
 pytestmark = pytest.mark.timeout(300 * SCALE)
 

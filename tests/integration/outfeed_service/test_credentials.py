@@ -2,8 +2,8 @@
 
 import pytest
 
-from corpus import synthetic
-from eventually import eventually
+from support.common.eventually import eventually
+from support.outfeed.corpus import synthetic
 
 from .waiting import has_spilled, ids, is_whole
 

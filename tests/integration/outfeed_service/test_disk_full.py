@@ -6,11 +6,11 @@ from contextlib import suppress
 import grpc
 import pytest
 
-from conftest import missing
-from corpus import synthetic
-from eventually import eventually
-from outfeedserver import OutfeedServer
-from peers.process import run
+from support.common.eventually import eventually
+from support.common.prerequisites import missing
+from support.outfeed.corpus import synthetic
+from support.outfeed.server import OutfeedServer
+from support.peers.process import run
 
 from .waiting import has_spilled, ids
 

@@ -4,9 +4,9 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from corpus import synthetic
-from eventually import eventually
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
+from support.common.eventually import eventually
+from support.outfeed.corpus import synthetic
 
 from .waiting import has_spilled, ids
 

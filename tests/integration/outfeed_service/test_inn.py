@@ -2,12 +2,12 @@
 
 import pytest
 
-import corpus
-from articles import Article, without_path
-from corpus import synthetic
-from eventually import eventually
-from examples import example_articles
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
+from support.common.eventually import eventually
+from support.outfeed import corpus
+from support.outfeed.articles import Article, without_path
+from support.outfeed.corpus import synthetic
+from support.outfeed.examples import example_articles
 
 from .waiting import has_deferred, ids
 

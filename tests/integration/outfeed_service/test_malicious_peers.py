@@ -5,10 +5,10 @@ import re
 import psutil
 import pytest
 
-from corpus import synthetic
-from eventually import eventually
-from peers import badpeers
-from peers.badpeers import BadServer
+from support.common.eventually import eventually
+from support.outfeed.corpus import synthetic
+from support.peers import badpeers
+from support.peers.badpeers import BadServer
 
 from .waiting import ids
 

@@ -5,10 +5,10 @@ from contextlib import AsyncExitStack
 import psutil
 import pytest
 
-from conftest import SCALE
-from corpus import synthetic
-from eventually import eventually
-from peers.recordingpeer import RecordingPeer
+from support.common.environment import SCALE
+from support.common.eventually import eventually
+from support.outfeed.corpus import synthetic
+from support.peers.recordingpeer import RecordingPeer
 
 from .waiting import ids
 

@@ -9,8 +9,8 @@ from itertools import groupby
 
 import pytest
 
-import corpus
-from nntp import NntpSender
+from support.outfeed import corpus
+from support.outfeed.nntp import NntpSender
 
 from .waiting import ids
 

@@ -6,9 +6,9 @@ import aiohttp
 import pytest
 from grpc.aio import AioRpcError
 
-from corpus import synthetic
-from eventually import eventually
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
+from support.common.eventually import eventually
+from support.outfeed.corpus import synthetic
 
 
 async def page(outfeed, query=""):

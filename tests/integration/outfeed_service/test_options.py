@@ -6,9 +6,9 @@ import ssl
 import pytest
 from cryptography import x509
 
-from authority import Authority
-from corpus import synthetic
-from eventually import eventually
+from support.common.authority import Authority
+from support.common.eventually import eventually
+from support.outfeed.corpus import synthetic
 
 from .waiting import ids
 

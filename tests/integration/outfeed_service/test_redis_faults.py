@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from corpus import synthetic
-from eventually import eventually
+from support.common.eventually import eventually
+from support.outfeed.corpus import synthetic
 
 from .waiting import has_deferred, has_spilled, ids, is_whole, is_without_streams
 

@@ -1,6 +1,6 @@
 """What nobody needs any more is let go, and nothing before that."""
 
-from corpus import synthetic
+from support.outfeed.corpus import synthetic
 
 
 async def test_bodies_are_released_when_every_peer_has_them(outfeed, recording_peer):

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from corpus import synthetic
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
+from support.outfeed.corpus import synthetic
 
 from .waiting import ids
 

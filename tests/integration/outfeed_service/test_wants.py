@@ -2,8 +2,8 @@
 
 import pytest
 
-from articles import Article
-from corpus import synthetic
+from support.outfeed.articles import Article
+from support.outfeed.corpus import synthetic
 
 from .waiting import ids
 

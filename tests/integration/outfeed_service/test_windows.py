@@ -1,7 +1,7 @@
 """Full windows: a change of one peer, and a peer that takes a hundredth of what comes in."""
 
-from corpus import synthetic
-from eventually import eventually
+from support.common.eventually import eventually
+from support.outfeed.corpus import synthetic
 
 from .waiting import ids
 

@@ -1,9 +1,9 @@
 import pytest
 
-import corpus
-from articles import without_path
-from eventually import eventually
-from nntp import NntpSender
+from support.common.eventually import eventually
+from support.outfeed import corpus
+from support.outfeed.articles import without_path
+from support.outfeed.nntp import NntpSender
 
 pytestmark = pytest.mark.inn
 

@@ -5,8 +5,8 @@ from contextlib import AsyncExitStack
 import pytest
 
 from forebay.client.router import Process, ProcessSettings
-from routers import running_router
-from threads import thread_process
+from support.router.routers import running_router
+from support.router.threads import thread_process
 
 SETTINGS = ProcessSettings(farewell=0.5)
 

@@ -5,8 +5,6 @@ from contextlib import AsyncExitStack
 import pytest
 from structlog.testing import capture_logs
 
-from domains import BACKOFF
-from eventually import eventually
 from forebay.client.router import Dropped, OutboxSettings, Process, ProcessSettings
 from forebay.router.links.neighbour import State
 from forebay.router.links.settings import LinkSettings, LinksSettings
@@ -14,10 +12,12 @@ from forebay.router.links.window import RetrySettings
 from forebay.router.settings import RouterSettings
 from forebay.router.statuses import links_of
 from forebay.runtime import BackoffSettings
-from forwarder import forwarder
-from ports import free_port
-from routers import Router
-from threads import Inbox
+from support.common.eventually import eventually
+from support.common.forwarder import forwarder
+from support.common.ports import free_port
+from support.router.domains import BACKOFF
+from support.router.routers import Router
+from support.router.threads import Inbox
 
 # None is given up while another link takes over, however busy the machine is.
 RETRY = RetrySettings(attempts=20, interval=0.5)

@@ -5,7 +5,6 @@ import signal
 
 import pytest
 
-from eventually import eventually
 from forebay.client.router import (
     Crashed,
     Dropped,
@@ -17,8 +16,9 @@ from forebay.client.router import (
     ThreadEndedError,
 )
 from forebay.router.settings import RouterSettings
-from routers import running_router
-from threads import Inbox, thread_process
+from support.common.eventually import eventually
+from support.router.routers import running_router
+from support.router.threads import Inbox, thread_process
 
 PATIENT = ProcessSettings(
     farewell=0.5,

@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from eventually import eventually
 from forebay.client.router import Dropped, Flag
-from threads import Inbox
+from support.common.eventually import eventually
+from support.router.threads import Inbox
 
 
 @pytest.fixture

@@ -2,10 +2,10 @@
 
 import asyncio
 
-from eventually import eventually
 from forebay.client.router import Dropped, FlowSettings, OutboxSettings, ProcessSettings, QueueLimits
 from forebay.pb.router.v1 import router_pb2 as pb
-from threads import Inbox
+from support.common.eventually import eventually
+from support.router.threads import Inbox
 
 LIMITS = QueueLimits(high=4, low=2)
 SLOW = FlowSettings(repeat=60.0, longest_repeat=60.0, block_limit=60.0)

@@ -1,8 +1,8 @@
 """Messages to groups."""
 
-from eventually import eventually
 from forebay.client.router import Dropped, ProcessSettings, QueueLimits
-from threads import Inbox
+from support.common.eventually import eventually
+from support.router.threads import Inbox
 
 
 async def joined(process, name, group="news", pattern="", **options):

@@ -1,8 +1,8 @@
 """What is known of recipients to whom nothing was sent for long."""
 
-from eventually import eventually
 from forebay.client.router import ProcessSettings
-from threads import Inbox
+from support.common.eventually import eventually
+from support.router.threads import Inbox
 
 
 async def test_recipients_to_whom_nothing_is_sent_are_forgotten_and_found_again(attach):

@@ -6,13 +6,13 @@ from random import Random
 
 import pytest
 
-from conftest import SCALE
-from eventually import eventually
 from forebay.client.router import Dropped, OutboxSettings, Process, ProcessSettings
 from forebay.runtime import BackoffSettings
-from ports import free_port
-from routerprocess import router_process
-from threads import Inbox
+from support.common.environment import SCALE
+from support.common.eventually import eventually
+from support.common.ports import free_port
+from support.programs.routerprocess import router_process
+from support.router.threads import Inbox
 
 SETTINGS = ProcessSettings(
     farewell=10.0, backoff=BackoffSettings(0.05, 0.2), outbox=OutboxSettings(repeat=0.5, longest_repeat=1.0)

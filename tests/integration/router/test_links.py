@@ -6,8 +6,6 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from domains import site
-from eventually import eventually
 from forebay.client.channels import open_channel
 from forebay.client.router import Dropped, OutboxSettings, Process, ProcessSettings
 from forebay.pb.router.v1 import router_pb2 as pb
@@ -15,7 +13,9 @@ from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 from forebay.router.links.neighbour import State
 from forebay.router.links.settings import DomainRule, LinksSettings
 from forebay.runtime import BackoffSettings
-from threads import Inbox
+from support.common.eventually import eventually
+from support.router.domains import site
+from support.router.threads import Inbox
 
 QUICK = ProcessSettings(
     farewell=5.0, backoff=BackoffSettings(0.05, 0.2), outbox=OutboxSettings(repeat=0.5, longest_repeat=1.0)

@@ -4,10 +4,10 @@ from random import Random
 
 import pytest
 
-from eventually import eventually
 from forebay.client.router import Dropped, Flag, OutboxSettings, ProcessSettings
 from forebay.pb.router.v1 import router_pb2 as pb
-from threads import Inbox
+from support.common.eventually import eventually
+from support.router.threads import Inbox
 
 QUICK = ProcessSettings(farewell=5.0, outbox=OutboxSettings(repeat=0.2, longest_repeat=0.5, window_messages=64))
 

@@ -4,8 +4,8 @@ import asyncio
 from contextlib import AsyncExitStack
 
 from forebay.client.router import Process
-from routers import running_router
-from threads import Inbox
+from support.router.routers import running_router
+from support.router.threads import Inbox
 
 THREADS = 10
 

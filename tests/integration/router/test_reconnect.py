@@ -5,12 +5,12 @@ from contextlib import AsyncExitStack, asynccontextmanager
 
 import pytest
 
-from eventually import eventually
 from forebay.client.router import Dropped, OutboxSettings, Process, ProcessSettings, ThreadEndedError
 from forebay.router.settings import RouterSettings
 from forebay.runtime import BackoffSettings, PermissionDeniedError
-from routers import Router
-from threads import Inbox
+from support.common.eventually import eventually
+from support.router.routers import Router
+from support.router.threads import Inbox
 
 QUICK = ProcessSettings(
     farewell=5.0, backoff=BackoffSettings(0.05, 0.2), outbox=OutboxSettings(repeat=0.5, longest_repeat=1.0)

@@ -4,16 +4,16 @@ from contextlib import AsyncExitStack, asynccontextmanager
 
 import pytest
 
-from eventually import eventually
 from forebay.client.channels import open_channel, service_errors
 from forebay.client.router import BadNameError, Process, ProcessSettings, RegistrationError, ThreadEndedError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 from forebay.router.settings import NameRule, RouterSettings
 from forebay.runtime import InvalidArgumentError, ResourceExhaustedError, UnavailableError
-from ports import free_port
-from routers import running_router
-from threads import Inbox
+from support.common.eventually import eventually
+from support.common.ports import free_port
+from support.router.routers import running_router
+from support.router.threads import Inbox
 
 
 async def test_a_name_that_is_taken_is_refused_and_there_is_an_alarm(router, attach):

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from forebay.client.router import Dropped, DroppedError, Flag, NoReplyError
-from threads import Inbox
+from support.router.threads import Inbox
 
 
 async def pair(attach, inbox, **options):

@@ -4,7 +4,6 @@ import asyncio
 
 import pytest
 
-from eventually import eventually
 from forebay.client.router import (
     BadNameError,
     Dropped,
@@ -14,7 +13,8 @@ from forebay.client.router import (
     QueueLimits,
     ThreadEndedError,
 )
-from threads import Inbox
+from support.common.eventually import eventually
+from support.router.threads import Inbox
 
 SMALL = ProcessSettings(farewell=0.5, queue=QueueLimits(high=4, low=2))
 

@@ -6,14 +6,14 @@ from contextlib import AsyncExitStack
 import pytest
 from cryptography import x509
 
-from authority import Authority
-from eventually import eventually
 from forebay.client.router import Process, ProcessSettings, RegistrationError
 from forebay.router.links.settings import DomainRule, LinkSettings, LinksSettings
 from forebay.router.settings import NameRule, RouterSettings
 from forebay.runtime import BackoffSettings, UnavailableError
-from routers import Router
-from threads import Inbox
+from support.common.authority import Authority
+from support.common.eventually import eventually
+from support.router.routers import Router
+from support.router.threads import Inbox
 
 BACKOFF = BackoffSettings(0.05, 0.3)
 

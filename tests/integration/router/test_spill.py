@@ -6,16 +6,16 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from eventually import eventually
 from forebay.client.router import Dropped, Flag, OutboxSettings, Process, ProcessSettings, RouterClient
 from forebay.router.settings import OutletLimits, RouterSettings
 from forebay.runtime import BackoffSettings
 from forebay.spill import Spill, SpillSettings
-from peers.valkey import run_small_valkey, run_valkey
-from ports import free_port
-from routerprocess import router_process
-from routers import Router
-from threads import Inbox, thread_process
+from support.common.eventually import eventually
+from support.common.ports import free_port
+from support.peers.valkey import run_small_valkey, run_valkey
+from support.programs.routerprocess import router_process
+from support.router.routers import Router
+from support.router.threads import Inbox, thread_process
 
 BODY = bytes(10_000)
 SENT = 1000

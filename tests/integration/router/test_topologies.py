@@ -5,10 +5,10 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from domains import site
-from eventually import eventually
 from forebay.client.router import Crashed, Dropped, DroppedError, FlowSettings, Process, ProcessSettings, QueueLimits
-from threads import Inbox, thread_process
+from support.common.eventually import eventually
+from support.router.domains import site
+from support.router.threads import Inbox, thread_process
 
 SETTINGS = ProcessSettings(
     farewell=1.0,

@@ -5,13 +5,13 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from eventually import eventually
 from forebay.client.channels import service_errors
 from forebay.client.router import Process, RouterClient, Severity, views
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.runtime import InvalidArgumentError, NotFoundError, UnavailableError
-from routers import Router, running_router
-from threads import Inbox
+from support.common.eventually import eventually
+from support.router.routers import Router, running_router
+from support.router.threads import Inbox
 
 
 @pytest.fixture

@@ -7,7 +7,6 @@ import pytest
 from grpc.aio import AioRpcError
 from grpc_reflection.v1alpha.proto_reflection_descriptor_database import ProtoReflectionDescriptorDatabase
 
-from eventually import eventually
 from forebay.runtime import (
     DeadlineSettings,
     GrpcSettings,
@@ -18,6 +17,7 @@ from forebay.runtime import (
     UnavailableError,
     from_rpc_error,
 )
+from support.common.eventually import eventually
 
 from .echo import NAME, connected, hosted
 

@@ -9,8 +9,8 @@ from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 from grpc_health.v1.health_pb2_grpc import HealthStub
 from structlog.testing import capture_logs
 
-from eventually import eventually
 from forebay.runtime import DrainSettings, DrainTimeoutError, Host, HostSettings, from_rpc_error
+from support.common.eventually import eventually
 
 from .echo import NAME, connected
 

@@ -4,10 +4,10 @@ from random import Random
 
 import pytest
 
-from fakeclock import FakeClock
 from forebay.runtime import KubeApi, KubeLease, Lease, LeaseError, SettingsError, in_cluster
 from forebay.runtime.lease import Standing
-from kubestandin import TOKEN, KubeStandIn
+from support.common.fakeclock import FakeClock
+from support.kube.standin import TOKEN, KubeStandIn
 
 
 @pytest.fixture

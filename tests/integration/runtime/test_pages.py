@@ -7,9 +7,9 @@ import aiohttp
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from authority import Authority
-from eventually import eventually
 from forebay.runtime import AddressError, ConfigDocument, Degradation, GrpcSettings, Host, HostSettings
+from support.common.authority import Authority
+from support.common.eventually import eventually
 
 from .echo import EchoService, connected, hosted
 

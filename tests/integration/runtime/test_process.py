@@ -12,8 +12,8 @@ from grpc.aio import AioRpcError
 from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 from grpc_health.v1.health_pb2_grpc import HealthStub
 
-from eventually import eventually
 from forebay.runtime import from_rpc_error
+from support.common.eventually import eventually
 
 from .echo import Client
 

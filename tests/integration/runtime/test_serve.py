@@ -6,8 +6,8 @@ import signal
 
 import pytest
 
-from eventually import eventually
 from forebay.runtime import AddressError, GrpcSettings, Host, HostSettings, TaskCrashedError, serve
+from support.common.eventually import eventually
 
 from .echo import EchoService, connected
 

@@ -5,8 +5,6 @@ import pytest
 from cryptography import x509
 from grpc.aio import AioRpcError
 
-from authority import Authority
-from eventually import eventually
 from forebay.api.v1alpha1 import AccessRule
 from forebay.pb.config.v1.config_pb2 import ApplyRequest, GetStatusRequest
 from forebay.pb.config.v1.config_pb2_grpc import ConfigServiceStub
@@ -21,6 +19,8 @@ from forebay.runtime import (
     from_rpc_error,
 )
 from forebay.runtime.document import encode
+from support.common.authority import Authority
+from support.common.eventually import eventually
 
 from .echo import connected, hosted
 

@@ -8,7 +8,7 @@ from pyspark.sql import SparkSession
 from redis import Redis
 
 from forebay_spark.session import spark_session
-from peers.valkey import Valkey, run_valkey
+from support.peers.valkey import Valkey, run_valkey
 
 CORES = 2
 

@@ -23,11 +23,11 @@ from forebay_spark.place import SpillPlace
 from forebay_spark.plans import text_of
 from forebay_spark.sources.spill import SpillSource
 from forebay_spark.split import compact_split
-from forwardings import announce
-from peers.valkey import Valkey
-from spillcontents import SERVICE, UID, Contents, entries, fill, streams, token
-from spilloracle import Expected, expected
-from spillstrategies import EPOCH, contents
+from support.announcer.forwardings import announce
+from support.peers.valkey import Valkey
+from support.spill.contents import SERVICE, UID, Contents, entries, fill, streams, token
+from support.spill.oracle import Expected, expected
+from support.spill.strategies import EPOCH, contents
 
 OWNERS = st.dictionaries(st.sampled_from(["a", "b/ü", "c", "d", "e", "f"]), contents(), min_size=1, max_size=6)
 FEW = settings(

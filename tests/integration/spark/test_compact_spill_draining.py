@@ -10,8 +10,8 @@ from forebay_spark.owners import Work
 from forebay_spark.place import SpillPlace
 from forebay_spark.split import compact_split
 from integration.spill.conftest import connect, drain
-from spillcontents import SERVICE, UID, token
-from spillstrategies import EPOCH
+from support.spill.contents import SERVICE, UID, token
+from support.spill.strategies import EPOCH
 
 SMALL = SpoolSettings(rotate_bytes=5000, rotate_age=0)
 ARTICLES = 1500

@@ -17,15 +17,15 @@ from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 from redis import Redis
 
-from eventually import eventually
 from forebay.spill.keys import Kind
 from forebay_spark.figures import Figures
 from forebay_spark.jobs import compact_spill
 from forebay_spark.session import COMMON
-from peers.valkey import Valkey
-from processes import die_with_parent
-from spillcontents import UID, Contents, entries, fill, streams, token
-from spillstrategies import EPOCH
+from support.common.eventually import eventually
+from support.common.processes import die_with_parent
+from support.peers.valkey import Valkey
+from support.spill.contents import UID, Contents, entries, fill, streams, token
+from support.spill.strategies import EPOCH
 
 OWNERS = [f"peer{number}" for number in range(16)]
 ARTICLES = 800

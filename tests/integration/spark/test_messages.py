@@ -4,9 +4,9 @@ import pytest
 from pyspark.errors import PySparkException
 from pyspark.sql import DataFrame
 
-from datafolders import opened
-from feedlogs import key
 from forebay_spark.sources.messages import FORMAT, TABLES, MessagesSource
+from support.outfeed.feedlogs import key
+from support.spark.datafolders import opened
 
 
 @pytest.fixture

@@ -15,7 +15,7 @@ from forebay_spark.errors import BusyError, OptionError
 from forebay_spark.jobs import compact_outcomes
 from forebay_spark.outcomes import OUTCOMES, read_lines, rows_of
 from forebay_spark.outcomestore import OutcomeStore
-from outcomelogs import DAY, HOUR, START, outcome, sample, write
+from support.spark.outcomelogs import DAY, HOUR, START, outcome, sample, write
 
 DAY_FOLDER = "day=2025-11-28"
 NEXT_DAY = "day=2025-11-29"

@@ -18,7 +18,7 @@ from forebay_spark.report.summary import (
     last_days,
     summarise,
 )
-from outcomelogs import DAY, HOUR, START, outcome, sample, write
+from support.spark.outcomelogs import DAY, HOUR, START, outcome, sample, write
 
 MIDNIGHT = datetime(2025, 11, 28, tzinfo=UTC)
 

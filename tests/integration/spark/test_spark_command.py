@@ -7,8 +7,8 @@ import sys
 from pathlib import Path
 
 from forebay.spill.keys import Kind
-from spillcontents import UID, entries, fill, token
-from spillstrategies import EPOCH
+from support.spill.contents import UID, entries, fill, token
+from support.spill.strategies import EPOCH
 
 PROGRAM = "from forebay.cli.commands.spark import group; group()"
 

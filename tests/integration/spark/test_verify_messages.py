@@ -5,12 +5,12 @@ from pathlib import Path
 import pytest
 from google_crc32c import value
 
-from datafolders import flip, message_file, message_files, opened, place_of
-from feedlogs import key, records
 from forebay.msgstore import Put, StoreSettings
 from forebay_spark.errors import JobError, OptionError
 from forebay_spark.figures import Figures
 from forebay_spark.jobs import verify_messages
+from support.outfeed.feedlogs import key, records
+from support.spark.datafolders import flip, message_file, message_files, opened, place_of
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 import pytest
 
 from forebay.spill import Kind, Spill, SpillSettings, Spool, SpoolSettings
-from peers.valkey import Valkey, run_valkey
+from support.peers.valkey import Valkey, run_valkey
 
 QUICK = SpoolSettings(rotate_bytes=100, rotate_age=0)
 """Streams that are full soon and never too young to be closed."""

@@ -2,12 +2,12 @@
 
 import pytest
 
-from compacting import Choice, compact
-from eventually import eventually
 from forebay.spill import Dropped, Kind, Spool, SpoolSettings
 from forebay.spill.compaction import Compactor
 from integration.spill.conftest import connect
-from peers.valkey import Valkey
+from support.common.eventually import eventually
+from support.peers.valkey import Valkey
+from support.spill.compacting import Choice, compact
 
 TOLD = [
     Dropped("duplicate", [b"b", b"b"], Kind.BACKLOG),

@@ -5,12 +5,12 @@ from collections.abc import Iterator
 import pytest
 from redis import Redis
 
-from compacting import KINDS, Choice, Compaction, KilledError, MortalClient, compact, stage
-from eventually import eventually
 from forebay.spill import Kind, SpillFullError, SpillUnavailableError, Spool, SpoolSettings, TlsFiles, staging
 from forebay.spill.compaction import Compactor
 from integration.spill.conftest import QUICK, connect, contents, drain
-from peers.valkey import Cluster, Valkey, run_cluster, run_sentinels, run_small_valkey, run_valkey
+from support.common.eventually import eventually
+from support.peers.valkey import Cluster, Valkey, run_cluster, run_sentinels, run_small_valkey, run_valkey
+from support.spill.compacting import KINDS, Choice, Compaction, KilledError, MortalClient, compact, stage
 
 BACKLOG = [[b"b", b"c"], [b"a", b"b"], [b"c", b"d"], [b"open"]]
 DEFERRED = [[b"y", b"x"], [b"x"], [b"open too"]]

@@ -8,13 +8,13 @@ from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import invariant, precondition, rule, run_state_machine_as_test
 
-from compacting import KINDS, Choice, Compaction, KilledError, MortalClient, compact, stage
 from forebay.spill import Dropped, Entry, Kind, TlsFiles
 from forebay.spill.blockingclient import BlockingClient
 from forebay.spill.compaction import Compactor
 from forebay.spill.ledger import Ledger
 from integration.spill.test_model import ROTATE_BYTES, SpoolMachine, Stream, depth
-from peers.valkey import new_valkey
+from support.peers.valkey import new_valkey
+from support.spill.compacting import KINDS, Choice, Compaction, KilledError, MortalClient, compact, stage
 
 
 def stays(data: bytes) -> bool:

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from eventually import eventually
 from forebay.spill import (
     Change,
     DeadLetter,
@@ -21,7 +20,8 @@ from forebay.spill import (
     StateEvent,
 )
 from integration.spill.conftest import QUICK, connect, contents, drain
-from peers.valkey import Valkey, new_valkey, run_small_valkey, run_valkey
+from support.common.eventually import eventually
+from support.peers.valkey import Valkey, new_valkey, run_small_valkey, run_valkey
 
 Clients = Callable[..., Awaitable[Spill]]
 

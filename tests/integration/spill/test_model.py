@@ -10,7 +10,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 
 from forebay.spill import DeadLetter, Depth, Entry, Kind, Spill, SpillSettings, SpoolSettings
 from integration.spill.conftest import contents
-from peers.valkey import new_valkey
+from support.peers.valkey import new_valkey
 
 ROTATE_BYTES = 20
 KINDS = st.sampled_from([Kind.BACKLOG, Kind.DEFERRED])

@@ -6,7 +6,7 @@ import pytest
 
 from forebay.spill import Depth, Kind, SpillHeldError, purge
 from integration.spill.conftest import QUICK, connect, contents
-from peers.valkey import run_cluster
+from support.peers.valkey import run_cluster
 
 OWNERS = [f"peer {number}" for number in range(12)]
 

@@ -6,7 +6,7 @@ import pytest
 
 from forebay.spill import DeadLetter, Kind, Promotion, Spool, SpoolSettings
 from integration.spill.conftest import QUICK, contents, drain
-from peers.valkey import Valkey
+from support.peers.valkey import Valkey
 
 
 async def fill(spool: Spool, kind: Kind, *entries: bytes) -> None:

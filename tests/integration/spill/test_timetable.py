@@ -2,10 +2,10 @@
 
 import pytest
 
-from eventually import eventually
 from forebay.spill import Change, LeaseLostError, Row, SpillAnswerError, SpillFullError, SpillUnavailableError, purge
 from integration.spill.conftest import connect
-from peers.valkey import run_cluster
+from support.common.eventually import eventually
+from support.peers.valkey import run_cluster
 
 KEYS = "forebay:{outfeed/uid/owner}:"
 ROWS = [Row(b"soon", 1_700_000_000_000_001, b"s"), Row(b"later", 1_700_000_000_000_002, b"l" * 100)]

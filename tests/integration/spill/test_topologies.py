@@ -10,8 +10,6 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
-from authority import Authority
-from eventually import eventually
 from forebay.spill import (
     Change,
     Kind,
@@ -26,7 +24,9 @@ from forebay.spill import (
 )
 from forebay.spill.keys import OwnerKeys, registry_key, slot_of
 from integration.spill.conftest import QUICK, connect, contents, drain
-from peers.valkey import Cluster, Valkey, run_cluster, run_sentinels, run_valkey
+from support.common.authority import Authority
+from support.common.eventually import eventually
+from support.peers.valkey import Cluster, Valkey, run_cluster, run_sentinels, run_valkey
 
 OWNERS = [f"peer {number}" for number in range(12)]
 

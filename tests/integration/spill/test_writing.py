@@ -6,7 +6,7 @@ import pytest
 
 from forebay.spill import Kind, Spill, SpillSettings, Spool, SpoolSettings
 from integration.spill.conftest import contents, drain
-from peers.valkey import Valkey, run_valkey
+from support.peers.valkey import Valkey, run_valkey
 
 
 async def streams(valkey: Valkey) -> list[str]:

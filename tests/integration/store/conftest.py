@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator
 
 import pytest_asyncio
 
-from storecommand import StoreCommand, run_store
+from support.store.storecommand import StoreCommand, run_store
 
 QUEUES = {
     "orders": {"bindings": ["orders.#"], "deadLetter": {"address": "rejects"}},

@@ -7,7 +7,7 @@ import pytest
 
 from forebay.client import Store
 from integration.cli.command import CHECKOUT, forebay, started
-from ports import free_port
+from support.common.ports import free_port
 
 
 @pytest.fixture

@@ -4,9 +4,9 @@ import asyncio
 
 import pytest_asyncio
 
-from eventually import eventually
 from forebay.client import PublishSettings, Store, make_message
 from forebay.runtime import BackoffSettings
+from support.common.eventually import eventually
 
 COUNT = 20_000
 WINDOW = 500

@@ -2,7 +2,7 @@
 
 import pytest
 
-from storepods import StorePods
+from support.store.pods import StorePods
 
 
 @pytest.fixture

@@ -5,11 +5,11 @@ import asyncio
 import pytest
 from grpc.aio import AioRpcError, insecure_channel
 
-from eventually import eventually
 from forebay.client.store import make_message
 from forebay.pb.store.v1 import store_pb2 as pb
-from storecalls import numbered, publish, take
-from storepods import StorePods
+from support.common.eventually import eventually
+from support.store.calls import numbered, publish, take
+from support.store.pods import StorePods
 
 
 async def bodies(server, queue="orders", count=1000):

@@ -8,10 +8,10 @@ from contextlib import suppress
 import pytest
 from grpc.aio import AioRpcError, insecure_channel
 
-from eventually import eventually
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from storecalls import SECONDS
+from support.common.eventually import eventually
+from support.store.calls import SECONDS
 
 ROUNDS = 2 * int(os.environ.get("SCALE", "1"))
 SEED = int(os.environ.get("SEED", str(random.randrange(1 << 32))))

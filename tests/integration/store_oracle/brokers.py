@@ -11,7 +11,7 @@ from pika.exceptions import NackError
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from storecommand import run_store
+from support.store.storecommand import run_store
 
 PATIENCE = 20.0
 """Seconds to wait for a message that has to come."""

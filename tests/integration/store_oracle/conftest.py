@@ -5,9 +5,9 @@ from collections.abc import AsyncIterator, Callable, Iterator
 
 import pytest
 
-from conftest import missing, peer_script
-from peers import rabbitmq
-from peers.rabbitmq import RabbitMq
+from support.common.prerequisites import missing
+from support.peers import rabbitmq
+from support.peers.rabbitmq import RabbitMq
 
 from .brokers import Broker, RabbitMqBroker, StoreBroker
 
@@ -15,11 +15,10 @@ from .brokers import Broker, RabbitMqBroker, StoreBroker
 @pytest.fixture(scope="session")
 def rabbit() -> Iterator[RabbitMq]:
     """One RabbitMQ for all cases."""
-    script = peer_script("rabbitmq.sh")
-    if reason := rabbitmq.lacking(script):
+    if reason := rabbitmq.lacking():
         missing(reason)
     with rabbitmq.broker_folder() as folder:
-        broker = RabbitMq(script, folder)
+        broker = RabbitMq(folder)
         try:
             asyncio.run(broker.start())
             yield broker

@@ -1,6 +1,6 @@
 """What users of RabbitMQ rely on, put to a real one and to a store: both have to pass."""
 
-from eventually import eventually
+from support.common.eventually import eventually
 
 from .brokers import Broker, Options
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from forebay.client import Store
-from storeserver import StoreServer
+from support.store.server import StoreServer
 
 
 @pytest.fixture

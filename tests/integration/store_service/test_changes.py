@@ -2,9 +2,9 @@
 
 import pytest
 
-from eventually import eventually
 from forebay.client import NotKeptError
 from forebay.runtime import NotFoundError
+from support.common.eventually import eventually
 
 
 async def test_a_new_queue_takes_messages_at_once(server, client):

@@ -11,10 +11,10 @@ from contextlib import suppress
 
 import pytest
 
-from conftest import SCALE
-from eventually import eventually
 from forebay.client import ConsumeSettings, PublishSettings, make_message
 from forebay.runtime import BackoffSettings, ServiceError
+from support.common.environment import SCALE
+from support.common.eventually import eventually
 
 ROUNDS = 20 * SCALE
 QUICK = BackoffSettings(0.02, 0.2)

@@ -2,10 +2,10 @@
 
 import asyncio
 
-from eventually import eventually
 from forebay.client import PublishSettings, make_message
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import BackoffSettings, UnavailableError
+from support.common.eventually import eventually
 
 from .streams import batch, confirms_of, deliveries_of, rest_of, settlement, start, stub_of
 

@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from eventually import eventually
 from forebay.client import NotKeptError, make_message
+from support.common.eventually import eventually
 
 COUNT = 5000
 

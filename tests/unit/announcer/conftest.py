@@ -2,9 +2,9 @@
 
 import pytest
 
-from fakeclock import FakeClock
 from forebay.announcer.tracker import Tracker
 from forebay.api.v1alpha1 import AnnouncerSpec
+from support.common.fakeclock import FakeClock
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ from forebay.announcer.configuration import Surroundings, select
 from forebay.api.v1alpha1 import Durability
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.secret import Secret
-from manifests import NAMESPACE, announcer, forwarder, manifest, spill
+from support.common.manifests import NAMESPACE, announcer, forwarder, manifest, spill
 
 FROM_SECRET = {"urlFrom": {"secretRef": {"name": "redis", "key": "url"}}}
 WITH_SPILL = {"spillRef": {"name": "main"}}

@@ -8,7 +8,7 @@ from forebay.announcer.forwarding.outcome import Answer, Cause
 from forebay.announcer.messages import forwarder, paused, peer, place_of, queue, read_announce, swarm
 from forebay.announcer.swarms.figures import Candidate, Figures
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
-from forwardings import Driven, failure, octets, spec
+from support.announcer.forwardings import Driven, failure, octets, spec
 
 CALLER = bytes([192, 0, 2, 1])
 FIELDS = {"info_hash": octets("torrent"), "peer_id": octets("peer"), "port": 6881}

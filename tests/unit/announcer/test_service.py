@@ -5,8 +5,8 @@ from types import SimpleNamespace
 from forebay.announcer.forwarding.outcome import Cause
 from forebay.announcer.service import degradations
 from forebay.api import read_objects
-from forwardings import spec
-from manifests import announcer, spill
+from support.announcer.forwardings import spec
+from support.common.manifests import announcer, spill
 
 
 def found(tracker, **given):

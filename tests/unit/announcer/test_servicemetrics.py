@@ -4,7 +4,7 @@ from prometheus_client import CollectorRegistry, generate_latest
 
 from forebay.announcer.forwarding.outcome import Answer, Cause
 from forebay.announcer.servicemetrics import service_metrics
-from forwardings import announce, failure, spec
+from support.announcer.forwardings import announce, failure, spec
 
 
 class Registered:

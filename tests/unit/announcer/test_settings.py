@@ -21,7 +21,7 @@ from forebay.announcer.settings import (
 from forebay.announcer.swarms.swarmtable import SwarmLimits
 from forebay.api import read_objects
 from forebay.api.v1alpha1 import AnnouncerSpec
-from manifests import announcer, forwarder
+from support.common.manifests import announcer, forwarder
 
 
 def spec_of(**spec):

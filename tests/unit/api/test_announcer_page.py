@@ -7,10 +7,10 @@ from typing import NamedTuple
 
 import pytest
 
-from fakeclock import FakeClock
 from forebay.announcer.servicemetrics import PREFIX, service_metrics
 from forebay.announcer.tracker import Tracker
 from forebay.api.v1alpha1 import KINDS, AnnouncerSpec
+from support.common.fakeclock import FakeClock
 
 DOCS = Path(__file__).parents[3] / "docs"
 PAGE = (DOCS / "announcer.md").read_text()

@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from fakeclock import FakeClock
 from forebay.api.v1alpha1 import ConduitNodeSpec
 from forebay.cli.main import app
 from forebay.conduit.node import ServiceNode
@@ -15,6 +14,7 @@ from forebay.conduit.servicemetrics import PREFIX, service_metrics
 from forebay.conduit.settings import ClientSettings
 from forebay.conduit.specs import node_settings, transport_settings
 from forebay.runtime.tasks import Supervisor
+from support.common.fakeclock import FakeClock
 
 ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs" / "conduit.md").read_text()

@@ -6,7 +6,6 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from fakeclock import FakeClock
 from forebay.cli.main import app
 from forebay.router.core import skal
 from forebay.router.links.settings import LinksSettings
@@ -14,6 +13,7 @@ from forebay.router.node import RouterNode
 from forebay.router.servicemetrics import PREFIX, service_metrics
 from forebay.router.settings import RouterSettings
 from forebay.runtime.tasks import Supervisor
+from support.common.fakeclock import FakeClock
 
 ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs" / "router.md").read_text()

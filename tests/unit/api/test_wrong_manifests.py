@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.api import ManifestError, read_files
-from wrongmanifests import FOLDER, WRONG
+from support.common.wrongmanifests import FOLDER, WRONG
 
 
 @pytest.mark.parametrize(("name", "field"), [(name, field) for name, (field, _) in WRONG.items()], ids=WRONG)

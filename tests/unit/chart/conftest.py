@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from helmchart import CHART
+from support.kube.helmchart import CHART
 
 DOCS = CHART.parents[1] / "docs"
 

@@ -12,9 +12,6 @@ from grpc import StatusCode
 from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 
-import rooms
-from fakeclock import FakeClock
-from fakeconnection import Connections
 from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
 from forebay.announcer.servicemetrics import service_metrics as announcer_metrics
 from forebay.announcer.tracker import Tracker
@@ -46,6 +43,9 @@ from forebay.store.servicemetrics import service_metrics as store_metrics
 from forebay_operator.compactions import RunCounts
 from forebay_operator.metrics import Metrics, QueueCollector, RunCollector
 from forebay_operator.queue import Key, WorkQueue
+from support.common.fakeclock import FakeClock
+from support.outfeed import rooms
+from support.outfeed.fakeconnection import Connections
 
 Labels = dict[str, set[str]]
 """Labels by the name of a metric."""

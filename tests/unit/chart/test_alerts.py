@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from forebay.outfeed.sending.ending import Cause
-from helmchart import CHART
+from support.kube.helmchart import CHART
 
 GROUPS = yaml.safe_load((CHART / "files" / "alerts.yaml").read_text())["groups"]
 RULES = [rule for group in GROUPS for rule in group["rules"]]

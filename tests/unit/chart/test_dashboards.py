@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from helmchart import CHART
+from support.kube.helmchart import CHART
 
 FILES = sorted((CHART / "files" / "dashboards").glob("*.json"))
 SOURCE = {"type": "prometheus", "uid": "${datasource}"}

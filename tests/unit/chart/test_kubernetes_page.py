@@ -10,7 +10,7 @@ from forebay.announcer.forwarding.failurepolicy import DISABLING
 from forebay.announcer.forwarding.outcome import Cause
 from forebay.store.servicemetrics import KINDS
 from forebay_operator.conditions.wording import word
-from helmchart import CHART
+from support.kube.helmchart import CHART
 
 CHECKOUT = CHART.parents[1]
 PAGE = (CHECKOUT / "docs" / "kubernetes.md").read_text()

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 import pytest
 import yaml
 
-from fakeconnection import Connections
-from helmchart import CHART
+from support.kube.helmchart import CHART
+from support.outfeed.fakeconnection import Connections
 
 from .metricpages import (
     Labels,

@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from helmchart import CHART
+from support.kube.helmchart import CHART
 
 FREE = ("nodeAffinity", "podAffinity", "podAntiAffinity", "labelSelector")
 """Objects of Kubernetes that are checked by the API server alone."""

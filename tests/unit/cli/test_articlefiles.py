@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from fakeclock import FakeClock
 from forebay.cli.articlefiles import article_files, paced, read_article, read_articles
 from forebay.cli.errors import InputError
+from support.common.fakeclock import FakeClock
 
 
 @pytest.fixture

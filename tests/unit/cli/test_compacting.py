@@ -3,11 +3,11 @@ from contextlib import nullcontext
 
 import pytest
 
-from fakeclock import settle
 from forebay.cli import compacting
 from forebay.cli.compacting import Compacting
 from forebay.cli.errors import InputError
 from forebay.cli.sparkjobs import Outcome
+from support.common.fakeclock import settle
 
 FIGURES = {
     "entriesIn": 90,

@@ -4,11 +4,11 @@ import stat
 
 import pytest
 
-from conftest import SHARED, missing
 from forebay.api.manifests import read_files
 from forebay.cli.errors import InputError
 from forebay.cli.importing import import_files
 from forebay.cli.options import Output
+from support.common.environment import DATA
 
 ANNOUNCER_FILE, FORWARDERS_FILE = "announcer.yaml", "forwarders.yaml"
 ONE = "- uri: http://t.example/announce?passkey=0123456789\n"
@@ -22,10 +22,7 @@ def imported(tmp_path, text, announcer="lan"):
 
 
 def sample(name):
-    path = SHARED / "inputs" / "forwarders" / name
-    if not path.is_file():
-        missing(f"needs inputs/forwarders/{name} in the folder that FOREBAY_SHARED names")
-    return path.read_text()
+    return (DATA / "inputs" / "forwarders" / name).read_text()
 
 
 def test_both_files_are_written_for_the_owner_alone(tmp_path, capsys):
@@ -39,8 +36,8 @@ def test_both_files_are_written_for_the_owner_alone(tmp_path, capsys):
 
 @pytest.mark.parametrize(
     ("name", "forwarders"),
-    [("01-template.forwarders.yml", 5), ("02-readme-sample.forwarders.yml", 4), ("03-comments-only.forwarders.yml", 0)],
-    ids=["template", "sample", "comments alone"],
+    [("one-host.yml", 5), ("addresses.yml", 4), ("comments.yml", 0)],
+    ids=["one host", "addresses", "comments alone"],
 )
 def test_what_is_written_is_valid(tmp_path, name, forwarders):
     folder = imported(tmp_path, sample(name), "edge")

@@ -11,7 +11,7 @@ from forebay.runtime import HostSettings
 from forebay.runtime.document import ConfigDocument, encode
 from forebay.runtime.secret import Secret
 from integration.runtime.echo import EchoService
-from manifests import NAMESPACE, outfeed, peerfeed, spill, store
+from support.common.manifests import NAMESPACE, outfeed, peerfeed, spill, store
 
 MANIFESTS = (spill(), outfeed(listeners={"nntp": {"port": 1190}}), peerfeed("a"))
 

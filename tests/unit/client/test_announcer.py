@@ -5,7 +5,7 @@ import pytest
 from forebay.client.announcer import PAGE, TIMEOUT, AnnouncerClient
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from forebay.runtime import AddressError
-from forwardings import octets
+from support.announcer.forwardings import octets
 
 
 class Service:

@@ -4,10 +4,10 @@ import grpc
 import pytest
 from grpc.aio import AioRpcError, Metadata
 
-from fakeclock import FakeClock
 from forebay.client.retrying import Retrying
 from forebay.runtime import BackoffSettings, InvalidArgumentError, NotFoundError, ServiceError, UnavailableError
 from forebay.runtime.interceptor import as_status
+from support.common.fakeclock import FakeClock
 
 
 def failed(code, error=None):

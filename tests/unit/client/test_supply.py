@@ -2,9 +2,9 @@ import asyncio
 
 import pytest
 
-from fakeclock import settle
 from forebay.client import ArticleTooLargeError, OfferSettings
 from forebay.client.supply import Supply
+from support.common.fakeclock import settle
 
 SMALL = OfferSettings(batch_articles=3, batch_octets=10, article_octets=50)
 

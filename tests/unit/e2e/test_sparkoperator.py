@@ -4,9 +4,9 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from compactionobjects import NOW, compaction, spark_run, spark_settings
 from forebay_operator.resources import spark_application
-from sparkoperator import configuration, next_status, submission
+from support.kube.compactionobjects import NOW, compaction, spark_run, spark_settings
+from support.spark.sparkoperator import configuration, next_status, submission
 
 DRIVER, SUBMITTER = "nightly-1-202611280300-driver", "nightly-1-202611280300-submit-1"
 

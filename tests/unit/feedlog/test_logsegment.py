@@ -1,4 +1,3 @@
-from feedlogs import record, records
 from forebay.feedlog.logsegment import (
     MAX_GROUP,
     Entry,
@@ -8,6 +7,7 @@ from forebay.feedlog.logsegment import (
     segment_name,
     segment_number,
 )
+from support.outfeed.feedlogs import record, records
 
 
 def decoded(data: bytes, start: int = 0) -> list[Entry]:

@@ -3,9 +3,9 @@ import threading
 
 import pytest
 
-from eventually import eventually
 from forebay.msgstore.committer import Committer
 from forebay.msgstore.errors import StoreClosedError
+from support.common.eventually import eventually
 
 
 class Commits:

@@ -9,8 +9,8 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, rule, run_stat
 
 from forebay.msgstore import DiskFullError, QueueIndex
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE
-from powerloss import PowerLossDisk
-from queueindexes import entries, opened
+from support.common.powerloss import PowerLossDisk
+from support.store.queueindexes import entries, opened
 
 FOLDER = "queues/q"
 

@@ -4,7 +4,7 @@ import random
 import pytest
 
 from forebay.msgstore.disk import replace
-from powerloss import PowerLoss, PowerLossDisk
+from support.common.powerloss import PowerLoss, PowerLossDisk
 
 
 def written(disk, name, *, sync=True, folder=True):

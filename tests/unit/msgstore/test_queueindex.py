@@ -7,8 +7,8 @@ from forebay.msgstore import DiskFullError, FormatError, QueueIndex, StoreFailed
 from forebay.msgstore.queueindex import JOURNAL_LIMIT
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE
 from forebay.msgstore.segment import ENTRIES
-from powerloss import PowerLossDisk, PowerLossFile
-from queueindexes import entries, entry, everything, opened, seqs
+from support.common.powerloss import PowerLossDisk, PowerLossFile
+from support.store.queueindexes import entries, entry, everything, opened, seqs
 
 FOLDER = "queues/q"
 

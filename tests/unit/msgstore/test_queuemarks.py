@@ -2,8 +2,8 @@ import pytest
 
 from forebay.msgstore import DiskFullError
 from forebay.msgstore.queuemarks import NAMES, QueueMarks
-from powerloss import PowerLossDisk
-from queueindexes import entries, opened
+from support.common.powerloss import PowerLossDisk
+from support.store.queueindexes import entries, opened
 
 
 def test_value_never_goes_down():

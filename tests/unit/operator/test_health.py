@@ -2,10 +2,10 @@ import aiohttp
 import pytest
 from prometheus_client import CollectorRegistry, Counter
 
-from fakeclock import FakeClock
 from forebay.runtime import AddressError, parse_address
 from forebay_operator.health import LONGEST_SILENCE, HealthPages, Pulse
-from ports import free_port
+from support.common.fakeclock import FakeClock
+from support.common.ports import free_port
 
 
 @pytest.fixture

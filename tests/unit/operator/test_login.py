@@ -4,7 +4,7 @@ import pytest
 
 from forebay_operator.errors import SettingsFileError
 from forebay_operator.login import VALID, login
-from kubeaccess import Access
+from support.kube.access import Access
 
 
 async def test_a_kubeconfig_is_used_and_read_again(tmp_path, monkeypatch):

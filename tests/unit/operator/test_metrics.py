@@ -4,12 +4,12 @@ from random import Random
 
 from prometheus_client import CollectorRegistry
 
-from fakeclock import FakeClock
-from fakekube import FakeKube
 from forebay_operator.compactions import RunCounts, State
 from forebay_operator.kube.kinds import OUTFEED
 from forebay_operator.metrics import QueueCollector, RunCollector
 from forebay_operator.queue import Key, WorkQueue
+from support.common.fakeclock import FakeClock
+from support.kube.fakekube import FakeKube
 
 
 async def test_queue_and_requests_are_shown_as_they_are_when_asked():

@@ -2,9 +2,9 @@ from random import Random
 
 import pytest
 
-from fakeclock import FakeClock
 from forebay.runtime import BackoffSettings
 from forebay_operator.queue import Depth, Key, QueueSettings, WorkQueue
+from support.common.fakeclock import FakeClock
 
 HUB = Key("Outfeed", "news", "hub")
 FAR = Key("Outfeed", "news", "far")

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-import rooms
-from fakeconnection import Connections
-from onepeer import OnePeer
+from support.outfeed import rooms
+from support.outfeed.fakeconnection import Connections
+from support.outfeed.onepeer import OnePeer
 
 
 @pytest.fixture

@@ -5,9 +5,9 @@ import pytest
 from forebay.msgstore import COLD, Put
 from forebay.outfeed import bodies as module
 from forebay.outfeed.bodies import Bodies
-from messagestores import opened
-from powerloss import PowerLossDisk
-from recordingfeed import tokens
+from support.common.messagestores import opened
+from support.common.powerloss import PowerLossDisk
+from support.outfeed.recordingfeed import tokens
 
 TOKENS = tokens(4)
 

@@ -2,13 +2,13 @@
 
 import pytest
 
-from authority import Authority
 from forebay.outfeed.configuration import Selector, Surroundings
 from forebay.outfeed.sending.login import Login
 from forebay.outfeed.sending.peertls import TlsSettings
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.secret import Secret
-from manifests import NAMESPACE, manifest, outfeed, peerfeed, spill
+from support.common.authority import Authority
+from support.common.manifests import NAMESPACE, manifest, outfeed, peerfeed, spill
 
 NNTP = {"listeners": {"nntp": {"port": 1190}}}
 

@@ -7,8 +7,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from eventually import eventually
-from fakeclock import FakeClock, settle
 from forebay.msgstore import DiskFullError, StoreFailedError
 from forebay.outfeed.errors import HistoryFullError, IntakeFullError, LogFullError
 from forebay.outfeed.incoming.intake import Verdict, Want
@@ -16,7 +14,9 @@ from forebay.outfeed.incoming.routing import Routing
 from forebay.outfeed.incoming.rules import PeerRules
 from forebay.outfeed.masterfeed import Masterfeed
 from forebay.outfeed.token import message_key
-from storerooms import content, message_id, opened, wire
+from support.common.eventually import eventually
+from support.common.fakeclock import FakeClock, settle
+from support.outfeed.storerooms import content, message_id, opened, wire
 
 ACCEPTED, DUPLICATE, NO_PEER, REJECTED = Verdict
 

@@ -4,15 +4,15 @@ from dataclasses import replace
 
 import pytest
 
-from fakeclock import settle
 from forebay.outfeed.incoming.intake import Verdict
 from forebay.outfeed.peers import Peers
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.storeroom import UNAUDITED
 from forebay.runtime.errors import NotFoundError
 from forebay.spill import Change, SpillFullError
-from manifests import peer_options
-from onepeer import IDLE
+from support.common.fakeclock import settle
+from support.common.manifests import peer_options
+from support.outfeed.onepeer import IDLE
 
 
 def names(house):

@@ -5,7 +5,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from fakeclock import FakeClock, settle
 from forebay.msgstore import StoreFailedError
 from forebay.outfeed import service as module
 from forebay.outfeed.configuration import Surroundings
@@ -18,10 +17,11 @@ from forebay.runtime.secret import Secret
 from forebay.runtime.tasks import Supervisor
 from forebay.spill import SpillSettingsError, SpillUnavailableError
 from forebay.spill.address import parse_url
-from manifests import NAMESPACE, outfeed, peerfeed, spill
-from memoryspool import MemoryRedis, MemorySpill
-from onepeer import IDLE
-from storerooms import content
+from support.common.fakeclock import FakeClock, settle
+from support.common.manifests import NAMESPACE, outfeed, peerfeed, spill
+from support.outfeed.onepeer import IDLE
+from support.outfeed.storerooms import content
+from support.spill.memoryspool import MemoryRedis, MemorySpill
 
 PORT = {"nntp": {"port": 1190}}
 

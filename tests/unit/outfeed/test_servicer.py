@@ -4,8 +4,6 @@ import asyncio
 
 import pytest
 
-from eventually import eventually
-from fakeclock import FakeClock, settle
 from forebay.outfeed.errors import IntakeFullError
 from forebay.outfeed.incoming.intake import Judged, Verdict
 from forebay.outfeed.peering.peer import PAUSED_BY_CALL
@@ -19,9 +17,11 @@ from forebay.runtime.errors import (
     ResourceExhaustedError,
     UnavailableError,
 )
-from manifests import peer_options
-from onepeer import IDLE
-from storerooms import content
+from support.common.eventually import eventually
+from support.common.fakeclock import FakeClock, settle
+from support.common.manifests import peer_options
+from support.outfeed.onepeer import IDLE
+from support.outfeed.storerooms import content
 
 ACCEPTED, DUPLICATE, NO_PEER, REJECTED = (Judged(verdict) for verdict in Verdict)
 

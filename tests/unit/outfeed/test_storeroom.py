@@ -2,12 +2,12 @@
 
 import pytest
 
-from fakeclock import FakeClock
 from forebay.feedlog.logsegment import LogRecord
 from forebay.msgstore import DiskFullError, Put
 from forebay.outfeed.storeroom import UNAUDITED
 from forebay.outfeed.token import Token, message_key
-from storerooms import message_id, opened, wire
+from support.common.fakeclock import FakeClock
+from support.outfeed.storerooms import message_id, opened, wire
 
 NAMES = ("a", "b")
 KEYS = [message_key(message_id(name)) for name in NAMES]

@@ -1,10 +1,10 @@
 """A switch with a fake clock, and what its outlets hold."""
 
-from fakeclock import FakeClock
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.registry import Entry
 from forebay.router.settings import OutletLimits, RouterSettings
 from forebay.router.switch import Switch
+from support.common.fakeclock import FakeClock
 
 LIMITS = OutletLimits(high=100, low=50, response=60)
 

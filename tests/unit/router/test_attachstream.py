@@ -4,11 +4,11 @@ import asyncio
 
 import pytest
 
-from fakeclock import settle
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.attachstream import AttachStream
 from forebay.router.outlet import BURDEN, MOST_RECEIPTS
 from forebay.router.processes import Processes
+from support.common.fakeclock import settle
 from unit.router.switches import make_switch, parcel
 
 PARCELS = pb.AttachRequest(freight=pb.Freight(parcels=[parcel("nobody@x")] * 1000))

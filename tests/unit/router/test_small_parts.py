@@ -2,7 +2,6 @@
 
 import pytest
 
-from fakeclock import FakeClock
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router import alarmboard, traces
 from forebay.router.alarmboard import AlarmBoard
@@ -13,6 +12,7 @@ from forebay.router.registry import Entry, Registry
 from forebay.router.settings import NameRule, RouterSettings
 from forebay.router.traces import Trace, Traces
 from forebay.runtime import NotFoundError
+from support.common.fakeclock import FakeClock
 from unit.router.switches import LIMITS, parcel, receipt, signal
 
 

@@ -4,8 +4,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fakeclock import FakeClock
 from forebay.runtime import Backoff, BackoffSettings
+from support.common.fakeclock import FakeClock
 
 
 def backoff(clock, jitter=0.0, first=1.0, longest=60.0):

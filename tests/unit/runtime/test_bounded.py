@@ -2,8 +2,8 @@ import asyncio
 
 import pytest
 
-from fakeclock import settle
 from forebay.runtime import ByteBudget, ResourceExhaustedError
+from support.common.fakeclock import settle
 
 
 async def test_what_fits_is_taken_at_once_and_given_back():

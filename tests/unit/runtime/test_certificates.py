@@ -1,8 +1,8 @@
 import pytest
 from cryptography import x509
 
-from authority import Authority, mount
 from forebay.runtime import CertificateError, CertificateFolder
+from support.common.authority import Authority, mount
 
 AUTHORITY = Authority()
 NAME = x509.DNSName("localhost")

@@ -3,8 +3,8 @@ import time
 
 import pytest
 
-from fakeclock import FakeClock, settle
 from forebay.runtime import SystemClock
+from support.common.fakeclock import FakeClock, settle
 
 
 async def test_the_system_clock_is_the_machines():

@@ -2,9 +2,9 @@ import asyncio
 
 import pytest
 
-from fakeclock import settle
 from forebay.runtime import ConfigDocument, FieldViolation, ResourceResult
 from forebay.runtime.configuration import Configuration
+from support.common.fakeclock import settle
 
 
 class Target:

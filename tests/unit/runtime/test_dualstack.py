@@ -5,7 +5,7 @@ import socket
 import pytest
 
 from forebay.runtime.dualstack import EVERYWHERE, dualstack_socket
-from ports import free_port, loopbacks
+from support.common.ports import free_port, loopbacks
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "0.0.0.0", "::1", "localhost"])

@@ -3,8 +3,8 @@ from random import Random
 
 import pytest
 
-from fakeclock import FakeClock, settle
 from forebay.runtime import BackoffSettings, Lease, LeaseError, LeaseSettings
+from support.common.fakeclock import FakeClock, settle
 
 SETTINGS = LeaseSettings(seconds=15, retry=BackoffSettings(1, 5, 0))
 

@@ -2,9 +2,9 @@ import asyncio
 
 import pytest
 
-from eventually import eventually
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.opening import opening_of
+from support.common.eventually import eventually
 
 
 def stopping():

@@ -4,8 +4,8 @@ from random import Random
 import pytest
 from structlog.testing import capture_logs
 
-from fakeclock import FakeClock, settle
 from forebay.runtime import BackoffSettings, Supervisor, TaskCrashedError
+from support.common.fakeclock import FakeClock, settle
 
 
 async def boom():

@@ -1,5 +1,5 @@
 from forebay_spark.columns import COLUMNS, Columns, Origin
-from spillcontents import token
+from support.spill.contents import token
 
 TOKEN = token("a", seq=3, arrival=1700000000007, tries=2)
 IDS, ENTRIES = [b"1700000000009-0", b"1700000000009-1"], [TOKEN, b"rubbish"]

@@ -8,9 +8,9 @@ from hypothesis import strategies as st
 from forebay.outfeed.token import decode
 from forebay_spark.compaction import Compacted, Rules, compact
 from forebay_spark.times import times_of
-from spillcontents import token
-from spilloracle import expected
-from spillstrategies import EPOCH, TIMES, segments
+from support.spill.contents import token
+from support.spill.oracle import expected
+from support.spill.strategies import EPOCH, TIMES, segments
 
 OLDEST = st.none() | st.integers(EPOCH, EPOCH + TIMES)
 BYTES = st.none() | st.integers(1, 2000)

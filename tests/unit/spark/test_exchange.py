@@ -9,8 +9,8 @@ from forebay_spark.exchange import SAMPLES, Place, bounds_of, frozen, ordered, r
 from forebay_spark.judgement import ARROW, judged
 from forebay_spark.times import times_of
 from forebay_spark.tokens import message_id
-from spillcontents import Contents
-from spillstrategies import contents
+from support.spill.contents import Contents
+from support.spill.strategies import contents
 
 PARTS = pa.schema({"kind": pa.string(), "appended": pa.int64(), "entry": pa.binary(), "place": pa.int64()})
 TASKS = st.integers(1, 5)

@@ -9,9 +9,9 @@ from forebay.outfeed.token import decode
 from forebay_spark.compaction import Rules
 from forebay_spark.judgement import ARROW, cut, judged
 from forebay_spark.times import times_of
-from spillcontents import Contents
-from spilloracle import expected
-from spillstrategies import EPOCH, TIMES, contents
+from support.spill.contents import Contents
+from support.spill.oracle import expected
+from support.spill.strategies import EPOCH, TIMES, contents
 
 PARTS = pa.schema({"kind": pa.string(), "appended": pa.int64(), "entry": pa.binary(), "place": pa.int64()})
 

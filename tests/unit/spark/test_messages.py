@@ -5,8 +5,6 @@ from pathlib import Path
 import pytest
 from google_crc32c import value
 
-from datafolders import flip, message_files, opened, place_of
-from feedlogs import key
 from forebay.msgstore import FormatError
 from forebay.msgstore.disk import RealDisk
 from forebay.msgstore.queueindex import QueueIndex
@@ -19,6 +17,8 @@ from forebay_spark.sources.messagequeues import QueueEntries
 from forebay_spark.sources.messagereferences import FeedReferences
 from forebay_spark.sources.messages import Table
 from forebay_spark.sources.messagesnapshot import MessageSnapshot
+from support.outfeed.feedlogs import key
+from support.spark.datafolders import flip, message_files, opened, place_of
 
 
 def rows(table: Table, parts: int = 1) -> list[dict]:

@@ -7,10 +7,10 @@ from forebay.spill.keys import Kind
 from forebay_spark.compaction import Rules
 from forebay_spark.owners import ATTEMPTS, Work, compact_owner, compact_owners
 from forebay_spark.place import SpillPlace
-from memorycompactor import MemoryCompactor
-from spillcontents import Contents, token
-from spilloracle import expected
-from spillstrategies import EPOCH, contents
+from support.spill.contents import Contents, token
+from support.spill.memorycompactor import MemoryCompactor
+from support.spill.oracle import expected
+from support.spill.strategies import EPOCH, contents
 
 PLACE = SpillPlace("outfeed", "uid", "redis://127.0.0.1")
 WORK = Work(PLACE, Rules(), 1000)

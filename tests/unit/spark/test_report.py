@@ -10,7 +10,7 @@ from forebay_spark.report import plots
 from forebay_spark.report.numbers import exact, octets, share, short
 from forebay_spark.report.page import render, render_empty
 from forebay_spark.report.summary import PeerTotal, Refusal, Summary, Waiting
-from reports import summary
+from support.spark.reports import summary
 
 DAY = date(2025, 11, 22)
 MORNING = datetime(2025, 11, 22, tzinfo=UTC)

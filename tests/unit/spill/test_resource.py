@@ -7,7 +7,7 @@ from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldError
 from forebay.runtime.secret import Secret
 from forebay.spill.resource import url_of
-from manifests import NAMESPACE, spill
+from support.common.manifests import NAMESPACE, spill
 
 FROM_SECRET = {"urlFrom": {"secretRef": {"name": "redis", "key": "url"}}}
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from fakeclock import FakeClock
 from forebay.store.alarms import PressureAlarms
+from support.common.fakeclock import FakeClock
 
 
 @pytest.fixture

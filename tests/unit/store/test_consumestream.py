@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
-from fakeclock import settle
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError, UnavailableError
 from forebay.store.consumestream import ConsumeStream
+from support.common.fakeclock import settle
 
 from .streams import Reader, Requests
 

@@ -4,11 +4,11 @@ import asyncio
 
 import pytest
 
-from fakeclock import settle
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError, UnavailableError
 from forebay.store import publishstream
 from forebay.store.publishstream import PublishStream
+from support.common.fakeclock import settle
 
 from .streams import Reader, Requests
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from announcerserver import AnnouncerServer
-from torrents import make_torrent
+from support.announcer.server import AnnouncerServer
+from support.announcer.torrents import make_torrent
 
 
 @pytest.fixture

@@ -4,11 +4,11 @@ import shutil
 
 import pytest
 
-from conftest import missing
-from eventually import eventually
-from ports import free_port
-from processes import Running
-from torrents import add, session
+from support.announcer.torrents import add, session
+from support.common.eventually import eventually
+from support.common.ports import free_port
+from support.common.prerequisites import missing
+from support.common.processes import Running
 
 
 @pytest.mark.parametrize("scheme", ["http", "udp"])

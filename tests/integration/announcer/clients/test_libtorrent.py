@@ -4,12 +4,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from announcing import get
-from conftest import missing, peer_script
-from eventually import eventually
-from peers import opentracker
-from peers.opentracker import run_opentracker
-from torrents import add, session
+from support.announcer.announcing import get
+from support.announcer.torrents import add, session
+from support.common.eventually import eventually
+from support.common.prerequisites import missing
+from support.peers import opentracker
+from support.peers.opentracker import run_opentracker
 
 
 def fetched(folder, torrent):
@@ -42,7 +42,7 @@ async def test_a_session_finds_one_that_only_an_upstream_tracker_knows(server, t
         missing(reason)
     made = torrent(server.url())
     into = tmp_path / "fetched"
-    with run_opentracker(peer_script("opentracker.sh"), [made.info_hash]) as (port, _):
+    with run_opentracker([made.info_hash]) as (port, _):
         upstream = f"{scheme}://127.0.0.1:{port}/announce"
         server.forwarder("upstream", upstream)
         await server.apply()

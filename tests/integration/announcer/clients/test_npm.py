@@ -2,11 +2,11 @@
 
 import pytest
 
-from announcing import announce, octets
-from conftest import missing
-from eventually import eventually
-from peers import npmtracker
-from peers.npmtracker import npm_announce, run_npm_tracker
+from support.announcer.announcing import announce, octets
+from support.common.eventually import eventually
+from support.common.prerequisites import missing
+from support.peers import npmtracker
+from support.peers.npmtracker import npm_announce, run_npm_tracker
 
 
 @pytest.fixture(autouse=True)

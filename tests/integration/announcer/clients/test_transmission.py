@@ -5,10 +5,10 @@ import shutil
 
 import pytest
 
-from conftest import missing
-from eventually import eventually
-from ports import free_port
-from processes import Running
+from support.common.eventually import eventually
+from support.common.ports import free_port
+from support.common.prerequisites import missing
+from support.common.processes import Running
 
 
 @pytest.mark.parametrize("scheme", ["http", "udp"])

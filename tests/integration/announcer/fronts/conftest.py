@@ -6,7 +6,6 @@ from ipaddress import ip_network
 import pytest
 import uvloop
 
-from fakeclock import FakeClock
 from forebay.announcer.fronts.httpfront import HttpFront, HttpLimits
 from forebay.announcer.fronts.httpsite import HttpSite
 from forebay.announcer.fronts.proxies import TrustedProxies
@@ -14,7 +13,8 @@ from forebay.announcer.fronts.udpdesk import UdpDesk
 from forebay.announcer.fronts.udpfront import UdpFront
 from forebay.announcer.wire.connectionid import ConnectionIds
 from forebay.runtime import Address
-from swarms import desk
+from support.announcer.swarms import desk
+from support.common.fakeclock import FakeClock
 
 
 def pytest_asyncio_loop_factories(item):

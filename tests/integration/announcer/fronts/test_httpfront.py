@@ -2,14 +2,14 @@ import asyncio
 
 import pytest
 
-from eventually import eventually
 from forebay.announcer.fronts.httpfront import HttpFront, HttpLimits
 from forebay.announcer.fronts.proxies import TrustedProxies
 from forebay.announcer.wire.bencode import decode
 from forebay.runtime import Address, AddressError
-from httpclient import parse
-from openfiles import open_files
-from swarms import NOW, announce, split
+from support.announcer.swarms import NOW, announce, split
+from support.common.eventually import eventually
+from support.common.httpclient import parse
+from support.common.openfiles import open_files
 
 QUERY = "info_hash=torrent.............&left=5"
 

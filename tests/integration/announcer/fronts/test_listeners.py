@@ -6,13 +6,13 @@ from contextlib import suppress
 
 import pytest
 
-from eventually import eventually
-from fakeclock import settle
 from forebay.announcer.fronts.httpfront import HttpLimits
 from forebay.announcer.fronts.listeners import AGAIN, Listeners, Places
 from forebay.announcer.fronts.proxies import TrustedProxies
 from forebay.runtime import Address
-from ports import free_port
+from support.common.eventually import eventually
+from support.common.fakeclock import settle
+from support.common.ports import free_port
 
 TERMS = (TrustedProxies([]), HttpLimits(most_connections=10, idle=60.0))
 

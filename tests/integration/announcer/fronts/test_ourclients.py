@@ -7,7 +7,7 @@ from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
 from forebay.announcer.forwarding.outcome import Answer, Failure
 from forebay.announcer.upstream.httpupstream import HttpUpstream
 from forebay.announcer.upstream.udpupstream import UdpUpstream
-from swarms import announce
+from support.announcer.swarms import announce
 
 
 @pytest.fixture(params=["http", "udp"])

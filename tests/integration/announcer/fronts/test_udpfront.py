@@ -3,10 +3,10 @@ from struct import pack, unpack
 
 import pytest
 
-from eventually import eventually
 from forebay.announcer.fronts.udpfront import UdpFront
 from forebay.runtime import Address, AddressError
-from swarms import octets, split
+from support.announcer.swarms import octets, split
+from support.common.eventually import eventually
 
 V4, V6 = 4, 16
 

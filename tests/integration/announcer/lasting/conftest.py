@@ -4,8 +4,8 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from keptjobs import RealSleep
-from peers.valkey import Valkey, run_valkey
+from support.announcer.keptjobs import RealSleep
+from support.peers.valkey import Valkey, run_valkey
 
 
 @pytest.fixture

@@ -2,11 +2,11 @@
 
 import pytest
 
-from eventually import eventually
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.outcome import Cause
-from forwardings import ANSWER, failure, spec
-from keptjobs import life, loaded, name
+from support.announcer.forwardings import ANSWER, failure, spec
+from support.announcer.keptjobs import life, loaded, name
+from support.common.eventually import eventually
 
 
 async def start(alive):

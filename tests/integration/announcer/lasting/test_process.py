@@ -6,10 +6,10 @@ from contextlib import suppress
 
 import pytest
 
-from announcerprocess import HastyAnnouncer
-from eventually import eventually
-from peers.valkey import Valkey
-from trackers import GOOD, HttpTracker, Reply, failed
+from support.announcer.announcerprocess import HastyAnnouncer
+from support.announcer.trackers import GOOD, HttpTracker, Reply, failed
+from support.common.eventually import eventually
+from support.peers.valkey import Valkey
 
 WORKERS = 4
 NO_LIMITS = {"rateLimitThreshold": 100, "rateLimitBurst": 1_000_000, "throttleTop": 0}

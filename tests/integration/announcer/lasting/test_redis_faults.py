@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
-from eventually import eventually
-from forwardings import ANSWER, failure
-from keptjobs import Life, connected, life, loaded
-from peers.valkey import new_valkey
+from support.announcer.forwardings import ANSWER, failure
+from support.announcer.keptjobs import Life, connected, life, loaded
+from support.common.eventually import eventually
+from support.peers.valkey import new_valkey
 
 JOBS = "forebay:{announcer/uid/jobs}:"
 

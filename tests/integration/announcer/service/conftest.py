@@ -2,9 +2,9 @@
 
 import pytest
 
-from announcerserver import AnnouncerServer
-from peers.valkey import run_valkey
-from trackers import HttpTracker, UdpTracker
+from support.announcer.server import AnnouncerServer
+from support.announcer.trackers import HttpTracker, UdpTracker
+from support.peers.valkey import run_valkey
 
 
 @pytest.fixture

@@ -6,9 +6,9 @@ import struct
 
 import pytest
 
-from announcing import announce, get, octets, told
-from eventually import eventually
 from forebay.runtime import InvalidArgumentError, UnavailableError
+from support.announcer.announcing import announce, get, octets, told
+from support.common.eventually import eventually
 
 
 @pytest.fixture

@@ -4,12 +4,12 @@ import socket
 
 import pytest
 
-from announcing import announce, octets
-from eventually import eventually
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from forebay.runtime import FailedPreconditionError, NotFoundError
-from ports import free_port
-from trackers import V4
+from support.announcer.announcing import announce, octets
+from support.announcer.trackers import V4
+from support.common.eventually import eventually
+from support.common.ports import free_port
 
 
 @pytest.fixture

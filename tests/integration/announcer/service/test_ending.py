@@ -5,9 +5,9 @@ import signal
 
 import pytest
 
-from announcing import announce
-from eventually import eventually
-from trackers import HttpTracker
+from support.announcer.announcing import announce
+from support.announcer.trackers import HttpTracker
+from support.common.eventually import eventually
 
 
 async def trouble(server):

@@ -6,8 +6,8 @@ import aiohttp
 import pytest
 from yarl import URL
 
-from announcing import announce, octets
-from eventually import eventually
+from support.announcer.announcing import announce, octets
+from support.common.eventually import eventually
 
 KEY = "0123456789abcdef"
 

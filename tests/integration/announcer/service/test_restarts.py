@@ -2,10 +2,10 @@
 
 import pytest
 
-from announcing import announce
-from eventually import eventually
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
-from trackers import GOOD, Reply
+from support.announcer.announcing import announce
+from support.announcer.trackers import GOOD, Reply
+from support.common.eventually import eventually
 
 
 async def scheduled(server):

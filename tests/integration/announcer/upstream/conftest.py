@@ -8,7 +8,7 @@ import uvloop
 from forebay.announcer.upstream.httpupstream import HttpUpstream
 from forebay.announcer.upstream.udpupstream import UdpUpstream
 from forebay.runtime import SystemClock
-from trackers import HttpTracker, UdpTracker
+from support.announcer.trackers import HttpTracker, UdpTracker
 
 
 def pytest_asyncio_loop_factories(item):

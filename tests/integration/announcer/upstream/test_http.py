@@ -9,15 +9,15 @@ from ipaddress import ip_address
 import pytest
 from cryptography.x509 import IPAddress
 
-from authority import Authority
-from eventually import eventually
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.outcome import Answer, Cause, Failure
 from forebay.announcer.upstream.httpupstream import HttpUpstream
 from forebay.runtime import SystemClock
-from forwardings import announce, octets, spec
-from ports import free_port, loopbacks
-from trackers import V4, V6, HttpTracker, Reply, bencode
+from support.announcer.forwardings import announce, octets, spec
+from support.announcer.trackers import V4, V6, HttpTracker, Reply, bencode
+from support.common.authority import Authority
+from support.common.eventually import eventually
+from support.common.ports import free_port, loopbacks
 
 GOOD = Answer(900.0, V4, b"", 3, 4)
 

@@ -5,12 +5,12 @@ import ssl
 
 import pytest
 
-from eventually import eventually
 from forebay.announcer.errors import HttpError
 from forebay.announcer.upstream import httppool
 from forebay.announcer.upstream.httppool import HttpPool, Origin
 from forebay.announcer.upstream.httprequest import address_of, get_request
-from trackers import Reply, bencode
+from support.announcer.trackers import Reply, bencode
+from support.common.eventually import eventually
 
 
 @pytest.fixture

@@ -2,13 +2,13 @@
 
 import pytest
 
-from conftest import missing, peer_script
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.outcome import Answer, Cause
 from forebay.announcer.upstream.upstreams import Upstreams
 from forebay.runtime import SystemClock
-from forwardings import announce, octets, spec
-from peers.opentracker import lacking, run_opentracker
+from support.announcer.forwardings import announce, octets, spec
+from support.common.prerequisites import missing
+from support.peers.opentracker import lacking, run_opentracker
 
 UNKNOWN = "unknown"
 
@@ -19,7 +19,7 @@ def opentracker():
     if reason := lacking():
         missing(reason)
     torrents = [octets(f"{scheme}-{test}") for scheme in ("http", "udp") for test in ("peers", "stop", "seed")]
-    with run_opentracker(peer_script("opentracker.sh"), torrents) as (port, _):
+    with run_opentracker(torrents) as (port, _):
         yield port
 
 

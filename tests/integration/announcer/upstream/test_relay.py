@@ -4,7 +4,6 @@ import asyncio
 from contextlib import asynccontextmanager
 from random import Random
 
-from eventually import eventually
 from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.forwarderstate import Condition
 from forebay.announcer.forwarding.outcome import Cause
@@ -13,10 +12,11 @@ from forebay.announcer.forwarding.relay import Relay
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from forebay.announcer.upstream.upstreams import Upstreams
 from forebay.runtime import SystemClock
-from forwardings import announce, spec
-from openfiles import open_files
-from ports import free_port
-from trackers import HttpTracker, told
+from support.announcer.forwardings import announce, spec
+from support.announcer.trackers import HttpTracker, told
+from support.common.eventually import eventually
+from support.common.openfiles import open_files
+from support.common.ports import free_port
 
 
 class Site:

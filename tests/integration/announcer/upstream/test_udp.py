@@ -5,15 +5,15 @@ import struct
 
 import pytest
 
-from eventually import eventually
-from fakeclock import FakeClock
 from forebay.announcer.forwarding.outcome import Answer, Cause, Failure
 from forebay.announcer.upstream.udpchannel import CONNECTION_LIFE
 from forebay.announcer.upstream.udpupstream import CHANNEL_LIFE, UdpUpstream
-from forwardings import announce, spec
-from openfiles import open_files
-from ports import free_port, loopbacks
-from trackers import V4, V6, UdpTracker
+from support.announcer.forwardings import announce, spec
+from support.announcer.trackers import V4, V6, UdpTracker
+from support.common.eventually import eventually
+from support.common.fakeclock import FakeClock
+from support.common.openfiles import open_files
+from support.common.ports import free_port, loopbacks
 
 GOOD = Answer(900.0, V4, b"", 3, 4)
 NO_ID = Failure(Cause.FAILURE_REASON, "unknown connection id")

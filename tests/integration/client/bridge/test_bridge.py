@@ -7,11 +7,11 @@ from contextlib import AsyncExitStack, asynccontextmanager, suppress
 import pytest
 import zenoh
 
-from eventually import eventually
 from forebay.client.bridge import Bridge, BridgeSettings, ZenohSettings
 from forebay.client.conduit import ConduitNodeSettings, Node
-from ports import free_port
-from zenohprogram import ALONE, program
+from support.common.eventually import eventually
+from support.common.ports import free_port
+from support.conduit.zenohprogram import ALONE, program
 
 WITHIN = 20.0
 

@@ -4,9 +4,9 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from conduitserver import ConduitServer
 from forebay.client.conduit import ConduitNodeSettings, Node
-from peers.valkey import run_valkey
+from support.conduit.server import ConduitServer
+from support.peers.valkey import run_valkey
 
 
 @pytest.fixture

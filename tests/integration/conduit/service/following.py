@@ -1,6 +1,6 @@
 """Waiting for what a service tells."""
 
-from eventually import eventually
+from support.common.eventually import eventually
 
 
 def numbered(count, first=0):

@@ -5,10 +5,10 @@ import asyncio
 import pytest
 from structlog.testing import capture_logs
 
-from eventually import eventually
 from forebay.conduit.clients.attachments import Quota
 from forebay.runtime import InvalidArgumentError, ResourceExhaustedError
 from integration.conduit.service.following import peers
+from support.common.eventually import eventually
 
 
 @pytest.fixture

@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
-from eventually import eventually
 from forebay.client.conduitservice import Published
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from integration.conduit.service.following import collect, declared, numbered, peers, subscribed
+from support.common.eventually import eventually
 
 URI = "/plant/press/force"
 KEYS = {"old": "an old key of 16 octets at least", "new": "a new key of 16 octets at least"}

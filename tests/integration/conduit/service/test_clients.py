@@ -7,7 +7,6 @@ import sys
 import pytest
 from grpc.aio import AioRpcError
 
-from eventually import eventually
 from forebay.conduit.clients.attachments import Quota
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime import (
@@ -19,6 +18,7 @@ from forebay.runtime import (
     UnavailableError,
 )
 from integration.conduit.service.following import collect, declared, numbered, peers, subscribed
+from support.common.eventually import eventually
 
 URI = "/plant/press/force"
 PROGRAM = """

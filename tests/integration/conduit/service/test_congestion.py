@@ -4,13 +4,13 @@ import asyncio
 
 import pytest
 
-from eventually import eventually
 from forebay.client.conduitservice import Published
 from forebay.conduit.clients.attachments import Quota
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime import ResourceExhaustedError
 from integration.conduit.service.following import collect, declared, numbered, subscribed
+from support.common.eventually import eventually
 
 URI = "/plant/press/force"
 SMALL = [{"window": {"samples": 8}}]

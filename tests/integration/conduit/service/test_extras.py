@@ -2,9 +2,9 @@
 
 import pytest
 
-from eventually import eventually
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from integration.conduit.service.following import collect, declared, numbered, peers, subscribed
+from support.common.eventually import eventually
 
 URI = "/plant/press/force"
 LARGE = bytes(range(256)) * 4096

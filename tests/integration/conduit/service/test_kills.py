@@ -5,12 +5,12 @@ import time
 
 import pytest
 
-from conduitprocess import ConduitProcess
-from eventually import eventually
 from forebay.client.conduitservice import ConduitClient
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime import UnavailableError
 from integration.conduit.service.following import collect, numbered
+from support.common.eventually import eventually
+from support.programs.conduitprocess import ConduitProcess
 
 URI = "/plant/press/force"
 

@@ -2,11 +2,11 @@
 
 import time
 
-from eventually import eventually
 from forebay.conduit.core.wire.declarations import SubscriptionMode
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from integration.conduit.service.following import declared, peers
-from lossyproxy import LossyProxy
+from support.common.eventually import eventually
+from support.common.lossyproxy import LossyProxy
 
 URI = "/plant/press/force"
 

@@ -5,12 +5,12 @@ import time
 
 import pytest
 
-from eventually import eventually
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime import InvalidArgumentError, NotFoundError, UnimplementedError
 from integration.conduit.service.following import collect, peers, subscribed
-from ports import free_port
+from support.common.eventually import eventually
+from support.common.ports import free_port
 
 CHANGES = {
     pb.PEER_CHANGE_CONNECTED: "connected",

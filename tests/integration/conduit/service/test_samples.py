@@ -2,10 +2,10 @@
 
 import asyncio
 
-from eventually import eventually
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from integration.conduit.service.following import collect, declared, numbered, peers, subscribed
-from lossyproxy import LossyProxy
+from support.common.eventually import eventually
+from support.common.lossyproxy import LossyProxy
 
 URI = "/plant/press/force"
 

@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
-from eventually import eventually
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from integration.conduit.service.following import collect, declared, numbered
+from support.common.eventually import eventually
 
 URI = "/plant/press/force"
 SMALL = [{"window": {"samples": 8}}]

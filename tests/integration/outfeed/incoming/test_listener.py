@@ -7,13 +7,13 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 import pytest
 import uvloop
 
-from articles import Article
-from eventually import eventually
 from forebay.outfeed.errors import IntakeFullError
 from forebay.outfeed.incoming.feeder import PENDING_OCTETS, ListenerSettings
 from forebay.outfeed.incoming.intake import Judged, Verdict, Want
 from forebay.outfeed.incoming.listener import Listener
-from nntp import NntpSender
+from support.common.eventually import eventually
+from support.outfeed.articles import Article
+from support.outfeed.nntp import NntpSender
 
 new_event_loop = uvloop.new_event_loop
 

@@ -7,9 +7,9 @@ from asyncio.subprocess import PIPE
 from contextlib import suppress
 from pathlib import Path
 
-from feedlogs import key, opened, record, replayed
 from forebay.msgstore.disk import RealDisk
 from forebay.outfeed.log.feedlog import FeedLog
+from support.outfeed.feedlogs import key, opened, record, replayed
 
 TESTS = Path(__file__).parents[3]
 
@@ -60,7 +60,13 @@ async def test_a_killed_process_loses_nothing_that_was_confirmed(tmp_path, scale
     chance = random.Random(11)
     for _ in range(4 * scale):
         process = await asyncio.create_subprocess_exec(
-            sys.executable, "-m", "feedlogprocess", str(tmp_path), str(len(numbers) + 100_000), cwd=TESTS, stdout=PIPE
+            sys.executable,
+            "-m",
+            "support.programs.feedlogprocess",
+            str(tmp_path),
+            str(len(numbers) + 100_000),
+            cwd=TESTS,
+            stdout=PIPE,
         )
         assert process.stdout
         for _ in range(chance.randrange(3, 60)):

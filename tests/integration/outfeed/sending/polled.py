@@ -3,9 +3,9 @@
 import asyncio
 import contextlib
 
-from eventually import eventually
 from forebay.outfeed.sending.connection import Connection
 from forebay.outfeed.sending.connectionsettings import ConnectionSettings
+from support.common.eventually import eventually
 
 
 @contextlib.asynccontextmanager

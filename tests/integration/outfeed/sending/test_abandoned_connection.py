@@ -8,10 +8,10 @@ import socket
 import pytest
 import uvloop
 
-from eventually import eventually
 from forebay.outfeed.sending.connection import Connection, Phase
 from forebay.outfeed.sending.connectionsettings import ConnectionSettings
-from recordingfeed import RecordingFeed
+from support.common.eventually import eventually
+from support.outfeed.recordingfeed import RecordingFeed
 
 new_event_loop = uvloop.new_event_loop
 """The loop that the services use; with a socket of our own it closes the descriptor of an aborted transport itself."""

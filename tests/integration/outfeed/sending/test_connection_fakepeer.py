@@ -7,12 +7,12 @@ from collections import Counter
 import pytest
 import uvloop
 
-from eventually import eventually
 from forebay.outfeed.sending.connection import Connection
 from forebay.outfeed.sending.connectionsettings import ConnectionSettings
 from forebay.outfeed.sending.feed import Outcome
-from ports import free_port
-from recordingfeed import RecordingFeed, tokens
+from support.common.eventually import eventually
+from support.common.ports import free_port
+from support.outfeed.recordingfeed import RecordingFeed, tokens
 
 from .polled import ended, polled, settled
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from articles import without_path
 from forebay.outfeed.sending.feed import Outcome
-from recordingfeed import RecordingFeed, article, tokens
+from support.outfeed.articles import without_path
+from support.outfeed.recordingfeed import RecordingFeed, article, tokens
 
 from .polled import ended, polled, settled
 

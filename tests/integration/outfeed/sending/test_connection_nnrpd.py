@@ -5,14 +5,14 @@ import ipaddress
 import pytest
 from cryptography import x509
 
-from authority import Authority
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.login import Login
 from forebay.outfeed.sending.peertls import TlsSettings
 from forebay.runtime.secret import Secret
-from peers.nnrpd import PASSWORD, USER, Nnrpd
-from ports import free_port
-from recordingfeed import RecordingFeed, article, tokens
+from support.common.authority import Authority
+from support.common.ports import free_port
+from support.outfeed.recordingfeed import RecordingFeed, article, tokens
+from support.peers.nnrpd import PASSWORD, USER, Nnrpd
 
 from .polled import polled, settled
 

@@ -8,13 +8,13 @@ from contextlib import suppress
 import pytest
 from cryptography import x509
 
-from authority import Authority
-from eventually import eventually
 from forebay.outfeed.sending.ending import Cause
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.peertls import TlsSettings, context_of
-from peers.recordingpeer import RecordingPeer
-from recordingfeed import RecordingFeed, article, tokens
+from support.common.authority import Authority
+from support.common.eventually import eventually
+from support.outfeed.recordingfeed import RecordingFeed, article, tokens
+from support.peers.recordingpeer import RecordingPeer
 
 from .polled import ended, polled, settled
 

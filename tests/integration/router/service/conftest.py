@@ -2,8 +2,8 @@
 
 import pytest
 
-from peers.valkey import run_valkey
-from routerserver import RouterServer
+from support.peers.valkey import run_valkey
+from support.router.server import RouterServer
 
 
 @pytest.fixture

@@ -2,12 +2,12 @@
 
 import pytest
 
-from eventually import eventually
 from forebay.client.router import RegistrationError
 from forebay.runtime import SettingsError, UnavailableError
-from ports import free_port
-from routerserver import KEY, RouterServer
-from threads import Inbox
+from support.common.eventually import eventually
+from support.common.ports import free_port
+from support.router.server import KEY, RouterServer
+from support.router.threads import Inbox
 
 
 @pytest.fixture

@@ -1,6 +1,6 @@
 """The Spill of a router, as its manifests have it."""
 
-from eventually import eventually
+from support.common.eventually import eventually
 
 
 async def test_a_spill_that_is_away_is_a_degradation_and_the_router_is_ready(make_router, valkey):

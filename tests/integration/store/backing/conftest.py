@@ -2,8 +2,8 @@
 
 import pytest
 
-from powerloss import PowerLossDisk
-from storequeues import QueueSite
+from support.common.powerloss import PowerLossDisk
+from support.store.queues import QueueSite
 
 
 @pytest.fixture

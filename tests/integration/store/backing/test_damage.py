@@ -6,9 +6,9 @@ and the last ten are embedded in the journal.
 
 import pytest
 
-from backingqueues import contents, deliveries, fetch
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE
-from storequeues import arrivals, content, numbers
+from support.store.backingqueues import contents, deliveries, fetch
+from support.store.queues import arrivals, content, numbers
 
 ALL = set(range(30))
 SIZE = 100

@@ -2,11 +2,11 @@
 
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
-import deepqueue
+from support.common.environment import TESTS
+from support.programs import deepqueue
 
 COUNT = 500_000
 """At the size for every day; ten times as many at the full size."""
@@ -19,9 +19,8 @@ SMALL_LIMIT = 64 << 10
 
 @pytest.mark.parametrize("kind", ["embedded", "stored"])
 def test_memory_stays_within_its_limit(tmp_path, scale, kind):
-    path = str(Path(deepqueue.__file__).parent)
-    command = [sys.executable, deepqueue.__file__, tmp_path, str(COUNT * scale), kind]
-    done = subprocess.run(command, capture_output=True, text=True, check=False, env={"PYTHONPATH": path})
+    command = [sys.executable, "-m", deepqueue.__name__, tmp_path, str(COUNT * scale), kind]
+    done = subprocess.run(command, capture_output=True, text=True, check=False, cwd=TESTS)
     assert done.returncode == 0, done.stderr
     grown = [int(figure) for figure in done.stdout.split()]
     assert max(grown) < (LIMIT if scale > 1 else SMALL_LIMIT), grown

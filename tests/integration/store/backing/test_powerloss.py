@@ -5,11 +5,11 @@ from contextlib import suppress
 
 import pytest
 
-from backingqueues import contents, fetch
 from forebay.msgstore import MessageStoreError
 from forebay.store.backing.run import spans_of
-from powerloss import PowerLossDisk
-from storequeues import QueueSite, arrivals, content, numbers
+from support.common.powerloss import PowerLossDisk
+from support.store.backingqueues import contents, fetch
+from support.store.queues import QueueSite, arrivals, content, numbers
 
 SEEDS = (None, 1)
 """How the unsynced fares: it is lost, or left in some shape by chance."""

@@ -2,9 +2,9 @@
 
 import pytest
 
-from fakeclock import FakeClock
 from forebay.msgstore import RealDisk
-from storehub import Queues
+from support.common.fakeclock import FakeClock
+from support.store.hub import Queues
 
 
 @pytest.fixture

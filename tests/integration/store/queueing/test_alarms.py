@@ -5,8 +5,8 @@ import pytest
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.store.alarms import PressureAlarms
 from forebay.store.queueing import hub as hub_module
-from powerloss import PowerLossDisk
-from storehub import CONFIRMED, Queues, Source, Tap, message, queue
+from support.common.powerloss import PowerLossDisk
+from support.store.hub import CONFIRMED, Queues, Source, Tap, message, queue
 
 MEBIBYTE = 1 << 20
 

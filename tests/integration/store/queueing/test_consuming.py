@@ -6,7 +6,7 @@ import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError, NotFoundError
-from storehub import ACK, CONFIRMED, REJECT, REQUEUE, Source, Tap, message, queue
+from support.store.hub import ACK, CONFIRMED, REJECT, REQUEUE, Source, Tap, message, queue
 
 
 def numbered(count, first=0):

@@ -5,7 +5,7 @@ import pytest
 from forebay.msgstore import StoreFailedError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import UnavailableError
-from storehub import CONFIRMED, REFUSED, REJECT, Source, Tap, message, queue, restart_quickly
+from support.store.hub import CONFIRMED, REFUSED, REJECT, Source, Tap, message, queue, restart_quickly
 
 
 class Fault(Exception):  # noqa: N818 - what happens, not what it is

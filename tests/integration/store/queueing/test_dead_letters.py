@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from storehub import CONFIRMED, REFUSED, REJECT, REQUEUE, Tap, queue
+from support.store.hub import CONFIRMED, REFUSED, REJECT, REQUEUE, Tap, queue
 
 REJECTED, EXPIRED, MAXLEN, DELIVERY_LIMIT = (
     pb.DEATH_REASON_REJECTED,

@@ -1,6 +1,6 @@
 """Messages of a named publisher are taken once by each queue."""
 
-from storehub import CONFIRMED, DUPLICATE, REFUSED, Source, message, queue
+from support.store.hub import CONFIRMED, DUPLICATE, REFUSED, Source, message, queue
 
 
 def numbered(first, count, address="q"):

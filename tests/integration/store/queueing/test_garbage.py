@@ -2,7 +2,7 @@
 
 import random
 
-from storehub import CONFIRMED, Source, Tap, message, queue
+from support.store.hub import CONFIRMED, Source, Tap, message, queue
 
 FILE = 16 << 20
 SIZE = 120_000

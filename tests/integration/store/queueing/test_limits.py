@@ -2,7 +2,7 @@
 
 import pytest
 
-from storehub import ACK, CONFIRMED, REFUSED, REQUEUE, Source, Tap, message, queue
+from support.store.hub import ACK, CONFIRMED, REFUSED, REQUEUE, Source, Tap, message, queue
 
 REJECT_PUBLISH = {"overflow": "reject-publish"}
 SIZE = 1000

@@ -5,8 +5,8 @@ import random
 
 import pytest
 
-from powerloss import PowerLossDisk
-from storehub import ACK, CONFIRMED, REJECT, Queues, Source, Tap, message, queue
+from support.common.powerloss import PowerLossDisk
+from support.store.hub import ACK, CONFIRMED, REJECT, Queues, Source, Tap, message, queue
 
 SPECS = (queue("q", bindings=("a",)), queue("other", bindings=("a",)))
 BATCH = 8

@@ -5,8 +5,8 @@ import random
 import pytest
 
 from forebay.msgstore import DiskFullError
-from powerloss import PowerLossDisk
-from storehub import CONFIRMED, Queues, Source, Tap, message, queue
+from support.common.powerloss import PowerLossDisk
+from support.store.hub import CONFIRMED, Queues, Source, Tap, message, queue
 
 
 async def test_a_restart_keeps_order_counts_and_marks(queues):

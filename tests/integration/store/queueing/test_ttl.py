@@ -2,7 +2,7 @@
 
 import pytest
 
-from storehub import CONFIRMED, Source, Tap, message, queue
+from support.store.hub import CONFIRMED, Source, Tap, message, queue
 
 
 async def send(queues, *messages):

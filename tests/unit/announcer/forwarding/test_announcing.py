@@ -6,7 +6,7 @@ from forebay.announcer.forwarding.eligibility import REMEMBERED
 from forebay.announcer.forwarding.outcome import Answer, Cause
 from forebay.announcer.forwarding.refusal import Refusal, Why
 from forebay.announcer.forwarding.settings import ForwardingSettings
-from forwardings import Driven, announce, failure, octets, spec
+from support.announcer.forwardings import Driven, announce, failure, octets, spec
 
 
 def names(driven):

@@ -7,7 +7,7 @@ import pytest
 from forebay.announcer.forwarding.eligibility import REMEMBERED, Eligibility
 from forebay.announcer.forwarding.forwarderstate import ForwarderState
 from forebay.announcer.forwarding.outcome import Cause
-from forwardings import spec
+from support.announcer.forwardings import spec
 
 HASH = b"h" * 20
 A, B = ForwarderState(spec("a"), 0, lambda: None), ForwarderState(spec("b"), 5, lambda: None)

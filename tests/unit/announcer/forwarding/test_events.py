@@ -4,7 +4,7 @@ import pytest
 
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.outcome import Cause
-from forwardings import Driven, failure
+from support.announcer.forwardings import Driven, failure
 
 
 def told(forwarders=1, **settings):

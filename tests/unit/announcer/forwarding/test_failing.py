@@ -6,7 +6,7 @@ import pytest
 
 from forebay.announcer.forwarding.forwarderstate import Condition
 from forebay.announcer.forwarding.outcome import Cause
-from forwardings import Driven, failure, octets, spec
+from support.announcer.forwardings import Driven, failure, octets, spec
 
 
 def failed_for_good(driven, torrent, outcome=None):

@@ -7,7 +7,7 @@ import pytest
 from forebay.announcer.forwarding.failurepolicy import NOTHING_OWN, Decision, OwnPolicy, Step, decide
 from forebay.announcer.forwarding.outcome import Cause
 from forebay.announcer.forwarding.settings import ForwardingSettings
-from forwardings import failure
+from support.announcer.forwardings import failure
 
 SETTINGS = ForwardingSettings()
 TRANSIENT = [

@@ -5,7 +5,7 @@ import pytest
 from forebay.announcer.forwarding.forwarders import Forwarders
 from forebay.announcer.forwarding.forwarderstate import Condition, ForwarderState
 from forebay.announcer.forwarding.outcome import Cause
-from forwardings import spec
+from support.announcer.forwardings import spec
 
 
 def configured(*specs):

@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from conftest import SHARED, missing
 from forebay.announcer.errors import ForwardersFileError
 from forebay.announcer.forwarding.forwardersfile import read_forwarders
 from forebay.api.v1alpha1.metadata import LABEL
+from support.common.environment import DATA
 
 
 def specs(text):
@@ -131,36 +131,33 @@ def test_errors_name_the_entry_and_the_remedy(text, message):
 
 
 def sample(name):
-    path = SHARED / "inputs" / "forwarders" / name
-    if not path.is_file():
-        missing(f"needs inputs/forwarders/{name} in the folder that FOREBAY_SHARED names")
-    return path.read_text()
+    return (DATA / "inputs" / "forwarders" / name).read_text()
 
 
-def test_a_real_template():
-    text = sample("01-template.forwarders.yml")
+def test_entries_for_one_host_get_distinct_names():
+    text = sample("one-host.yml")
     assert names(text) == [
-        "tracker.example.com",
-        "tracker.example.com-2",
-        "tracker.example.com-3",
-        "tracker.example.com-4",
-        "my-tracker",
+        "weir.example",
+        "weir.example-2",
+        "weir.example-3",
+        "weir.example-4",
+        "spare",
     ]
-    assert specs(text)[3]["externalIp"] == "203.0.113.42"
+    assert specs(text)[3]["externalIp"] == "203.0.113.9"
     assert specs(text)[3]["url"] == specs(text)[4]["url"]
 
 
-def test_a_real_sample():
-    read = specs(sample("02-readme-sample.forwarders.yml"))
+def test_addresses_and_host_headers():
+    read = specs(sample("addresses.yml"))
     assert [spec["url"] for spec in read] == [
-        "http://192.0.2.4:8080/announce",
-        "http://198.51.100.8:8080/announce",
-        "http://198.51.100.8:8080/announce",
-        "http://10.0.0.1:8080/announce",
+        "http://192.0.2.10/announce",
+        "http://192.0.2.20:81/announce",
+        "http://192.0.2.20:81/announce",
+        "http://192.0.2.30/announce",
     ]
-    assert [spec.get("externalIp") for spec in read] == [None, None, "10.0.0.15", None]
-    assert read[3]["hostHeader"] == "retracker.local"
+    assert [spec.get("externalIp") for spec in read] == [None, None, "198.51.100.7", None]
+    assert read[3]["hostHeader"] == "lock.example"
 
 
-def test_a_real_file_of_comments_alone():
-    assert specs(sample("03-comments-only.forwarders.yml")) == []
+def test_a_file_of_comments_alone():
+    assert specs(sample("comments.yml")) == []

@@ -4,7 +4,7 @@ import pytest
 
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.jobqueue import JobQueue
-from forwardings import announce
+from support.announcer.forwardings import announce
 
 
 def job(torrent, forwarder="one", **fields):

@@ -6,7 +6,7 @@ from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.outcome import Answer, Cause
 from forebay.announcer.forwarding.refusal import Refusal, Why
-from forwardings import ANSWER, Driven, announce, failure, octets
+from support.announcer.forwardings import ANSWER, Driven, announce, failure, octets
 
 
 class Record:

@@ -3,7 +3,7 @@
 from forebay.announcer.forwarding.forwarderstate import Condition
 from forebay.announcer.forwarding.outcome import Answer, Cause
 from forebay.announcer.forwarding.status import Counters, ScheduledJob
-from forwardings import Driven, failure, octets
+from support.announcer.forwardings import Driven, failure, octets
 
 
 def test_an_empty_queue():

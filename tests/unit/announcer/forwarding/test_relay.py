@@ -6,8 +6,6 @@ from random import Random
 
 import pytest
 
-from eventually import eventually
-from fakeclock import FakeClock, settle
 from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.outcome import Cause
@@ -15,7 +13,9 @@ from forebay.announcer.forwarding.overview import forwarder_statuses
 from forebay.announcer.forwarding.relay import Relay
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from forebay.announcer.forwarding.watcher import Nobody
-from forwardings import ANSWER, announce, failure, octets, spec
+from support.announcer.forwardings import ANSWER, announce, failure, octets, spec
+from support.common.eventually import eventually
+from support.common.fakeclock import FakeClock, settle
 
 
 class Upstream:

@@ -6,7 +6,7 @@ from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.dispatcher import STALE
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.outcome import Cause
-from forwardings import Driven, announce, failure, octets
+from support.announcer.forwardings import Driven, announce, failure, octets
 
 
 def asks_again(minutes):

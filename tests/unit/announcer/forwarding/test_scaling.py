@@ -6,7 +6,7 @@ from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.jobqueue import JobQueue
 from forebay.announcer.forwarding.scaling import Scaling
 from forebay.announcer.forwarding.settings import ForwardingSettings
-from forwardings import announce
+from support.announcer.forwardings import announce
 
 
 def filled(jobs):

@@ -4,7 +4,7 @@ from random import Random
 
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.schedule import Schedule
-from forwardings import announce
+from support.announcer.forwardings import announce
 
 
 def job(torrent="torrent", forwarder="one", at=10.0, peer="peer"):

@@ -6,7 +6,7 @@ from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.jobqueue import JobQueue
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from forebay.announcer.forwarding.throttle import quota
-from forwardings import announce
+from support.announcer.forwardings import announce
 
 
 def share(eligible, fill=0, **settings):

@@ -12,8 +12,8 @@ from forebay.announcer.fronts.httpsite import HttpSite
 from forebay.announcer.fronts.proxies import TrustedProxies
 from forebay.announcer.wire.addresses import packed
 from forebay.announcer.wire.bencode import decode
-from httpclient import parse
-from swarms import NOW, V6, announce, desk, endpoint, octets, split
+from support.announcer.swarms import NOW, V6, announce, desk, endpoint, octets, split
+from support.common.httpclient import parse
 
 HERE = packed("192.0.2.7")
 PROXY = packed("10.0.0.1")

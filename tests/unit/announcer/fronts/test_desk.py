@@ -5,7 +5,7 @@ from forebay.announcer.announce import Event
 from forebay.announcer.errors import RefusedError
 from forebay.announcer.forwarding.refusal import Refusal, Why
 from forebay.announcer.swarms.figures import NOBODY
-from swarms import NOW, announce, desk, octets
+from support.announcer.swarms import NOW, announce, desk, octets
 
 
 class Forwarder:

@@ -6,7 +6,6 @@ from http import HTTPStatus
 
 import pytest
 
-from fakeclock import FakeClock
 from forebay.announcer.forwarding.outcome import Answer, Cause
 from forebay.announcer.forwarding.overview import forwarder_statuses
 from forebay.announcer.fronts.stats import MOST_FORWARDERS, Moment, figures
@@ -14,8 +13,9 @@ from forebay.announcer.fronts.statspage import REFRESH, StatsPage
 from forebay.announcer.fronts.tally import Tally
 from forebay.announcer.swarms.outside import News
 from forebay.api.v1alpha1 import AnnouncerSpec
-from forwardings import Driven, failure, octets, spec
-from swarms import announce, endpoint, swarm_table
+from support.announcer.forwardings import Driven, failure, octets, spec
+from support.announcer.swarms import announce, endpoint, swarm_table
+from support.common.fakeclock import FakeClock
 
 KEY = "0123456789abcdef"
 RETRACKERS_KEYS = {

@@ -10,7 +10,7 @@ from forebay.announcer.fronts.udpdesk import UdpDesk
 from forebay.announcer.swarms.outside import News
 from forebay.announcer.wire.addresses import packed
 from forebay.announcer.wire.connectionid import ConnectionIds
-from swarms import NOW, V4, V6, address, announce, desk, endpoint, octets, split
+from support.announcer.swarms import NOW, V4, V6, address, announce, desk, endpoint, octets, split
 
 HERE, HERE6 = packed("192.0.2.7"), packed("2001:db8::7")
 IDS = ConnectionIds(bytes(32))

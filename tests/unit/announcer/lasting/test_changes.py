@@ -2,7 +2,7 @@
 
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.lasting.changes import Changes
-from forwardings import announce
+from support.announcer.forwardings import announce
 
 
 def job(torrent="torrent", made=1.0):

@@ -6,7 +6,7 @@ import pytest
 
 from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
 from forebay.announcer.lasting.digest import SIZE, digest_of
-from forwardings import spec
+from support.announcer.forwardings import spec
 
 OTHERS = {"name": "other", "url": "udp://other.example:80", "host": "other.example", "ip": "192.0.2.1", "timeout": 5.0}
 

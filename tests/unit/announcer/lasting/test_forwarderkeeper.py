@@ -6,15 +6,15 @@ from random import Random
 
 import pytest
 
-from eventually import eventually
-from fakeclock import FakeClock
 from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.forwarderstate import Condition
 from forebay.announcer.forwarding.outcome import Cause
 from forebay.announcer.forwarding.overview import forwarder_statuses
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from forebay.announcer.lasting.forwarderkeeper import NAME, ForwarderKeeper
-from forwardings import announce, failure, spec
+from support.announcer.forwardings import announce, failure, spec
+from support.common.eventually import eventually
+from support.common.fakeclock import FakeClock
 
 TWO = (spec("f0"), spec("f1"))
 

@@ -9,7 +9,7 @@ from hypothesis import strategies as some
 from forebay.announcer.announce import Announce, Event
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.lasting.jobcodec import Times, decode, due, encode, key_of
-from forwardings import announce, octets
+from support.announcer.forwardings import announce, octets
 
 DIGEST = b"12345678"
 NOW = Times(monotonic=1000.0, wall=1_700_000_000.0)

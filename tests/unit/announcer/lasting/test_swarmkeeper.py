@@ -9,14 +9,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as some
 
-from eventually import eventually
-from fakeclock import FakeClock
 from forebay.announcer.announce import Event
 from forebay.announcer.lasting.snapshotfile import DAMAGED, FRESH, NAME, SnapshotReader, SnapshotWriter
 from forebay.announcer.lasting.swarmkeeper import SwarmKeeper
 from forebay.announcer.swarms.snapshot import HEAD, pack_block, pack_swarm
-from powerloss import PowerLoss, PowerLossDisk
-from swarms import V6, announce, octets, swarm_table
+from support.announcer.swarms import V6, announce, octets, swarm_table
+from support.common.eventually import eventually
+from support.common.fakeclock import FakeClock
+from support.common.powerloss import PowerLoss, PowerLossDisk
 
 
 class Site:

@@ -3,7 +3,7 @@
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.lasting.waitinglist import WaitingList
-from forwardings import announce, octets
+from support.announcer.forwardings import announce, octets
 
 
 def job(torrent="torrent", event=Event.NONE, made=10.0):

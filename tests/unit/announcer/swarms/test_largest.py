@@ -4,7 +4,7 @@ from forebay.announcer.announce import Event
 from forebay.announcer.swarms import largest
 from forebay.announcer.swarms.largest import MOST, Largest
 from forebay.announcer.swarms.outside import News
-from swarms import announce, endpoint, octets, swarm_table
+from support.announcer.swarms import announce, endpoint, octets, swarm_table
 
 
 def filled(sizes):

@@ -3,7 +3,7 @@ from random import Random
 import pytest
 
 from forebay.announcer.swarms.outside import LIFETIME, MOST, News, Outside
-from swarms import NOW, V6, endpoint, split
+from support.announcer.swarms import NOW, V6, endpoint, split
 
 RANDOM = Random(0).random
 

@@ -10,7 +10,7 @@ from forebay.announcer.announce import Event
 from forebay.announcer.swarms.figures import Figures
 from forebay.announcer.swarms.outside import News
 from forebay.announcer.swarms.swarmtable import ROUND
-from swarms import NOW, V4, V6, announce, endpoint, octets, split, swarm_table
+from support.announcer.swarms import NOW, V4, V6, announce, endpoint, octets, split, swarm_table
 
 TORRENTS = st.sampled_from(["one", "two"])
 FAMILIES = st.sampled_from([V4, V6])

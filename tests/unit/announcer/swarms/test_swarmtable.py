@@ -5,7 +5,7 @@ from forebay.announcer.errors import TableFullError
 from forebay.announcer.swarms.figures import NOBODY, Candidate, Figures
 from forebay.announcer.swarms.outside import News
 from forebay.announcer.swarms.swarmtable import AT_ONCE, ROUND
-from swarms import NOW, V4, V6, announce, endpoint, octets, split, swarm_table
+from support.announcer.swarms import NOW, V4, V6, announce, endpoint, octets, split, swarm_table
 
 HASH = octets("torrent")
 

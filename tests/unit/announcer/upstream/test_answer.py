@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from forebay.announcer.forwarding.outcome import Answer, Cause, Failure
 from forebay.announcer.upstream.answer import plain, read_answer
-from trackers import bencode
+from support.announcer.trackers import bencode
 
 V4 = bytes([192, 0, 2, 1]) + b"\x1a\xe1"
 V6 = bytes.fromhex("20010db8000000000000000000000001") + b"\x1a\xe1"

@@ -6,7 +6,7 @@ import pytest
 
 from forebay.announcer.announce import Event
 from forebay.announcer.upstream.httprequest import address_of, announce_query, get_request
-from forwardings import announce, octets, spec
+from support.announcer.forwardings import announce, octets, spec
 
 URL = "http://tracker.example:8080/announce"
 

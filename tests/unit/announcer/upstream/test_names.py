@@ -5,9 +5,9 @@ import socket
 
 import pytest
 
-from eventually import eventually
 from forebay.announcer.upstream import names
 from forebay.announcer.upstream.names import Names
+from support.common.eventually import eventually
 
 FOUND = [(socket.AF_INET, socket.SOCK_STREAM, 6, "", ("192.0.2.1", 80))]
 

@@ -15,7 +15,7 @@ from forebay.announcer.upstream.udpmessages import (
     read_announced,
     read_error,
 )
-from forwardings import announce, octets, spec
+from support.announcer.forwardings import announce, octets, spec
 
 URL = "udp://tracker.example:6969"
 FIELDS = (

@@ -2,10 +2,10 @@
 
 import pytest
 
-from articles import Article
 from forebay.cli.channel.lines import Stored
 from forebay.cli.channel.newsspool import NewsSpool, content_of
 from forebay.cli.errors import ConfigurationError
+from support.outfeed.articles import Article
 
 ARTICLE = Article(b"<1@x>", b"Subject: dots\r\n\r\n.a\r\n..b\r\nlast\r\n")
 SM = """\

@@ -5,13 +5,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from fakeclock import settle
 from forebay.cli.channel.journal import Journal
 from forebay.cli.channel.lines import Stored
 from forebay.cli.channel.program import Channel
 from forebay.cli.errors import ConfigurationError, UndoneError
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime import ServiceError
+from support.common.fakeclock import settle
 
 FOREVER = 3600.0
 

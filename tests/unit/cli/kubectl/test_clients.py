@@ -1,9 +1,9 @@
 import pytest
 from cryptography.x509 import DNSName, UniformResourceIdentifier
 
-from authority import Authority
 from forebay.cli.kubectl.clients import clients, expiry, plain
 from forebay.cli.kubectl.errors import KubectlError
+from support.common.authority import Authority
 
 from .bodies import secret
 

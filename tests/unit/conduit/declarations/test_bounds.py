@@ -18,7 +18,7 @@ from forebay.conduit.core.wire.declarations import (
 from forebay.conduit.core.wire.extras import Extra, Extras
 from forebay.conduit.core.wire.messages import Data, WriteData
 from forebay.conduit.core.wire.ownmessages import Query
-from simnet import SimNet, numbered
+from support.conduit.simnet import SimNet, numbered
 
 from .programs import ALL_AGREED, Program, meet
 

@@ -5,7 +5,7 @@ import pytest
 from forebay.conduit.core.declarations.histories import History
 from forebay.conduit.core.declarations.settings import DeclarationSettings
 from forebay.conduit.core.wire.extras import Extra, Extras
-from simnet import SimNet, Weather, numbered
+from support.conduit.simnet import SimNet, Weather, numbered
 
 from .programs import Program, meet
 

@@ -4,7 +4,7 @@ import pytest
 
 from forebay.conduit.core.declarations.events import DeclarationChange, DeclarationKind
 from forebay.conduit.core.wire.extras import Extra, Extras
-from simnet import SimNet, Weather
+from support.conduit.simnet import SimNet, Weather
 
 from .programs import Program, meet
 

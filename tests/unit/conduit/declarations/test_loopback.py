@@ -7,7 +7,7 @@ from forebay.conduit.core.declarations.events import DeclarationKind
 from forebay.conduit.core.errors import WindowFullError
 from forebay.conduit.core.loopback import MOST_SAMPLES
 from forebay.conduit.core.wire.declarations import ResultStatus
-from simnet import SimNet, Weather, numbered
+from support.conduit.simnet import SimNet, Weather, numbered
 
 from .programs import Program, meet
 

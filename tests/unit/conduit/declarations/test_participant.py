@@ -14,7 +14,7 @@ from forebay.conduit.core.errors import (
 )
 from forebay.conduit.core.wire.declarations import Period, ResultStatus, SubscriptionMode
 from forebay.conduit.core.wire.extras import NO_EXTRAS
-from simnet import SimNet, Weather, numbered
+from support.conduit.simnet import SimNet, Weather, numbered
 
 from .programs import Program, meet
 

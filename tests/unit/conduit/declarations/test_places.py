@@ -11,7 +11,7 @@ from forebay.conduit.core.wire.declarations import (
     SubscriberDeclaration,
 )
 from forebay.conduit.core.wire.extras import NO_EXTRAS, unicast_property
-from simnet import SimNet, Weather
+from support.conduit.simnet import SimNet, Weather
 
 from .programs import Program, meet
 

@@ -4,10 +4,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from conftest import SCALE
 from forebay.conduit.core.declarations.quality import Told
 from forebay.conduit.core.wire.declarations import ResultStatus
-from simnet import SimNet, Weather
+from support.common.environment import SCALE
+from support.conduit.simnet import SimNet, Weather
 
 from .programs import Program, meet
 

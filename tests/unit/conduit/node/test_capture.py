@@ -11,7 +11,7 @@ from forebay.conduit.core.participant import Participant
 from forebay.conduit.core.session.settings import SessionSettings
 from forebay.conduit.core.settings import NodeSettings
 from forebay.conduit.core.wire.declarations import ResultStatus
-from simnet import GROUP, Recorder
+from support.conduit.simnet import GROUP, Recorder
 
 PUBLISHER = "ded2e47b41154fe0c4a6bd5c441159db"
 SUBSCRIBER = "2556d286b9d13a22369e99e67e750332"

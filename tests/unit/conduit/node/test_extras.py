@@ -2,7 +2,6 @@
 
 import pytest
 
-from conftest import SCALE
 from forebay.conduit.core.conduits.publisher import Congestion
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.errors import SampleTooLargeError, SettingError, WindowFullError
@@ -11,7 +10,8 @@ from forebay.conduit.core.settings import NodeSettings
 from forebay.conduit.core.wire.decoder import decode
 from forebay.conduit.core.wire.extras import Extra, Extras
 from forebay.conduit.core.wire.ownmessages import Fragment
-from simnet import GROUP, SimNet, Weather, numbered
+from support.common.environment import SCALE
+from support.conduit.simnet import GROUP, SimNet, Weather, numbered
 
 from .test_reliability import LOSSES, ROUGH, Near, meet, wanted
 

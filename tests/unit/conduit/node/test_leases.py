@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.conduit.core.wire import header
-from simnet import GROUP, SimNet, Weather
+from support.conduit.simnet import GROUP, SimNet, Weather
 
 RID = 3
 

@@ -9,7 +9,6 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from conftest import SCALE
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.errors import SampleTooLargeError
 from forebay.conduit.core.sealing import Authentication
@@ -18,7 +17,8 @@ from forebay.conduit.core.wire.extras import Extra, Extras, extras_property
 from forebay.conduit.core.wire.header import OWN_IDS
 from forebay.conduit.core.wire.messages import VERSION, Data, Declare, Open, Synch, WriteData
 from forebay.conduit.core.wire.ownmessages import Fragment
-from simnet import GROUP, SimNet, Weather, numbered
+from support.common.environment import SCALE
+from support.conduit.simnet import GROUP, SimNet, Weather, numbered
 
 from ..wire.test_malformed import fuzzed
 from .test_reliability import wanted

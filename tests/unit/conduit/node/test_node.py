@@ -15,7 +15,7 @@ from forebay.conduit.core.errors import (
 from forebay.conduit.core.session.settings import SessionSettings
 from forebay.conduit.core.settings import NodeSettings
 from forebay.conduit.core.wire import header
-from simnet import GROUP, SimNet, numbered
+from support.conduit.simnet import GROUP, SimNet, numbered
 
 RID, OTHER = 3, 4
 SMALL = ConduitSettings(window_samples=10, latency_budget=0.0)

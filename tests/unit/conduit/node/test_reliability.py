@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from conftest import SCALE
 from forebay.conduit.core.conduits.settings import ConduitSettings
-from simnet import GROUP, SimNet, Weather, numbered
+from support.common.environment import SCALE
+from support.conduit.simnet import GROUP, SimNet, Weather, numbered
 
 RID = 7
 LOSSES = [pytest.param(loss, id=f"{loss:.0%}") for loss in (0.0, 0.01, 0.1, 0.3)]

@@ -2,7 +2,6 @@
 
 import pytest
 
-from conftest import SCALE
 from forebay.conduit.core.sealing import Authentication
 from forebay.conduit.core.session.identity import SESSION
 from forebay.conduit.core.wire.declarations import SubscriberDeclaration, SubscriptionMode
@@ -10,7 +9,8 @@ from forebay.conduit.core.wire.encoder import encode
 from forebay.conduit.core.wire.extras import Extra, Extras, extras_property
 from forebay.conduit.core.wire.messages import VERSION, Close, Data, Declare, Open, Role, Synch
 from forebay.conduit.core.wire.ownmessages import Fragment
-from simnet import GROUP, SimNet, Weather, numbered
+from support.common.environment import SCALE
+from support.conduit.simnet import GROUP, SimNet, Weather, numbered
 
 RID = 3
 ROUGH = Weather(0.05, duplication=0.05, delay=(0.0002, 0.004))

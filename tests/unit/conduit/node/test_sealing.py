@@ -11,7 +11,7 @@ from forebay.conduit.core.wire.authentication import OVERHEAD
 from forebay.conduit.core.wire.encoder import encode
 from forebay.conduit.core.wire.extras import Extra, Extras
 from forebay.conduit.core.wire.messages import VERSION, Close, KeepAlive, Open
-from simnet import GROUP, SimNet, Weather, numbered
+from support.conduit.simnet import GROUP, SimNet, Weather, numbered
 
 from .test_reliability import LOSSES, ROUGH, wanted
 

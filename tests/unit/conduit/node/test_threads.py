@@ -7,7 +7,7 @@ import pytest
 
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.session.peer import PeerState
-from simnet import SimNet, numbered
+from support.conduit.simnet import SimNet, numbered
 
 RID, SLOW = 3, 4
 SMALL = ConduitSettings(window_samples=10, latency_budget=0.0)

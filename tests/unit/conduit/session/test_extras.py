@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.conduit.core.wire.extras import NO_EXTRAS, Extra, Extras
-from simnet import SimNet
+from support.conduit.simnet import SimNet
 
 QUERIES = Extras(Extra.QUERIES)
 BOTH = Extras(Extra.QUERIES | Extra.LIVELINESS)

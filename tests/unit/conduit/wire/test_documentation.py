@@ -4,10 +4,10 @@ import re
 
 import pytest
 
-from conftest import CHECKOUT
 from forebay.conduit.core.uri import matches
 from forebay.conduit.core.wire.decoder import decode
 from forebay.conduit.core.wire.framing import FrameBuffer
+from support.common.environment import CHECKOUT
 
 PAGE = (CHECKOUT / "docs" / "conduit-wire.md").read_text()
 NAMES = {

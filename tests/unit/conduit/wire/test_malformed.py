@@ -7,9 +7,9 @@ import tracemalloc
 
 import pytest
 
-from conftest import SCALE
 from forebay.conduit.core.wire.decoder import decode
 from forebay.conduit.core.wire.messages import Ping, Scout
+from support.common.environment import SCALE
 
 from .datagrams import ALL
 

@@ -3,8 +3,8 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from cryptography import x509
 
-from authority import Authority as Stranger
 from forebay_operator.certificates import Authority, combined, problem_of
+from support.common.authority import Authority as Stranger
 
 NAME = "hub-outfeed.news.svc"
 

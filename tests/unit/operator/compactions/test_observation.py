@@ -2,9 +2,9 @@ from datetime import timedelta
 
 import pytest
 
-from compactionobjects import NOW, ended, pod, run, spark_run, spark_settings
 from forebay_operator.compactions import State, Trigger, has_to_go, observed, vanished
 from forebay_operator.resources import spark_application, spark_job
+from support.kube.compactionobjects import NOW, ended, pod, run, spark_run, spark_settings
 
 FIGURES = '{"job": "compact-spill", "figures": {"entriesIn": 9}}'
 

@@ -3,9 +3,9 @@ from datetime import timedelta
 
 import pytest
 
-from compactionobjects import NOW, compaction, run
 from forebay_operator.compactions import Decision, Situation, State, Trigger, decide, schedule_of, superfluous
 from forebay_operator.compactions.planning import is_not_picked_up
+from support.kube.compactionobjects import NOW, compaction, run
 
 SECOND, MINUTE, HOUR = timedelta(seconds=1), timedelta(minutes=1), timedelta(hours=1)
 NIGHTLY = {"schedule": "0 3 * * *"}

@@ -2,8 +2,8 @@ import json
 
 import pytest
 
-from compactionobjects import ended, pod
 from forebay_operator.compactions.report import Report, report_of
+from support.kube.compactionobjects import ended, pod
 
 SAID = '{"job": "compact-spill", "figures": {"entriesIn": 9, "dropped": {"duplicate": 3}}}'
 FIGURES = {"entriesIn": 9, "dropped": {"duplicate": 3}}

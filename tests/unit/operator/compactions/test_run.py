@@ -1,7 +1,7 @@
 from datetime import timedelta
 
-from compactionobjects import NOW, run
 from forebay_operator.compactions import Run, State, newest_first
+from support.kube.compactionobjects import NOW, run
 
 
 def test_it_survives_the_status():

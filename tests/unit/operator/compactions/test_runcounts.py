@@ -2,8 +2,8 @@ from collections import Counter
 from datetime import timedelta
 from itertools import pairwise
 
-from compactionobjects import NOW, run
 from forebay_operator.compactions import RunCounts, State
+from support.kube.compactionobjects import NOW, run
 
 
 def noted(*steps) -> RunCounts:

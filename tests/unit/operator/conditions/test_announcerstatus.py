@@ -5,7 +5,7 @@ import pytest
 from forebay.api.v1alpha1.status import AnnouncerStatus, ForwarderStatus
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from forebay_operator.conditions import Fault, Workload, announcer_status, forwarder_status, transitions
-from manifests import announcer, forwarder
+from support.common.manifests import announcer, forwarder
 
 from .known import LATER, NOT_CONFIGURED, NOW, SILENT, after, brief, changed, result, said, view, workload
 

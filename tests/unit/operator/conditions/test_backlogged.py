@@ -1,6 +1,6 @@
 from forebay_operator.conditions import Verdict
 from forebay_operator.conditions.backlogged import KEEPS_UP, backlogged
-from manifests import peerfeed
+from support.common.manifests import peerfeed
 
 from .known import peer
 

@@ -2,9 +2,9 @@ from datetime import timedelta
 
 import pytest
 
-from compactionobjects import NOW, compaction, run
 from forebay_operator.compactions import State, schedule_of
 from forebay_operator.conditions import Fault, Progress, compaction_status, transitions
+from support.kube.compactionobjects import NOW, compaction, run
 from unit.operator.conditions.known import after, brief, said
 
 SCHEDULE = schedule_of("0 3 * * *", "UTC")

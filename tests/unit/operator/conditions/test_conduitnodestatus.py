@@ -3,7 +3,7 @@
 from forebay.api.v1alpha1.status import ConduitNodeStatus
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay_operator.conditions import Fault, conduitnode_status
-from manifests import conduitnode
+from support.common.manifests import conduitnode
 
 from .known import LATER, NOT_CONFIGURED, NOW, SILENT, after, brief, pod, result, view, workload
 

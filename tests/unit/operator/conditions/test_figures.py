@@ -2,7 +2,7 @@ import pytest
 
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay_operator.conditions.figures import backlog, peers_text, rounded
-from manifests import peerfeed
+from support.common.manifests import peerfeed
 
 from .known import SILENT, peer, view
 

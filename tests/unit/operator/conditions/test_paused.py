@@ -1,7 +1,7 @@
 import pytest
 
 from forebay_operator.conditions import is_paused, outfeed_status, paused_status
-from manifests import outfeed
+from support.common.manifests import outfeed
 
 from .known import LATER, NOW, STAMP, after, brief, changed, result, view, workload
 

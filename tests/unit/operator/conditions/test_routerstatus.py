@@ -5,7 +5,7 @@ import pytest
 from forebay.api.v1alpha1.status import RouterLinkStatus, RouterStatus
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay_operator.conditions import Fault, Workload, router_status, routerlink_status, transitions
-from manifests import router, routerlink
+from support.common.manifests import router, routerlink
 
 from .known import LATER, NOT_CONFIGURED, NOW, SILENT, after, brief, changed, pod, result, said, view, workload
 

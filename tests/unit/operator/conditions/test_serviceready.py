@@ -4,7 +4,7 @@ import pytest
 
 from forebay_operator.conditions import Fault, Workload
 from forebay_operator.conditions.serviceready import service_ready
-from manifests import outfeed, peerfeed, spill
+from support.common.manifests import outfeed, peerfeed, spill
 
 from .known import NOT_CONFIGURED, SILENT, changed, container, pod, result, view, workload
 

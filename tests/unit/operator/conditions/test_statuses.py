@@ -2,7 +2,7 @@
 
 from forebay.api.v1alpha1.status import OutfeedStatus, PeerfeedStatus, SpillStatus
 from forebay_operator.conditions import Fault, Workload, outfeed_status, peerfeed_status, spill_status
-from manifests import outfeed, peerfeed, spill
+from support.common.manifests import outfeed, peerfeed, spill
 
 from .known import LATER, NOW, SILENT, STAMP, after, brief, changed, peer, result, view, workload
 

@@ -3,7 +3,7 @@ from datetime import timedelta
 import pytest
 
 from forebay_operator.conditions import peerfeed_status, status_patch
-from manifests import peerfeed
+from support.common.manifests import peerfeed
 
 from .known import LATER, NOW, SILENT, after, peer, result, view
 

@@ -9,7 +9,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import Degradation
 from forebay_operator.conditions import Fault, Workload, store_status, storequeue_status, transitions
 from forebay_operator.conditions.storestatus import FIGURES
-from manifests import store, storequeue
+from support.common.manifests import store, storequeue
 
 from .known import LATER, NOT_CONFIGURED, NOW, SILENT, after, brief, changed, result, said, view, workload
 

@@ -15,7 +15,18 @@ from forebay_operator.configuration import (
     compose_store,
 )
 from forebay_operator.configuration.composition import LARGEST
-from manifests import announcer, conduitnode, forwarder, outfeed, peerfeed, router, routerlink, spill, store, storequeue
+from support.common.manifests import (
+    announcer,
+    conduitnode,
+    forwarder,
+    outfeed,
+    peerfeed,
+    router,
+    routerlink,
+    spill,
+    store,
+    storequeue,
+)
 
 AUTH = {"username": "us", "passwordFrom": {"secretRef": {"name": "login", "key": "password"}}}
 SPILL = spill()

@@ -2,7 +2,7 @@ from base64 import b64encode
 from unittest.mock import Mock
 
 from forebay_operator.configuration import secrets, secrets_of, texts_of
-from manifests import outfeed, peerfeed, spill
+from support.common.manifests import outfeed, peerfeed, spill
 
 AUTH = {"username": "us", "passwordFrom": {"secretRef": {"name": "login", "key": "password"}}}
 

@@ -5,11 +5,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from fakeclock import settle
 from forebay.pb.config.v1 import config_pb2
 from forebay.runtime.cutcalls import failed
 from forebay_operator.pods import podclient
 from forebay_operator.pods.podclient import PodClient
+from support.common.fakeclock import settle
 
 
 async def hang():

@@ -1,6 +1,6 @@
 import pytest
 
-from operatorworld import OperatorWorld, outfeed, peerfeed, spill
+from support.kube.operatorworld import OperatorWorld, outfeed, peerfeed, spill
 
 
 @pytest.fixture

@@ -3,13 +3,13 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from fakekube import FakeKube
 from forebay_operator.certificates import Authority
 from forebay_operator.errors import AuthorityError
 from forebay_operator.kube.kinds import SECRET
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.authorities import Authorities, authority_secret
 from forebay_operator.reconcile.secretstore import SecretStore, octets_of
+from support.kube.fakekube import FakeKube
 
 
 class Time:

@@ -3,7 +3,7 @@ import pytest
 from forebay_operator.errors import ConflictError
 from forebay_operator.kube.kinds import OUTFEED, SECRET
 from forebay_operator.resources import noted_clients
-from operatorworld import OperatorWorld, outfeed, spill
+from support.kube.operatorworld import OperatorWorld, outfeed, spill
 
 
 @pytest.fixture

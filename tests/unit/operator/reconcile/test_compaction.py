@@ -2,14 +2,14 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from compactionobjects import ended, pod
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay_operator.compactions import State
 from forebay_operator.errors import ConflictError, InvalidError, UnavailableError
 from forebay_operator.kube.kinds import COMPACTION, EVENT, JOB, POD, SPARK_APPLICATION, SPILL
 from forebay_operator.pods import PodView
 from forebay_operator.queue import Depth, Key
-from operatorworld import HUB, NAMESPACE, OperatorWorld, outfeed, resource, spill
+from support.kube.compactionobjects import ended, pod
+from support.kube.operatorworld import HUB, NAMESPACE, OperatorWorld, outfeed, resource, spill
 
 NIGHTLY = Key("Compaction", NAMESPACE, "nightly")
 ON_SPILL = {"job": "compact-spill", "targetRef": {"kind": "Spill", "name": "main"}}

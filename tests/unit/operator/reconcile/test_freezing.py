@@ -2,7 +2,7 @@ import pytest
 
 from forebay_operator.body import identity_of
 from forebay_operator.reconcile.freezing import frozen, frozen_children
-from operatorworld import peerfeed, spill
+from support.kube.operatorworld import peerfeed, spill
 
 PAUSED = {"forebay.dev/paused": "true"}
 TOLD = {"observedGeneration": 1}

@@ -17,7 +17,7 @@ from forebay_operator.kube.kinds import (
 from forebay_operator.queue import Key
 from forebay_operator.reconcile.dependents import Dependents
 from forebay_operator.reconcile.notices import Notices
-from operatorworld import (
+from support.kube.operatorworld import (
     CHAT,
     HUB,
     MAIN,

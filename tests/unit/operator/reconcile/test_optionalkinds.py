@@ -1,6 +1,6 @@
 from forebay_operator.errors import UnavailableError
 from forebay_operator.kube.kinds import SPARK_APPLICATION
-from operatorworld import OperatorWorld
+from support.kube.operatorworld import OperatorWorld
 
 
 async def test_what_comes_is_followed_and_what_goes_is_not():

@@ -13,8 +13,8 @@ from forebay_operator.kube.kinds import (
 )
 from forebay_operator.permissions import PERMISSIONS
 from forebay_operator.queue import Depth
-from operatorobjects import settings
-from operatorworld import HUB, OperatorWorld, auth, outfeed, peerfeed, resource, secret, spill, stored
+from support.kube.operatorobjects import settings
+from support.kube.operatorworld import HUB, OperatorWorld, auth, outfeed, peerfeed, resource, secret, spill, stored
 
 
 async def test_all_gets_ready(running):

@@ -11,7 +11,7 @@ from forebay_operator.kube.kinds import (
     SERVICE,
     SPILL,
 )
-from operatorworld import HUB, auth, outfeed, peerfeed, secret, spill, stored
+from support.kube.operatorworld import HUB, auth, outfeed, peerfeed, secret, spill, stored
 
 
 async def test_killed_between_the_secret_and_the_pods_the_next_pass_goes_on(running):

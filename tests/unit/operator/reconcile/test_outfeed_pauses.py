@@ -5,7 +5,7 @@ from forebay_operator.kube.kinds import (
     SERVICE,
     SPILL,
 )
-from operatorworld import auth, peerfeed, secret, spill, stored
+from support.kube.operatorworld import auth, peerfeed, secret, spill, stored
 
 
 async def test_a_paused_outfeed_is_left_alone(running):

@@ -1,12 +1,12 @@
 import pytest
 
-from fakekube import FakeKube
 from forebay_operator.errors import ConflictError, NameTakenError
 from forebay_operator.kube.kinds import SECRET
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.secretstore import SecretStore
-from operatorobjects import secrets
-from operatorworld import HUB
+from support.kube.fakekube import FakeKube
+from support.kube.operatorobjects import secrets
+from support.kube.operatorworld import HUB
 
 WANTED = secrets()[0]
 

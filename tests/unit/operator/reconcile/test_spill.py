@@ -4,7 +4,7 @@ from forebay_operator.errors import ForbiddenError
 from forebay_operator.kube.kinds import ANNOUNCER, JOB, OUTFEED, POD, SECRET, SPILL, STATEFUL_SET
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.secretstore import octets_of
-from operatorworld import HUB, MAIN, OperatorWorld, announcer, outfeed, spill
+from support.kube.operatorworld import HUB, MAIN, OperatorWorld, announcer, outfeed, spill
 
 
 @pytest.fixture

@@ -3,13 +3,13 @@ from datetime import UTC, datetime
 
 import pytest
 
-from fakekube import FakeKube
 from forebay_operator.conditions import Event
 from forebay_operator.errors import ForbiddenError, UnavailableError
 from forebay_operator.kube.kinds import EVENT, OUTFEED
 from forebay_operator.reconcile.eventbudget import MOST
 from forebay_operator.reconcile.statuses import BATCH, Statuses, event_body, event_name
-from operatorworld import outfeed
+from support.kube.fakekube import FakeKube
+from support.kube.operatorworld import outfeed
 
 NOW = datetime(2026, 11, 27, tzinfo=UTC)
 

@@ -1,10 +1,10 @@
 import pytest
 
-from fakekube import merged
 from forebay_operator.errors import ForbiddenError, PendingError
 from forebay_operator.kube.kinds import OUTFEED, STATEFUL_SET, VOLUME_CLAIM
 from forebay_operator.reconcile.storage import octets, storage_of
-from operatorworld import OperatorWorld, outfeed, spill
+from support.kube.fakekube import merged
+from support.kube.operatorworld import OperatorWorld, outfeed, spill
 
 
 @pytest.fixture

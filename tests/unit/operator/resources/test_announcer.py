@@ -1,7 +1,7 @@
 import pytest
 
 from forebay_operator.resources import announcer_leftovers
-from operatorobjects import announcer, container, objects_of_announcer, one, pod_spec, settings
+from support.kube.operatorobjects import announcer, container, objects_of_announcer, one, pod_spec, settings
 
 SECURED = {"namespaceSelector": {}}
 

@@ -1,7 +1,7 @@
 import pytest
 
 from forebay_operator.resources import conduitnode_leftovers
-from operatorobjects import (
+from support.kube.operatorobjects import (
     conduitnode,
     container,
     meeting_conduitnode,

@@ -6,7 +6,7 @@ from forebay.api.v1alpha1.conduitlisteners import ConduitListeners
 from forebay.api.v1alpha1.conduitnode import Authentication, ConduitLimits, ConduitNodeSpec, Scouting
 from forebay.conduit import specs
 from forebay_operator.resources import conduitnode as resources
-from operatorobjects import conduitnode
+from support.kube.operatorobjects import conduitnode
 
 SECTIONS = {
     "listeners": ConduitListeners,

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from operatorobjects import SECRETS, UID, everything, settings
+from support.kube.operatorobjects import SECRETS, UID, everything, settings
 
 POD_NAME = "statefulset.kubernetes.io/pod-name"
 LONGEST_NAME = "n" * 40

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from compactionobjects import compaction, spark_run, spark_settings
 from forebay_operator.resources import purge_job, spark_application, spark_job
-from operatorobjects import (
+from support.kube.compactionobjects import compaction, spark_run, spark_settings
+from support.kube.operatorobjects import (
     UID,
     feeding_outfeed,
     listening_router,

@@ -2,7 +2,7 @@ import pytest
 
 from forebay_operator.principals import OPERATOR
 from forebay_operator.resources import service_leftovers
-from operatorobjects import (
+from support.kube.operatorobjects import (
     container,
     feeding_outfeed,
     objects_of_outfeed,

@@ -1,8 +1,8 @@
 import pytest
 
-from compactionobjects import compaction, spark_run, spark_settings
 from forebay_operator.resources import purge_job, spark_application, spark_job
-from operatorobjects import (
+from support.kube.compactionobjects import compaction, spark_run, spark_settings
+from support.kube.operatorobjects import (
     UID,
     everything,
     feeding_outfeed,

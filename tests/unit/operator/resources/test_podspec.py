@@ -1,6 +1,6 @@
 import pytest
 
-from operatorobjects import container, objects_of_outfeed, objects_of_valkey, pod_spec, settings
+from support.kube.operatorobjects import container, objects_of_outfeed, objects_of_valkey, pod_spec, settings
 
 BUILDERS = {"service": objects_of_outfeed, "valkey": objects_of_valkey}
 

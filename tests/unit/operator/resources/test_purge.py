@@ -1,5 +1,5 @@
 from forebay_operator.resources import purge_job
-from operatorobjects import UID, container, given_spill, managed_spill, settings
+from support.kube.operatorobjects import UID, container, given_spill, managed_spill, settings
 
 
 def job(spill, uid=UID, kind="Outfeed"):

@@ -1,7 +1,7 @@
 import pytest
 
 from forebay_operator.resources import router_leftovers
-from operatorobjects import container, listening_router, objects_of_router, one, pod_spec, router, settings
+from support.kube.operatorobjects import container, listening_router, objects_of_router, one, pod_spec, router, settings
 
 SECURED = {"namespaceSelector": {}}
 

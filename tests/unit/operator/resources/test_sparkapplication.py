@@ -3,9 +3,9 @@ import re
 import pytest
 from kubeflow_spark_api.models.spark_v1beta2_spark_application import SparkV1beta2SparkApplication
 
-from compactionobjects import compaction, spark_run, spark_settings
 from forebay_operator.resources import spark_application
-from operatorobjects import PASSWORD, UID, given_spill, outfeed
+from support.kube.compactionobjects import compaction, spark_run, spark_settings
+from support.kube.operatorobjects import PASSWORD, UID, given_spill, outfeed
 
 JOBS = ("compact-spill", "compact-outcomes", "feed-report", "verify-messages")
 PARTS = ("driver", "executor")

@@ -1,6 +1,6 @@
-from compactionobjects import compaction, spark_run, spark_settings
 from forebay_operator.resources import spark_job
-from operatorobjects import container, pod_spec
+from support.kube.compactionobjects import compaction, spark_run, spark_settings
+from support.kube.operatorobjects import container, pod_spec
 
 
 def made(chosen=None, **spec):

@@ -1,6 +1,6 @@
 import pytest
 
-from operatorobjects import container, objects_of_store, one, pod_spec, settings, store
+from support.kube.operatorobjects import container, objects_of_store, one, pod_spec, settings, store
 
 SECURED = {"namespaceSelector": {}}
 

@@ -1,7 +1,7 @@
 import pytest
 
 from forebay_operator.resources import valkey_objects
-from operatorobjects import (
+from support.kube.operatorobjects import (
     container,
     given_spill,
     managed_spill,

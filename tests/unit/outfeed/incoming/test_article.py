@@ -1,17 +1,15 @@
 """Articles are checked, brought into wire form, and never rewritten."""
 
 import time
-from pathlib import Path
 
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from articles import stuff, unstuff
-from conftest import SHARED, missing
 from forebay.outfeed.errors import ArticleError
 from forebay.outfeed.incoming.article import Article, ArticleLimits, message_id_problem, parse
 from forebay.outfeed.token import message_key
+from support.outfeed.articles import stuff, unstuff
 
 LIMITS = ArticleLimits()
 HEADERS = {
@@ -205,44 +203,48 @@ def test_message_id_is_bad(bad):
     assert message_id_problem(bad) == "Message-ID has a syntax error"
 
 
-# What shared/inputs/README.md says of each, by our choices where it leaves one: bare CR, folds of white space and lines
-# over 998 octets pass, as they do through INN.
-EXPECTED = {
-    "01": "",
-    "02": "",
-    "03": "",
-    "04": "",
-    "05": "",
-    "06": "Message-ID is missing",
-    "07": "Subject is missing",
-    "08": "article is empty",
-    "09": "From is empty",
-    "10": "header Test has no space after its colon",
-    "11": "header Test has white space before its colon",
-    "12": "header Test has no space after its colon",
-    "13": "",
-    "14": "",
-    "15": "no blank line",
-    "16": "no headers",
-    "17": "NUL",
-    "18": "NUL",
-    "19": "From is missing",
-    "20": "bare LF",
-    "21": "terminating dot",
-    "22": "terminating dot",
+END = b".\r\n"
+HEAD = plain(b"").removesuffix(b"\r\n")
+# Bare CR, folds of white space and lines over 998 bytes pass, as they do through INN.
+UNUSUAL = {
+    "folded, with blanks at both ends": plain(Organization=b" \tThe mill\r\n by the weir "),
+    "tab in a crossposted subject": plain(Subject=b"High\twater", Newsgroups=b"a.b,c.d", Xref=b"other a.b:1 c.d:2"),
+    "bare CR and an empty fold": plain(b"one\rtwo\r\n", From=b"Some\rone\r\n \r\n <someone@forebay.example>"),
+    "odd and repeated names": with_line(b"X-^@#*+=: 1\r\nX-Twice: 1\r\nX-Twice: 2\r\nX-Late: \r\n value"),
+    "malformed Xref": plain(Xref=b"other a.b:-4 c.d:many :"),
+    "long header": plain(Summary=b"w" * 1001),
+    "long continuation": plain(Summary=b"w\r\n " + b"w" * 1001),
+    "long body line": plain(b"w" * 1001 + b"\r\n"),
+    "dots": b"..Dotted: name\r\n" + plain(b"..\r\n .\r\nlone\r.\r\n...\r\n"),
 }
+MALFORMED = [
+    (plain(Message_ID=None, Subject=b"a\rb") + END, "Message-ID is missing"),
+    (plain(Subject=None) + END, "Subject is missing"),
+    (b"\r\n" + END, "article is empty"),
+    (plain(From=b"") + END, "From is empty"),
+    (with_line(b"Level:high: yes") + END, "header Level has no space after its colon"),
+    (with_line(b"Level : high") + END, "header Level has white space before its colon"),
+    (with_line(b"Level:") + END, "header Level has no space after its colon"),
+    (HEAD + END, "no blank line"),
+    (b"\r\nOnly a body.\r\n" + END, "no headers"),
+    (plain(b"a\0b\r\n") + END, "NUL"),
+    (plain(Subject=b"a\0b") + END, "NUL"),
+    (b"..From: a@b.example\r\n" + plain(From=None) + END, "From is missing"),
+    (plain(Subject=b"Water\nFrom: forged@b.example") + END, "bare LF"),
+    (HEAD, "terminating dot"),
+    (HEAD[:-50], "terminating dot"),
+]
 
 
-@pytest.mark.parametrize("number", EXPECTED)
-def test_reads_the_articles_of_inn(number):
-    paths = list((SHARED / "inputs" / "articles").glob(f"{number}-*.wire"))
-    if not paths:
-        missing("needs inputs/articles in the folder that FOREBAY_SHARED names")
-    wire = Path(paths[0]).read_bytes()
-    if EXPECTED[number]:
-        assert EXPECTED[number] in reason(wire, wire=True)
-    else:
-        assert read(wire, wire=True).wire == wire
+@pytest.mark.parametrize("case", UNUSUAL)
+def test_unusual_wire_articles_pass_unchanged(case):
+    wire = UNUSUAL[case] + END
+    assert read(wire, wire=True).wire == wire
+
+
+@pytest.mark.parametrize(("wire", "expected"), MALFORMED, ids=[expected for _, expected in MALFORMED])
+def test_malformed_wire_articles_are_rejected_with_the_reason(wire, expected):
+    assert expected in reason(wire, wire=True)
 
 
 PIECES = st.sampled_from(

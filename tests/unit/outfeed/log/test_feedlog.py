@@ -2,13 +2,13 @@ import asyncio
 
 import pytest
 
-from feedlogs import SETTINGS, end, key, opened, record, records, replayed, token, tokens
 from forebay.feedlog.logsegment import SEGMENT_ENTRIES
 from forebay.msgstore.errors import DiskFullError, FormatError, StoreFailedError
 from forebay.outfeed.errors import LogFullError
 from forebay.outfeed.log import ownershipjournal
 from forebay.outfeed.log.feedlog import FeedLog, FeedLogSettings
-from powerloss import PowerLossDisk
+from support.common.powerloss import PowerLossDisk
+from support.outfeed.feedlogs import SETTINGS, end, key, opened, record, records, replayed, token, tokens
 
 
 @pytest.fixture

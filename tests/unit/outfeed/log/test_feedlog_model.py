@@ -8,9 +8,9 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
-from feedlogs import SETTINGS, end, key, message_id, record, replayed, token
 from forebay.outfeed.log.feedlog import FeedLog
-from powerloss import PowerLossDisk
+from support.common.powerloss import PowerLossDisk
+from support.outfeed.feedlogs import SETTINGS, end, key, message_id, record, replayed, token
 
 PEERS = 10
 

@@ -6,12 +6,12 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from feedlogs import SETTINGS, end, key, record, records, replayed, tokens
 from forebay.feedlog.logsegment import SEGMENT_ENTRIES
 from forebay.msgstore.errors import MessageStoreError
 from forebay.outfeed.log import ownershipjournal
 from forebay.outfeed.log.feedlog import FeedLog
-from powerloss import PowerLossDisk
+from support.common.powerloss import PowerLossDisk
+from support.outfeed.feedlogs import SETTINGS, end, key, record, records, replayed, tokens
 
 SECOND = SEGMENT_ENTRIES
 """Seq of the first article after the restart."""

@@ -3,13 +3,13 @@ import threading
 
 import pytest
 
-from eventually import eventually
-from fakeclock import FakeClock
-from feedlogs import tokens
 from forebay.outfeed.log.outcomefiles import OutcomeFiles, OutcomeLogSettings
 from forebay.outfeed.log.outcomelog import OutcomeLog
 from forebay.outfeed.token import Token
-from powerloss import PowerLossDisk
+from support.common.eventually import eventually
+from support.common.fakeclock import FakeClock
+from support.common.powerloss import PowerLossDisk
+from support.outfeed.feedlogs import tokens
 
 NOW = 1_700_000_000_000
 

@@ -3,7 +3,7 @@ import pytest
 from forebay.msgstore.errors import FormatError
 from forebay.outfeed.errors import OutfeedError
 from forebay.outfeed.log.peernumbers import MAX_PEERS, NAME, PeerNumbers
-from powerloss import PowerLossDisk
+from support.common.powerloss import PowerLossDisk
 
 
 def test_numbers_are_small_and_stable_over_a_power_loss():

@@ -1,8 +1,8 @@
 import pytest
 
-from feedlogs import records
 from forebay.feedlog.logsegment import Entry, encode, entries
 from forebay.outfeed.log.segmentindex import SegmentIndex
+from support.outfeed.feedlogs import records
 
 
 def decoded(data: bytes, start: int = 0) -> list[Entry]:

@@ -1,13 +1,11 @@
-"""Files of real servers, from the folder that FOREBAY_SHARED names."""
+"""Sample configuration files of INN."""
 
 from pathlib import Path
 
-from conftest import SHARED, missing
+from support.common.environment import DATA
 
 
-def real_file(kind: str, number: str) -> Path:
-    """The file of a kind (`innfeed`, `newsfeeds`) with a number."""
-    found = list((SHARED / "inputs" / kind).glob(f"{number}-*"))
-    if not found:
-        missing(f"needs inputs/{kind} in the folder that FOREBAY_SHARED names")
-    return found[0]
+def sample_file(kind: str, name: str) -> Path:
+    """Return a sample of a kind, `innfeed` or `newsfeeds`."""
+    [path] = (DATA / "inputs" / kind).glob(f"{name}.*")
+    return path

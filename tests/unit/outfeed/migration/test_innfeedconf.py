@@ -5,7 +5,7 @@ import pytest
 from forebay.outfeed.errors import MigrationError
 from forebay.outfeed.migration.innfeedconf import read_innfeed_conf
 
-from .inputs import real_file
+from .inputs import sample_file
 
 FILE = Path("etc/innfeed.conf")
 
@@ -18,50 +18,43 @@ def values(scope):
     return {key: setting.value for key, setting in scope.settings.items()}
 
 
-def of_real_server(number):
-    file = real_file("innfeed", number)
+def read_sample(sample):
+    file = sample_file("innfeed", sample)
     return read_innfeed_conf(file, file.read_text(), Path.read_text)
 
 
 def test_a_file_of_comments_has_no_setting_and_no_peer():
-    conf = of_real_server("05")
+    conf = read_sample("minimal")
     assert values(conf.top) == {}
     assert conf.peers == {}
 
 
 def test_a_file_of_global_values_has_no_peer():
-    conf = of_real_server("06")
+    conf = read_sample("globals")
     assert len(values(conf.top)) == 38
     assert conf.peers == {}
-    assert conf.top.find("backlog-factor").value == 1.1
-    assert conf.top.find("max-queue-size").value == 25
+    assert conf.top.find("backlog-factor").value == 1.25
+    assert conf.top.find("max-queue-size").value == 40
     assert conf.top.find("use-mmap").value is False
 
 
 @pytest.mark.parametrize(
     ("peer", "connections"),
-    [("peer22", 5), ("peer23", 10), ("data.peer23.example.com", 15), ("bb.peer23.example.com", 20)],
+    [("mill", 5), ("weir", 10), ("upper.river.example", 15), ("lower.river.example", 20)],
 )
 def test_a_peer_inherits_from_the_closest_scope(peer, connections):
-    assert of_real_server("07").peers[peer].find("max-connections").value == connections
+    assert read_sample("site").peers[peer].find("max-connections").value == connections
 
 
 def test_values_have_the_forms_of_c():
-    top = of_real_server("07").top
-    assert top.find("eg-string").value == "New\tconfig\tfile\n"
-    assert top.find("eg-simple-string").value == "A-no-quote-string"
-    assert top.find("eg-integer").value == 10
-    assert top.find("eg-boolean").value is True
-    assert top.find("eg-char").value == "a"
-    assert top.find("eg-ctrl-g").value == "\a"
-    lines = top.find("eg-long-string").value.split("\n")
-    assert [line.strip() for line in lines] == [
-        "A long string that goes",
-        "over multiple lines.  The",
-        "newline is kept in the",
-        "string except when quoted",
-        "with a backslash" + " " * 20 + "as here.",
-    ]
+    top = read_sample("site").top
+    assert top.find("x-escapes").value == "high\ttide\n"
+    assert top.find("x-word").value == "bare-word"
+    assert top.find("x-integer").value == 42
+    assert top.find("x-boolean").value is True
+    assert top.find("x-char").value == "w"
+    assert top.find("x-octal").value == "\a"
+    assert top.find("x-lines").value == "first\n  second,   continued"
 
 
 @pytest.mark.parametrize(

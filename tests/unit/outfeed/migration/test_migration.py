@@ -8,7 +8,7 @@ from forebay.api.v1alpha1 import Peerfeed
 from forebay.outfeed.errors import MigrationError
 from forebay.outfeed.migration.migration import INNFEED_CONF, NEWSFEEDS, kind_of, migrate
 
-from .inputs import real_file
+from .inputs import sample_file
 
 FUNNEL = "innfeed!:!*:Tc,Wnm*:/usr/lib/news/bin/innfeed\n"
 
@@ -41,16 +41,16 @@ def notes(migration):
     return [str(note) for note in migration.notes]
 
 
-def real(*kinds_and_numbers):
-    files = [real_file(kind, number) for kind, number in kinds_and_numbers]
+def migrate_samples(*samples):
+    files = [sample_file(kind, sample) for kind, sample in samples]
     return migrate([(file, file.read_text()) for file in files], "hub", Path.read_text)
 
 
-@pytest.mark.parametrize("number", ["05", "06", "07", "10"])
-def test_files_of_real_servers_are_recognised(number):
+@pytest.mark.parametrize("sample", ["minimal", "globals", "site", "wrappers"])
+def test_sample_files_are_recognised(sample):
     kinds = {"innfeed": INNFEED_CONF, "newsfeeds": NEWSFEEDS}
-    for kind in ("newsfeeds",) if number == "10" else ("innfeed", "newsfeeds"):
-        file = real_file(kind, number)
+    for kind in ("newsfeeds",) if sample == "wrappers" else ("innfeed", "newsfeeds"):
+        file = sample_file(kind, sample)
         assert kind_of(file, file.read_text()) == kinds[kind]
 
 
@@ -68,55 +68,55 @@ def test_a_file_of_another_name_is_known_by_what_it_holds(text, kind):
     assert kind_of(Path("feeds.old"), text) == kind
 
 
-@pytest.mark.parametrize("number", ["05", "06"])
-def test_samples_without_a_peer_make_none(number):
-    assert real(("innfeed", number), ("newsfeeds", number)).peers == []
+@pytest.mark.parametrize("sample", ["minimal", "globals"])
+def test_samples_without_a_peer_make_none(sample):
+    assert migrate_samples(("innfeed", sample), ("newsfeeds", sample)).peers == []
 
 
-def test_examples_of_the_manual():
-    found = real(("innfeed", "07"), ("newsfeeds", "07"))
+def test_a_site_with_files_funnels_and_programs():
+    found = migrate_samples(("innfeed", "site"), ("newsfeeds", "site"))
     groups = ["*", "!control", "!control.*", "!junk"]
     assert specs(found) == {
-        "feed2.example.com": {
+        "canal.example": {
             "outfeedRef": {"name": "hub"},
-            "hosts": ["feed2.example.com"],
+            "hosts": ["canal.example"],
             "connections": {"max": 5},
             "groups": groups,
             "distributions": ["!local"],
-            "pathIdentity": ["feed2.example.com"],
+            "pathIdentity": ["canal.example"],
         },
-        "example": {
+        "dock": {
             "outfeedRef": {"name": "hub"},
-            "hosts": ["example"],
+            "hosts": ["dock"],
             "connections": {"max": 5},
             "groups": groups,
             "distributions": ["!local"],
-            "excludePath": ["feed3.example.com"],
+            "excludePath": ["harbour.example"],
         },
     }
     told = "\n".join(notes(found))
-    assert "peer peer22: newsfeeds sends it nothing" in told
-    assert "eg-integer: innfeed knows no such key either" in told
-    assert 'user1@example.com: it is a program sm %s | innmail -s "News article" *: is not fed by innfeed' in told
+    assert "peer mill: newsfeeds sends it nothing" in told
+    assert "x-integer: innfeed knows no such key either" in told
+    assert 'keeper@lock.example: it is a program /opt/notify %s | tee "new posts" *: is not fed by innfeed' in told
 
 
 def test_values_of_peers_and_groups_reach_peerfeeds():
-    found = specs(real(("innfeed", "07")))
+    found = specs(migrate_samples(("innfeed", "site")))
     assert {name: (spec["hosts"], spec["connections"]["max"]) for name, spec in found.items()} == {
-        "peer22": (["usenet1.peer22.example.net"], 5),
-        "peer23": (["gw.peer23.example.com"], 10),
-        "data.peer23.example.com": (["data.peer23.example.com"], 15),
-        "bb.peer23.example.com": (["bb.peer23.example.com"], 20),
-        "news.example.org": (["news.example.org"], 5),
+        "mill": (["in.mill.example"], 5),
+        "weir": (["feed.weir.example"], 10),
+        "upper.river.example": (["upper.river.example"], 15),
+        "lower.river.example": (["lower.river.example"], 20),
+        "lock.example": (["lock.example"], 5),
     }
-    assert found["news.example.org"]["port"] == 433
+    assert found["lock.example"]["port"] == 433
     assert all(spec["pause"] for spec in found.values())
 
 
 def test_old_wrappers():
-    found = real(("newsfeeds", "10"))
+    found = migrate_samples(("newsfeeds", "wrappers"))
     assert found.peers == []
-    assert [(note.place.line, note.subject) for note in found.notes] == [(1, "ME"), (6, "imapfeed!"), (8, "filechan!")]
+    assert [(note.place.line, note.subject) for note in found.notes] == [(1, "ME"), (3, "imapfeed!"), (5, "filechan!")]
 
 
 def test_what_is_written_can_be_read(tmp_path):

@@ -3,11 +3,11 @@ import pytest
 from forebay.outfeed.errors import MigrationError
 from forebay.outfeed.migration.newsfeeds import read_newsfeeds
 
-from .inputs import real_file
+from .inputs import sample_file
 
 
-def of_real_server(number):
-    file = real_file("newsfeeds", number)
+def read_sample(sample):
+    file = sample_file("newsfeeds", sample)
     return read_newsfeeds(file.name, file.read_text())
 
 
@@ -20,8 +20,8 @@ def only(text):
     return entry
 
 
-def test_current_sample():
-    feeds = of_real_server("05")
+def test_a_placeholder_is_not_expanded():
+    feeds = read_sample("minimal")
     assert (feeds.me.patterns, feeds.me.distributions, feeds.notes) == (("!*",), ("!local",), [])
     [control] = feeds.entries
     assert control.name == "controlchan!"
@@ -29,44 +29,37 @@ def test_current_sample():
     assert control.parameter == "@bindir@/controlchan"
 
 
-def test_sample_of_branch_2_2():
-    feeds = of_real_server("06")
+def test_me_with_patterns_and_distributions():
+    feeds = read_sample("globals")
     assert feeds.entries == []
-    assert feeds.me.patterns == ("*", "@alt.binaries.warez.*", "!junk", "!control*", "!local*", "!foo.*")
-    assert len(feeds.me.distributions) == 12
-    assert feeds.me.distributions[0] == "world"
+    assert feeds.me.patterns == ("*", "@*.floods.*", "!junk", "!mill*")
+    assert feeds.me.distributions == ("world", "coast", "inland")
 
 
-def test_examples_of_the_manual():
-    found = entries(of_real_server("07"))
-    assert found["news.example.com"].patterns == ("local.*", "example.*")
-    assert found["news.example.net"].patterns == ("*", "@local.*", "@example.*", "!control", "!control.*")
-    assert found["example"].excludes == ("feed3.example.com",)
-    assert found["watcher!"].parameter == (
-        """exec awk '$1 > 1000000 { print "BIG", $2, $3 }' >> /var/log/news/bigart"""
-    )
-    assert found["watcher2!"].flags == ("Tc", ">1000000", "Wbnm")
-    assert found["mailer!"].flags == ("W*", "Tp")
-    assert found["mailer!"].parameter == 'sm %s | innmail -s "News article" *'
-    assert found["innfeed!"].parameter == "/usr/lib/news/bin/innfeed -y"
+def test_a_site_with_files_funnels_and_programs():
+    found = entries(read_sample("site"))
+    assert found["inside.example"].patterns == ("mill.*", "weir.*")
+    assert found["outside.example"].patterns == ("*", "@mill.*", "@weir.*", "!control", "!control.*")
+    assert found["dock"].excludes == ("harbour.example",)
+    assert found["sizes!"].parameter == """awk '{ print $2 ": " $1 }' >> /srv/sizes"""
+    assert found["sizes!"].flags == ("Tc", ">4096", "Wbm")
+    assert found["notify!"].flags == ("W*", "Tp")
+    assert found["notify!"].parameter == '/opt/notify %s | tee "new posts" *'
+    assert found["innfeed!"].parameter == "/opt/inn/innfeed -y"
     assert {name: entry.kind for name, entry in found.items()} == {
-        "news.example.com": "f",
-        "news.example.net": "f",
-        "feed.example.com": "f",
-        "feed2.example.com": "m",
-        "example": "m",
+        "inside.example": "f",
+        "outside.example": "f",
         "innfeed!": "c",
-        "watcher!": "c",
-        "watcher2!": "c",
-        "mailer!": "p",
-        "user1@example.com": "m",
-        "user2@example.com": "m",
-        "controlchan!": "c",
+        "canal.example": "m",
+        "dock": "m",
+        "sizes!": "c",
+        "notify!": "p",
+        "keeper@lock.example": "m",
     }
 
 
 def test_a_file_without_me_is_read_and_told():
-    feeds = of_real_server("10")
+    feeds = read_sample("wrappers")
     assert list(entries(feeds)) == ["innfeed!", "imapfeed!", "filechan!"]
     assert feeds.me is None
     assert [note.subject for note in feeds.notes] == ["ME"]

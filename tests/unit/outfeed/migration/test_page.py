@@ -10,7 +10,7 @@ import pytest
 from forebay.outfeed.migration.innfeedkeys import KEYS
 from forebay.outfeed.migration.siteflags import FLAGS
 
-from .inputs import real_file
+from .inputs import sample_file
 
 DOCS = Path(__file__).parents[4] / "docs"
 CHECKS = "cCdefjoOp"
@@ -34,12 +34,11 @@ def test_every_flag_of_the_manual_is_known():
     assert FLAGS.keys() == {*LETTERS, *(f"A{check}" for check in CHECKS)}
 
 
-@pytest.mark.parametrize("number", ["05", "06"])
-def test_every_key_of_the_samples_is_known(number):
-    text = real_file("innfeed", number).read_text()
+@pytest.mark.parametrize("sample", ["minimal", "globals"])
+def test_every_key_of_the_samples_is_known(sample):
+    text = sample_file("innfeed", sample).read_text()
     named = set(re.findall(r"(?m)^#?\s{0,8}([a-z][a-z0-9]+(?:-[a-z0-9]+)+):", text)) - {"ip-name"}
-    named |= set(re.findall(r"deliver-[a-z-]+", text))
-    assert {name for name in named if not name.startswith("eg-")} <= KEYS.keys()
+    assert named <= KEYS.keys()
     assert len(named) > 30
 
 

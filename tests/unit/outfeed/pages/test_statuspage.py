@@ -9,7 +9,7 @@ from aiohttp.test_utils import make_mocked_request
 
 from forebay.outfeed.pages.statuspage import LIFE, TOP_REFUSALS, StatusPage
 from forebay.outfeed.sending.feed import Outcome
-from manifests import peer_options
+from support.common.manifests import peer_options
 
 
 class Outline(HTMLParser):

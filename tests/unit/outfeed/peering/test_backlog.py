@@ -7,7 +7,7 @@ from forebay.outfeed.peering.poison import GivingUp
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.token import decode
 from forebay.spill import Kind, SpillFullError
-from onepeer import MIN_DEFERRED_AGE, OnePeer
+from support.outfeed.onepeer import MIN_DEFERRED_AGE, OnePeer
 
 
 async def sending(peer, count):

@@ -2,14 +2,14 @@
 
 import pytest
 
-from compacting import of_articles
-from fakeclock import settle
-from feedlogs import records
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.token import message_key
 from forebay.spill import Dropped, Kind
-from onepeer import MIN_DEFERRED_AGE, OnePeer
-from powerloss import PowerLossDisk
+from support.common.fakeclock import settle
+from support.common.powerloss import PowerLossDisk
+from support.outfeed.feedlogs import records
+from support.outfeed.onepeer import MIN_DEFERRED_AGE, OnePeer
+from support.spill.compacting import of_articles
 
 SIZE = 6
 """Articles that fill a segment."""

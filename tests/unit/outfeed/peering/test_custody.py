@@ -11,9 +11,9 @@ from forebay.outfeed.peering.ledger import Ledger
 from forebay.outfeed.peering.poison import GivingUp
 from forebay.outfeed.sending.feed import Outcome
 from forebay.spill import DeadLetter, Entry, Kind, LeaseLostError
-from onepeer import OnePeer
-from powerloss import PowerLossDisk
-from recordingfeed import tokens
+from support.common.powerloss import PowerLossDisk
+from support.outfeed.onepeer import OnePeer
+from support.outfeed.recordingfeed import tokens
 
 
 @given(st.lists(st.integers(0, 3 * SEGMENT_ENTRIES)))

@@ -2,16 +2,16 @@
 
 import pytest
 
-from fakeclock import settle
 from forebay.outfeed.peering import deadletters
 from forebay.outfeed.peering.deadletters import Choice
 from forebay.outfeed.sending.feed import Outcome
 from forebay.runtime.errors import InvalidArgumentError, UnavailableError
 from forebay.spill import DeadLetter
-from manifests import peer_options
-from onepeer import IDLE
-from recordingfeed import tokens
-from storerooms import message_id
+from support.common.fakeclock import settle
+from support.common.manifests import peer_options
+from support.outfeed.onepeer import IDLE
+from support.outfeed.recordingfeed import tokens
+from support.outfeed.storerooms import message_id
 
 
 @pytest.fixture

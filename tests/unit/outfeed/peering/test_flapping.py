@@ -6,8 +6,6 @@ from random import Random
 import pytest
 from structlog.testing import capture_logs
 
-from fakeclock import FakeClock, settle
-from feedlogs import SETTINGS, end, record
 from forebay.outfeed.log.feedlog import FeedLog
 from forebay.outfeed.masterfeed import Front
 from forebay.outfeed.peering.flow import Shared
@@ -15,10 +13,12 @@ from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.sending.feed import Outcome
 from forebay.runtime.tasks import Supervisor
 from forebay.spill import Kind
-from manifests import peer_options
-from memoryspool import MemoryRedis, MemorySpill
-from onepeer import IDLE
-from powerloss import PowerLossDisk
+from support.common.fakeclock import FakeClock, settle
+from support.common.manifests import peer_options
+from support.common.powerloss import PowerLossDisk
+from support.outfeed.feedlogs import SETTINGS, end, record
+from support.outfeed.onepeer import IDLE
+from support.spill.memoryspool import MemoryRedis, MemorySpill
 
 DAY = 24 * 3600
 STEP = 10

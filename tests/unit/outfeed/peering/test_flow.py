@@ -10,8 +10,8 @@ from forebay.outfeed.peering.flow import FlowSettings
 from forebay.outfeed.peering.poison import GivingUp, PoisonTest
 from forebay.outfeed.sending.feed import Outcome
 from forebay.spill import Kind
-from onepeer import MIN_DEFERRED_AGE, OnePeer
-from recordingfeed import tokens
+from support.outfeed.onepeer import MIN_DEFERRED_AGE, OnePeer
+from support.outfeed.recordingfeed import tokens
 
 
 @pytest.fixture

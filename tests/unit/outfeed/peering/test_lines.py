@@ -4,7 +4,6 @@ import asyncio
 
 import pytest
 
-from fakeclock import FakeClock, settle
 from forebay.outfeed.peering.breaks import REMEMBERED, Breaks
 from forebay.outfeed.peering.growth import PERIOD, GrowthSettings
 from forebay.outfeed.peering.lines import Lines, LineSettings
@@ -14,7 +13,8 @@ from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.login import Login
 from forebay.runtime.backoff import BackoffSettings
 from forebay.runtime.secret import Secret
-from recordingfeed import RecordingFeed, tokens
+from support.common.fakeclock import FakeClock, settle
+from support.outfeed.recordingfeed import RecordingFeed, tokens
 
 HOSTS = (("one.example", 119), ("two.example", 119), ("2001:db8::3", 433))
 RECONNECT = BackoffSettings(first=2.0, longest=16.0, jitter=0.0)

@@ -4,7 +4,7 @@ import pytest
 
 from forebay.outfeed.sending.feed import Outcome
 from forebay.spill import SpoolSettings
-from onepeer import OnePeer
+from support.outfeed.onepeer import OnePeer
 
 COMING_IN, TAKEN = 1000, 10
 """Articles a second."""

@@ -5,8 +5,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from fakeclock import FakeClock, settle
-from feedlogs import SETTINGS, end, record
 from forebay.outfeed.log.feedlog import FeedLog
 from forebay.outfeed.masterfeed import Front
 from forebay.outfeed.peering.flow import Shared
@@ -15,10 +13,12 @@ from forebay.outfeed.peering.poison import GivingUp
 from forebay.outfeed.sending.feed import Outcome
 from forebay.runtime.tasks import Supervisor
 from forebay.spill import Kind, SpillFullError, SpillUnavailableError
-from manifests import peer_options
-from memoryspool import MemoryRedis, MemorySpill
-from onepeer import IDLE, Outcomes
-from powerloss import PowerLossDisk
+from support.common.fakeclock import FakeClock, settle
+from support.common.manifests import peer_options
+from support.common.powerloss import PowerLossDisk
+from support.outfeed.feedlogs import SETTINGS, end, record
+from support.outfeed.onepeer import IDLE, Outcomes
+from support.spill.memoryspool import MemoryRedis, MemorySpill
 
 
 @pytest.fixture

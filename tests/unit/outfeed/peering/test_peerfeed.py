@@ -7,7 +7,7 @@ import pytest
 from forebay.outfeed.peering.poison import WRONG_AFTER, GivingUp
 from forebay.outfeed.sending.feed import Outcome
 from forebay.spill import Kind, SpoolSettings
-from onepeer import MIN_DEFERRED_AGE, OnePeer
+from support.outfeed.onepeer import MIN_DEFERRED_AGE, OnePeer
 
 
 def seqs(tokens):

@@ -8,15 +8,15 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
-from compacting import of_articles
-from fakeclock import settle
 from forebay.outfeed.peering import deadletters
 from forebay.outfeed.peering.poison import GivingUp
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.token import message_key
 from forebay.runtime.errors import UnavailableError
 from forebay.spill import Kind
-from onepeer import MIN_DEFERRED_AGE, OnePeer
+from support.common.fakeclock import settle
+from support.outfeed.onepeer import MIN_DEFERRED_AGE, OnePeer
+from support.spill.compacting import of_articles
 
 TURNS = st.integers(0, 60)
 """Of the event loop: most rules go on before the tasks are done with the last."""

@@ -18,7 +18,7 @@ from forebay.outfeed.peering.poison import GivingUp
 from forebay.outfeed.sending.dialling import NetworkSettings
 from forebay.runtime.backoff import BackoffSettings
 from forebay.spill import SpoolSettings
-from manifests import outfeed, peer_options, peerfeed, spill
+from support.common.manifests import outfeed, peer_options, peerfeed, spill
 
 
 def test_hosts_share_the_port():

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.outfeed.peering.peerqueue import PeerQueue, put_back
-from recordingfeed import tokens as some_tokens
+from support.outfeed.recordingfeed import tokens as some_tokens
 
 
 def tokens(count, first=0):

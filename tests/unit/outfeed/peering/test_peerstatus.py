@@ -2,15 +2,15 @@
 
 import pytest
 
-from fakeclock import settle
 from forebay.outfeed.peering.peer import PAUSED_BY_CALL
 from forebay.outfeed.peering.peermetrics import peer_metrics
 from forebay.outfeed.peering.peerstatus import backlog_sample, peer_refusals, peer_state, peer_status
 from forebay.outfeed.sending.ending import Cause
 from forebay.outfeed.sending.feed import Outcome
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from manifests import peer_options
-from onepeer import IDLE
+from support.common.fakeclock import settle
+from support.common.manifests import peer_options
+from support.outfeed.onepeer import IDLE
 
 
 @pytest.fixture

@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.outfeed.peering.poison import SUSPECTS, WRONG_AFTER, GivingUp, PoisonTest
-from recordingfeed import tokens
+from support.outfeed.recordingfeed import tokens
 
 
 def test_an_article_is_given_up_after_its_failures():

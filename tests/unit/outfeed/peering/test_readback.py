@@ -11,7 +11,7 @@ from forebay.outfeed.peering.readback import Readback
 from forebay.outfeed.peering.resendplaces import ResendPlaces
 from forebay.outfeed.peering.unsure import Unsure
 from forebay.spill import Durable, Entry
-from recordingfeed import tokens
+from support.outfeed.recordingfeed import tokens
 
 TOKENS = tokens(6)
 SEQS = [token.seq for token in TOKENS]

@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.outfeed.peering.resendplaces import ResendPlaces
-from recordingfeed import tokens
+from support.outfeed.recordingfeed import tokens
 
 ONE, TWO, THREE = tokens(3)
 

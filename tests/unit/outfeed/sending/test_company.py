@@ -4,7 +4,7 @@ import pytest
 
 from forebay.outfeed.sending.company import Company
 from forebay.outfeed.sending.replies import Command
-from recordingfeed import tokens
+from support.outfeed.recordingfeed import tokens
 
 ONE, TWO, THREE, FOUR = tokens(4)
 

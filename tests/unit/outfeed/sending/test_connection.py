@@ -11,7 +11,7 @@ from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.feedwindow import BATCH_BYTES
 from forebay.outfeed.sending.nocheck import NoCheckSettings
 from forebay.outfeed.sending.replies import TOO_LONG
-from recordingfeed import RecordingFeed, article, tokens
+from support.outfeed.recordingfeed import RecordingFeed, article, tokens
 
 
 class Transport(asyncio.Transport):

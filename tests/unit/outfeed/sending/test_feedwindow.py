@@ -8,7 +8,7 @@ from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.feedwindow import BATCH_BYTES, FeedWindow
 from forebay.outfeed.sending.nocheck import NoCheckFilter, NoCheckSettings
 from forebay.outfeed.sending.replies import TOO_LONG
-from recordingfeed import RecordingFeed, article, tokens
+from support.outfeed.recordingfeed import RecordingFeed, article, tokens
 
 
 class Bench:

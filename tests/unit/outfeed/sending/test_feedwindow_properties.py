@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.feedwindow import FeedWindow
 from forebay.outfeed.sending.nocheck import NoCheckFilter, NoCheckSettings
-from recordingfeed import RecordingFeed, tokens
+from support.outfeed.recordingfeed import RecordingFeed, tokens
 
 CODES = (238, 239, 431, 436, 438, 439, 403, 400, 480, 501, 502, 335)
 SHAPES = (b"%d %b", b"%d", b"%d %b text", b"%d some text", b"%d  %b")

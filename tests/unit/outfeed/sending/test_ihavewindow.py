@@ -6,7 +6,7 @@ from forebay.outfeed.sending.ending import Cause
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.ihavewindow import IhaveWindow
 from forebay.outfeed.sending.nocheck import NoCheckFilter, NoCheckSettings
-from recordingfeed import RecordingFeed, article, tokens
+from support.outfeed.recordingfeed import RecordingFeed, article, tokens
 
 FIRST = b"<0@t>"
 

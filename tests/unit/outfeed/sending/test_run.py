@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.outfeed.sending.run import Run, in_order, part_missing, pop_bytes, tokens_of
-from recordingfeed import tokens
+from support.outfeed.recordingfeed import tokens
 
 
 def test_articles_are_taken_up_to_the_octets():

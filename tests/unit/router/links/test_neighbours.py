@@ -4,7 +4,6 @@ from itertools import count
 
 import pytest
 
-from fakeclock import FakeClock
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.links.neighbour import State
 from forebay.router.links.neighbours import Neighbours
@@ -14,6 +13,7 @@ from forebay.router.registry import Entry
 from forebay.router.settings import OutletLimits, RouterSettings
 from forebay.router.switch import Switch
 from forebay.runtime import AlreadyExistsError, InvalidArgumentError
+from support.common.fakeclock import FakeClock
 from unit.router.switches import attach, parcel, signal
 
 INCARNATIONS = count(1)

@@ -1,7 +1,7 @@
 import pytest
 
-from backingqueues import Stores
-from powerloss import PowerLossDisk
+from support.common.powerloss import PowerLossDisk
+from support.store.backingqueues import Stores
 
 
 @pytest.fixture

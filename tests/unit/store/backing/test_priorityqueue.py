@@ -7,12 +7,12 @@ from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
 
-from backingqueues import ALL, Stores, contents, deliveries, drain, fetch, publish, settle
 from forebay.msgstore.queuerecord import ranges
 from forebay.store.backing.priorityqueue import RANK
 from forebay.store.backing.run import Span, spans_of
 from forebay.store.errors import UnknownSpanError
-from powerloss import PowerLossDisk
+from support.common.powerloss import PowerLossDisk
+from support.store.backingqueues import ALL, Stores, contents, deliveries, drain, fetch, publish, settle
 from unit.store.backing.queuemodel import QueueModel
 from unit.store.backing.small import shrink
 

@@ -2,11 +2,11 @@ from contextlib import suppress
 
 import pytest
 
-from backingqueues import ALL, contents, deliveries, drain, fetch, publish, seqs, settle, span, stages
 from forebay.msgstore import MessageStoreError
 from forebay.store.backing.run import spans_of
 from forebay.store.errors import UnknownSpanError
-from powerloss import PowerLossDisk
+from support.common.powerloss import PowerLossDisk
+from support.store.backingqueues import ALL, contents, deliveries, drain, fetch, publish, seqs, settle, span, stages
 from unit.store.backing.small import shrink
 
 

@@ -4,16 +4,16 @@ import asyncio
 
 import pytest
 
-from backingqueues import Stores, fetch, publish, settle
-from eventually import eventually
-from fakeclock import FakeClock
 from forebay.msgstore import Put
 from forebay.store.backing.run import spans_of
 from forebay.store.errors import DeposedError
 from forebay.store.mirroring.followers import Followers
 from forebay.store.mirroring.link import Link
 from forebay.store.mirroring.mirrorqueue import MirrorQueue
-from powerloss import PowerLossDisk
+from support.common.eventually import eventually
+from support.common.fakeclock import FakeClock
+from support.common.powerloss import PowerLossDisk
+from support.store.backingqueues import Stores, fetch, publish, settle
 
 from .mirrors import Mirror, Record, Tenant
 

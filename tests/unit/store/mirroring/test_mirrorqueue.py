@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
-from backingqueues import Stores, fetch, publish, seqs, span
 from forebay.store.backing.run import spans_of
 from forebay.store.mirroring.mirrorqueue import MirrorQueue
-from powerloss import PowerLossDisk
+from support.common.powerloss import PowerLossDisk
+from support.store.backingqueues import Stores, fetch, publish, seqs, span
 
 UID = "uid"
 

@@ -7,14 +7,14 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from backingqueues import Stores, deliveries, fetch
 from forebay.msgstore import MessageStore
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.store.backing.run import spans_of
 from forebay.store.mirroring import changes
 from forebay.store.mirroring.mirrorqueue import MirrorQueue
 from forebay.store.mirroring.replica import Replica
-from powerloss import PowerLossDisk
+from support.common.powerloss import PowerLossDisk
+from support.store.backingqueues import Stores, deliveries, fetch
 from unit.store.backing.small import shrink
 
 UID = "q"

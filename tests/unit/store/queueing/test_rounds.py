@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
-from fakeclock import FakeClock
 from forebay.msgstore import Taken
 from forebay.store.backing.protocol import Batch
 from forebay.store.queueing.rounds import Rounds, Safety
+from support.common.fakeclock import FakeClock
 
 
 class Member:

@@ -4,13 +4,13 @@ from math import inf
 
 import pytest
 
-from fakeclock import FakeClock
 from forebay.store.queueing import dedup, memory
 from forebay.store.queueing.capacity import Capacity
 from forebay.store.queueing.dedup import Numbers
 from forebay.store.queueing.prequeue import Role, decide
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.timer import LONGEST, Timer
+from support.common.fakeclock import FakeClock
 
 
 class TestNumbers:

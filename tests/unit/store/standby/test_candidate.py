@@ -5,10 +5,10 @@ from random import Random
 
 import pytest
 
-from fakeclock import FakeClock
 from forebay.runtime.lease import Lease
 from forebay.store.mirroring.membership import STEP
 from forebay.store.standby.candidate import Candidate
+from support.common.fakeclock import FakeClock
 from unit.store.mirroring.mirrors import Record
 
 

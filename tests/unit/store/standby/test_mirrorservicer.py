@@ -4,12 +4,12 @@ from unittest.mock import Mock
 
 import pytest
 
-from fakeclock import FakeClock
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime import PermissionDeniedError
 from forebay.runtime.lease import Standing
 from forebay.store.standby.copyfolder import CopyFolder
 from forebay.store.standby.mirrorservicer import MirrorServicer, refusal
+from support.common.fakeclock import FakeClock
 
 BEGIN = pb.FollowBegin(epoch=4, primary="main-0")
 
