@@ -100,7 +100,7 @@ async def rates(crowd: Crowd, rounds: int) -> tuple[float, float]:
     with scratch_folder() as folder, upstreams(folder / "upstreams.log") as port:
         httpload.write_targets(crowd, folder / "targets")
         # With few torrents all are to go to all.
-        server = AnnouncerServer(folder, forwarding={"throttleTop": 0} if crowd == FEW else {})
+        server = AnnouncerServer(folder, command=True, forwarding={"throttleTop": 0} if crowd == FEW else {})
         await server.start()
         assert server.running is not None
         try:

@@ -27,7 +27,7 @@ from bench.common import MIB, cost, in_turns, ratio_line
 from bench.loads import Load, Second, steady_p99, steady_rate
 from support.peers import rabbitmq
 from support.peers.rabbitmq import RabbitMq, run_rabbitmq
-from support.store.storecommand import run_store
+from support.store.server import run_store
 
 SCALE = int(os.environ.get("SCALE", "1"))
 MILLION = 100_000 * SCALE
@@ -118,7 +118,7 @@ async def recovery(folder: Path, count: int) -> None:
         await storeload.put_under(server.address, Load(messages=count, consumes=False))
         await server.kill()
         began = time.perf_counter()
-        await server.start()
+        await server.start(within=300)
         await storeload.recovered(server.address, count)
         seconds = time.perf_counter() - began
     print(f"recovery: {seconds:.1f} s with {count:,} messages of 1 KB, after kill -9", flush=True)

@@ -24,7 +24,7 @@ Side = Callable[[Sequence[bytes]], AbstractAsyncContextManager[Place]]
 
 def announcer(folder: Path) -> AnnouncerServer:
     """Ours, not started."""
-    return AnnouncerServer(folder, swarms={"maxPeers": 2_000_000})
+    return AnnouncerServer(folder, command=True, swarms={"maxPeers": 2_000_000})
 
 
 @asynccontextmanager

@@ -93,7 +93,7 @@ async def has_dead_letters(outfeed, peer, count):
 
 async def log_is_passed(outfeed):
     """Whether all that was logged is settled, or safe on Redis."""
-    return (await outfeed.metrics())["forebay_outfeed_log_backlog_bytes"] == 0
+    return await outfeed.metric("forebay_outfeed_log_backlog_bytes") == 0
 
 
 async def test_a_peer_that_answers_nothing_but_errors_costs_no_article(outfeed, peer):

@@ -85,7 +85,7 @@ async def test_a_truncated_article_ends_its_own_connection_with_nothing_stored(l
         else:
             writer.transport.abort()
         await eventually(lambda: any(entry["within_article"] for entry in limited.logged("feeder gone")))
-        assert (await limited.metrics())["forebay_outfeed_store_messages"] == 0
+        assert await limited.metric("forebay_outfeed_store_messages") == 0
         assert await other.take_this([good]) == [b"239 " + good.message_id]
     # It was not kept, so it can be offered again.
     assert (await limited.offer([GOOD])).confirmed == [GOOD.message_id]

@@ -29,7 +29,7 @@ async def connections(outfeed, name):
 
 
 def faults(response):
-    return [(each.name, violation.field) for each in response.results for violation in each.violations]
+    return [(each.name, violation.field) for each in response.values() for violation in each.violations]
 
 
 async def test_a_change_to_one_peer_leaves_the_connections_of_others_alone(outfeed, two_peers, recording_peer):

@@ -60,7 +60,7 @@ class Channels:
     @asynccontextmanager
     async def started(self, *options):
         """A channel on the pipe."""
-        command = f'exec "$0" channel --address 127.0.0.1:{self.outfeed._plan.grpc_port} "$@" <{self.fifo}'
+        command = f'exec "$0" channel --address 127.0.0.1:{self.outfeed.grpc_port} "$@" <{self.fifo}'
         process = await asyncio.create_subprocess_exec(
             "/bin/sh", "-c", command, str(FOREBAY), "--journal", str(self.journal), *options,
             env={**os.environ, **self.environment}, stderr=asyncio.subprocess.PIPE,
@@ -178,7 +178,7 @@ async def test_one_article_may_be_the_whole_input(outfeed, peer, form):
 async def channel(outfeed, data, *options):
     """Run a channel on this input; its status and what it said."""
     process = await asyncio.create_subprocess_exec(
-        FOREBAY, "channel", "--address", f"127.0.0.1:{outfeed._plan.grpc_port}", *map(str, options),
+        FOREBAY, "channel", "--address", f"127.0.0.1:{outfeed.grpc_port}", *map(str, options),
         stdin=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.PIPE,
     )  # fmt: skip
     _, errors = await asyncio.wait_for(process.communicate(data), 60)

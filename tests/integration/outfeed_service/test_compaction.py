@@ -12,7 +12,7 @@ from forebay.spill import TlsFiles
 from forebay.spill.compaction import Compactor
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
-from support.outfeed.outfeedprocess import IDENTITY
+from support.outfeed.server import IDENTITY
 from support.spill.compacting import KilledError, MortalClient, compact, of_articles, stage
 
 from .waiting import has_deferred, has_spilled, ids, is_without_streams, keeps_bodies, streams

@@ -34,7 +34,7 @@ async def spilling(outfeed, redis, peer):
 
 
 def refused(response):
-    return [(each.kind, violation.field) for each in response.results for violation in each.violations]
+    return [(each.kind, violation.field) for each in response.values() for violation in each.violations]
 
 
 async def test_a_rotated_password_is_used_with_the_next_connection_and_nothing_is_lost(spilling, redis, peer):
@@ -58,7 +58,7 @@ async def test_a_password_that_comes_late_mends_what_is_degraded_meanwhile(spill
     await redis.command("CLIENT", "KILL", "USER", "feeder")
 
     async def is_locked_out():
-        problem = (await spilling.degradations()).get("SpillUnavailable", "")
+        problem = (await spilling.problems()).get("SpillUnavailable", "")
         return "Redis refuses it or its password" in problem
 
     await eventually(is_locked_out)

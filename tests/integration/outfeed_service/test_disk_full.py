@@ -65,7 +65,7 @@ async def test_a_full_disk_stops_the_intake_alone(cramped, small_disk, peer, res
     refused = await cramped.offer(synthetic(100, 2000, start=500))
     assert not refused.confirmed
     assert refused.failure.code() is grpc.StatusCode.RESOURCE_EXHAUSTED
-    assert "DiskFull" in await cramped.degradations()
+    assert "DiskFull" in await cramped.problems()
     if restart:
         await getattr(cramped, restart)()
         await cramped.start()
@@ -74,7 +74,7 @@ async def test_a_full_disk_stops_the_intake_alone(cramped, small_disk, peer, res
     assert counters.accepted == counters.offered == 500
     assert peer.articles.keys() == set(ids(synthetic(500, 2000)))
     (small_disk / "ballast").unlink()
-    assert "DiskFull" not in await cramped.degradations()
+    assert "DiskFull" not in await cramped.problems()
     offered = await cramped.offer(synthetic(100, 2000, start=500))
     assert len(offered.confirmed) == 100
     await cramped.drained("away")
@@ -86,13 +86,13 @@ async def test_peers_change_on_a_full_disk_as_far_as_they_can(cramped, small_dis
     fill(small_disk)
     second = await recording_peer()
     cramped.peer("east", second.port)
-    faults = [each for each in (await cramped.apply()).results if each.violations]
+    faults = [each for each in (await cramped.apply()).values() if each.violations]
     assert [(each.name, "disk" in each.violations[0].description) for each in faults] == [("east", True)]
     port = cramped.peer_options.pop("away")["port"]
     await cramped.apply()
     (small_disk / "ballast").unlink()
     cramped.peer("north", port)
-    assert not [each for each in (await cramped.apply()).results if each.violations]
+    assert not [each for each in (await cramped.apply()).values() if each.violations]
     await cramped.emptied()
     await cramped.offer(synthetic(10, 2000, start=500))
     assert (await cramped.drained("east")).accepted == 10

@@ -28,7 +28,7 @@ async def fed(outfeed, peer):
 async def changed(outfeed, **options):
     """Change the peer."""
     outfeed.peer_options["east"] |= options
-    assert not [each for each in (await outfeed.apply()).results if each.violations]
+    assert not [each for each in (await outfeed.apply()).values() if each.violations]
 
 
 async def test_articles_rest_and_go_once_the_delay_is_taken_back(outfeed, peer, fed):

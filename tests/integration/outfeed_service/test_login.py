@@ -25,7 +25,7 @@ async def is_refused(outfeed, name):
 
 
 def faults(response):
-    return [(each.name, violation.field) for each in response.results for violation in each.violations]
+    return [(each.name, violation.field) for each in response.values() for violation in each.violations]
 
 
 async def test_a_peer_is_fed_after_the_login(outfeed, east):

@@ -12,7 +12,7 @@ from support.outfeed.corpus import synthetic
 
 
 async def page(outfeed, query=""):
-    async with aiohttp.ClientSession() as session, session.get(outfeed._url(f"status{query}")) as response:
+    async with aiohttp.ClientSession() as session, session.get(outfeed.page_url(f"status{query}")) as response:
         return response.status, response.headers, await response.text()
 
 

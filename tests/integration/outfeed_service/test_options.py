@@ -19,15 +19,15 @@ async def window_is(outfeed, name, window):
 
 async def test_peers_inherit_and_a_change_of_the_defaults_reaches_them(outfeed, recording_peer):
     east, west = await recording_peer(), await recording_peer()
-    outfeed.outfeed["defaults"] = {"window": 7}
+    outfeed.spec["defaults"] = {"window": 7}
     outfeed.peer("east", east.port)
     outfeed.peer("west", west.port, window=9)
     await outfeed.start()
     assert await window_is(outfeed, "east", 7)
     assert await window_is(outfeed, "west", 9)
     await outfeed.connected("west")
-    outfeed.outfeed["defaults"] = {"window": 11}
-    assert not [each for each in (await outfeed.apply()).results if each.violations]
+    outfeed.spec["defaults"] = {"window": 11}
+    assert not [each for each in (await outfeed.apply()).values() if each.violations]
     assert await window_is(outfeed, "east", 11)
     assert await window_is(outfeed, "west", 9)
     assert west.opened == 1, "the connection of a peer that nothing changed for stays"
@@ -35,7 +35,7 @@ async def test_peers_inherit_and_a_change_of_the_defaults_reaches_them(outfeed, 
 
 async def test_a_peer_takes_part_in_named_patterns(outfeed, recording_peer):
     peer = await recording_peer()
-    outfeed.outfeed["patterns"] = [{"name": "test", "groups": ["test.*"]}]
+    outfeed.spec["patterns"] = [{"name": "test", "groups": ["test.*"]}]
     outfeed.peer("none", peer.port, groups=["*", "!$test"])
     outfeed.peer("all", peer.port, groups=["$test"])
     await outfeed.start()
@@ -47,7 +47,7 @@ async def test_a_peer_takes_part_in_named_patterns(outfeed, recording_peer):
 async def test_a_name_of_no_patterns_is_a_fault_of_its_peer(outfeed, peer):
     outfeed.peer("east", peer.port, groups=["$gone"])
     await outfeed.start()
-    results = (await outfeed.apply()).results
+    results = (await outfeed.apply()).values()
     [violation] = [violation for each in results for violation in each.violations]
     assert violation.field == "spec.groups[0]"
     assert "the Outfeed has no patterns gone" in violation.description

@@ -39,7 +39,7 @@ async def restarted(outfeed, how):
 
 
 async def is_degraded(outfeed, reason):
-    return reason in await outfeed.degradations()
+    return reason in await outfeed.problems()
 
 
 async def everything_arrives(outfeed, peer, count):
@@ -61,7 +61,7 @@ async def test_redis_is_killed_and_comes_back(spilling, peer, redis, fault, rest
     assert len(offered.confirmed) == 100
     await restarted(spilling, restart)
     if restart:
-        assert "DeletionHeld" in await spilling.degradations()
+        assert "DeletionHeld" in await spilling.problems()
     if scale > 1:
         await asyncio.sleep(30)
     fault(redis)
@@ -145,7 +145,7 @@ async def test_an_unfit_redis_is_told_of_and_used_once_it_is_fit(outfeed, peer, 
 
 
 async def tells_of(outfeed, setting):
-    return setting in (await outfeed.degradations())["SpillUnavailable"]
+    return setting in (await outfeed.problems())["SpillUnavailable"]
 
 
 async def test_nothing_is_deleted_before_an_empty_redis_was_filled_again(spilling, peer, redis):
@@ -153,12 +153,12 @@ async def test_nothing_is_deleted_before_an_empty_redis_was_filled_again(spillin
     await spilling.kill()
     redis.remove_log()
     await spilling.start()
-    assert "DeletionHeld" in await spilling.degradations()
-    assert (await spilling.metrics())["forebay_outfeed_store_messages"] == 500
+    assert "DeletionHeld" in await spilling.problems()
+    assert await spilling.metric("forebay_outfeed_store_messages") == 500
     await redis.start()
     await eventually(lambda: has_spilled(spilling, "away", 500))
     await eventually(lambda: is_whole(spilling))
-    assert (await spilling.metrics())["forebay_outfeed_store_messages"] == 500
+    assert await spilling.metric("forebay_outfeed_store_messages") == 500
     await everything_arrives(spilling, peer, 500)
 
 

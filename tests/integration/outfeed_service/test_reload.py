@@ -50,7 +50,7 @@ async def test_a_change_in_the_midst_of_the_flow_costs_no_article_and_no_connect
     await eventually(lambda: is_flowing(peers, 100))
     outfeed.peer("middle", port, **options)
     response = await outfeed.apply()
-    assert not any(result.violations for result in response.results)
+    assert not any(result.violations for result in response.values())
     if anew:
         # What is in flight may be answered first.
         await eventually(lambda: peers["middle"].opened > 1 or not peers["middle"].connections)

@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator
 
 import pytest_asyncio
 
-from support.store.storecommand import StoreCommand, run_store
+from support.store.server import StoreServer, run_store
 
 QUEUES = {
     "orders": {"bindings": ["orders.#"], "deadLetter": {"address": "rejects"}},
@@ -15,7 +15,7 @@ QUEUES = {
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
-async def command() -> AsyncIterator[StoreCommand]:
+async def command() -> AsyncIterator[StoreServer]:
     """One for all tests of a module; each test leaves the queues empty that it uses."""
     async with run_store(QUEUES) as command:
         yield command

@@ -37,7 +37,7 @@ async def test_a_primary_that_ends_in_order_lets_another_lead_at_once(pods):
     first = pods.holder
     async with insecure_channel(pods.primary.address) as channel:
         assert await publish(channel, "orders", numbered(50)) == [pb.OUTCOME_CONFIRMED] * 50
-    assert await pods.primary.stop() == 0
+    await pods.primary.stop()
     assert await bodies(await pods.led_by_another(first)) == numbered(50)
 
 
@@ -151,7 +151,7 @@ async def test_without_a_lease_none_begins_but_the_first_pod(tmp_path):
     await server.start()
     async with insecure_channel(server.address) as channel:
         assert await publish(channel, "orders", numbered(10)) == [pb.OUTCOME_CONFIRMED] * 10
-    assert await server.stop() == 0
+    await server.stop()
     server.spec["mirrors"] = 1
     await alone.start("main-1", "main-0")
     await alone.whole()

@@ -11,7 +11,7 @@ from pika.exceptions import NackError
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from support.store.storecommand import run_store
+from support.store.server import run_store
 
 PATIENCE = 20.0
 """Seconds to wait for a message that has to come."""
@@ -188,7 +188,7 @@ class StoreBroker:
 
     async def declare(self, queues: Mapping[str, Options]) -> None:
         specs = {name: spec_of(options) for name, options in queues.items()}
-        command = await self.stack.enter_async_context(run_store(specs))
+        command = await self.stack.enter_async_context(run_store(specs, command=False))
         channel = await self.stack.enter_async_context(grpc.aio.insecure_channel(command.address))
         self.stub = StoreServiceStub(channel)
 

@@ -132,7 +132,7 @@ async def test_too_many_at_once_are_told_the_bound(client):
 
 
 def memory(server) -> int:
-    return psutil.Process(server.process.pid).memory_info().rss
+    return psutil.Process(server.pid).memory_info().rss
 
 
 async def test_a_consumer_that_does_not_read_makes_nothing_grow(server, stub, client):

@@ -9,7 +9,7 @@ from support.common.eventually import eventually
 
 async def test_a_new_queue_takes_messages_at_once(server, client):
     server.queue("jobs")
-    assert all(result.applied for result in (await server.apply()).results)
+    assert all(result.applied for result in (await server.apply()).values())
     await client.publish("jobs", b"x")
     assert [queue.name for queue in await client.queues()] == ["jobs", "orders"]
 
@@ -61,7 +61,7 @@ async def test_bindings_change_live(server, client):
 async def test_a_queue_with_a_fault_stays_as_it_was_and_the_others_change(server, client):
     server.queue("orders", maxLength="many")
     server.queue("jobs")
-    results = {result.name: result for result in (await server.apply()).results}
+    results = {result.name: result for result in (await server.apply()).values()}
     assert results["orders"].violations[0].field == "spec.maxLength"
     assert results["jobs"].applied
     await client.publish("orders.eu", b"x")
@@ -70,7 +70,7 @@ async def test_a_queue_with_a_fault_stays_as_it_was_and_the_others_change(server
 
 async def test_an_implementation_that_is_not_there_is_told(server):
     server.queue("jobs", implementation="sql")
-    results = {result.name: result for result in (await server.apply()).results}
+    results = {result.name: result for result in (await server.apply()).values()}
     (violation,) = results["jobs"].violations
     assert violation.field == "spec.implementation"
     assert "variable" in violation.description

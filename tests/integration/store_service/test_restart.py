@@ -90,7 +90,7 @@ async def test_a_stream_that_has_not_begun_does_not_hold_up_the_end(server):
     async with stub_of(server) as stub:
         call = stub.Publish()
         await eventually(lambda: _is_open(server))
-        assert await server.stop() == 0
+        await server.stop()
         call.cancel()
 
 

@@ -1,12 +1,17 @@
 """Processes that a test starts beside itself, with their output in a file."""
 
 import ctypes
+import multiprocessing
 import os
 import signal
 import subprocess
-from collections.abc import Mapping
+import sys
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from pathlib import Path
 
+PRELOADED = ["__main__", "forebay.cli.servicekind", "forebay.client.store", "aiohttp", "uvloop"]
+"""Modules that the fork server imports once. Those of the tests are not on its path."""
 PR_SET_PDEATHSIG = 1
 LIBC = ctypes.CDLL(None, use_errno=True)
 
@@ -33,12 +38,21 @@ class Running:
             )
 
     @property
+    def status(self) -> int | None:
+        """The exit status, or None while it runs."""
+        return self.process.poll()
+
+    @property
     def running(self) -> bool:
-        return self.process.poll() is None
+        return self.status is None
+
+    def wait(self, within: float | None = None) -> int:
+        return self.process.wait(within)
 
     def send(self, number: signal.Signals) -> None:
         if self.running:
-            self.process.send_signal(number)
+            with suppress(ProcessLookupError):
+                os.kill(self.process.pid, number)
 
     def freeze(self) -> None:
         """Stop it without its peers seeing that: connections stay open and nothing is answered."""
@@ -50,14 +64,14 @@ class Running:
     def kill(self) -> None:
         """End it as a power loss does."""
         self.send(signal.SIGKILL)
-        self.process.wait()
+        self.wait()
 
     def stop(self, within: float = 30.0) -> int:
         """End it by SIGTERM, after `within` seconds by force; its exit status."""
         self.thaw()
         self.send(signal.SIGTERM)
         try:
-            return self.process.wait(within)
+            return self.wait(within)
         except subprocess.TimeoutExpired:
             self.kill()
             raise
@@ -65,3 +79,31 @@ class Running:
     def tail(self, lines: int = 20) -> str:
         """The end of its log."""
         return "\n".join(self.log.read_text(errors="replace").splitlines()[-lines:])
+
+
+class Forked(Running):
+    """A function that runs in a fork of a preloaded process, so that it starts in a tenth of a second."""
+
+    def __init__(self, main: Callable[[], None], log: Path) -> None:
+        self.log = log
+        log.touch()
+        context = multiprocessing.get_context("forkserver")
+        context.set_forkserver_preload(PRELOADED)
+        self.process = context.Process(target=_run_logged, args=(main, log), daemon=True)
+        self.process.start()
+
+    @property
+    def status(self) -> int | None:
+        return self.process.exitcode
+
+    def wait(self, within: float | None = None) -> int:
+        self.process.join(within)
+        if self.status is None:
+            raise subprocess.TimeoutExpired(self.process.name, within)
+        return self.status
+
+
+def _run_logged(main: Callable[[], None], log: Path) -> None:
+    with log.open("ab") as output:
+        os.dup2(output.fileno(), sys.stderr.fileno())
+    main()

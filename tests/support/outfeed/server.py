@@ -1,44 +1,36 @@
-"""An outfeed as a test holds it: a process with its configuration, its data folder, its gRPC stubs and its accounts."""
+"""An Outfeed under test, with a continuous check of its peer counters."""
 
 import asyncio
-import json
-import os
 import re
-import signal
 from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from itertools import count
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
-from uuid import uuid4
+from typing import Any
 
 import aiohttp
 import grpc
-from prometheus_client.parser import text_string_to_metric_families
 
-from forebay.pb.config.v1 import config_pb2
+from forebay.outfeed import service
+from forebay.outfeed.configuration import Surroundings
+from forebay.outfeed.peering import custody
 from forebay.pb.config.v1.config_pb2_grpc import ConfigServiceStub
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceStub
-from forebay.runtime.document import ConfigDocument, encode
-from forebay.runtime.secret import Secret
+from forebay.spill import SpillSettings
 from support.common.eventually import eventually
+from support.common.harness import NAMESPACE, Factory, ServiceHarness, Spec
 from support.common.ports import free_port
 from support.outfeed.articles import Article
-from support.outfeed.outfeedprocess import IDENTITY, Plan, fork
-
-if TYPE_CHECKING:
-    from multiprocessing.process import BaseProcess
 
 SETTLED = ("accepted", "refused", "rejected", "expired", "dropped", "dead_lettered")
 OWED = ("queued", "deferred", "in_flight")
 COLUMNS = ("offered", *SETTLED, *OWED)
 COLUMN = re.compile(rf'^forebay_outfeed_({"|".join(COLUMNS)})(?:_total)?{{peer="([^"]+)".*}} (\S+)$', re.MULTILINE)
 BATCH = 100
-API = "forebay.dev/v1alpha1"
-Options = dict[str, Any]
+IDENTITY = (NAMESPACE, "hub")
 Accounts = Mapping[str, Mapping[str, float]]
 """Columns by peer."""
 
@@ -72,10 +64,10 @@ class Offered:
 class Accounting:
     """Looks at the accounts of all peers without a pause, and keeps what was wrong with them."""
 
-    def __init__(self, http: aiohttp.ClientSession, url: str) -> None:
+    def __init__(self, url: str) -> None:
         self.looks = 0
         self.faults: list[str] = []
-        self._http = http
+        self._http = aiohttp.ClientSession()
         self._url = url
         self._task = asyncio.create_task(self._watch())
 
@@ -83,7 +75,8 @@ class Accounting:
         while True:
             # While the service is down, or going down, there is nothing to look at.
             with suppress(aiohttp.ClientError, OSError):
-                self._check(accounts(await scrape(self._http, self._url)))
+                async with self._http.get(self._url) as response:
+                    self._check(accounts(await response.text()))
             await asyncio.sleep(0.03)
 
     def _check(self, found: Accounts) -> None:
@@ -97,37 +90,41 @@ class Accounting:
         """Stop, and assert that the accounts were sound at every look."""
         self._task.cancel()
         await asyncio.gather(self._task, return_exceptions=True)
+        await self._http.close()
         assert not self.faults, self.faults[:5]
         assert self.looks, "the accounts were never seen"
 
 
-class OutfeedServer:
-    """One Outfeed. `start` and `close` frame its use; in between its process may end and be started again."""
+class OutfeedServer(ServiceHarness):
+    """One Outfeed with its peers."""
+
+    kind, child_kind = "Outfeed", "Peerfeed"
 
     def __init__(
-        self, folder: Path, redis: str, outfeed: Options | None = None, *, lease: float = 2.0, watch: bool = True
+        self, folder: Path, redis: str, outfeed: Spec | None = None, *, lease: float = 2.0, watch: bool = True
     ) -> None:
-        """`outfeed` is merged over the spec. Its data is in `folder` / "data"."""
-        self.folder = folder
+        """`outfeed` is merged over the spec. `lease` is how long a killed process keeps its spools, in seconds.
+
+        Benchmarks turn `watch` off: the counters are then not checked, and the timers are not shortened.
+        """
+        super().__init__(folder, IDENTITY[1], redis, {"history": {"rejectOld": False}, **(outfeed or {})})
         self.nntp_port = free_port()
-        self.peer_options: dict[str, Options] = {}
+        self.peer_options = self.children
         self.secrets: dict[str, str] = {}
         """Values by the name of a Secret, each under the key `value`."""
-        self.outfeed = {
-            "spillRef": {"name": "main"},
-            "listeners": {"nntp": {"port": self.nntp_port}},
-            "history": {"rejectOld": False},
-            **(outfeed or {}),
-        }
-        self.uids: defaultdict[str, str] = defaultdict(lambda: str(uuid4()))
-        self.spill: Options = {"url": redis}
-        self.watch = watch
-        self.process: BaseProcess | None = None
         self.channel: grpc.aio.Channel | None = None
-        self._plan = Plan(folder / "data", folder / "log", free_port(), free_port(), lease, impatient=watch)
-        self._revisions = count(1)
+        self._lease = lease
+        self._watch = watch
+        self._accounting: Accounting | None = None
 
-    # Configuration
+    def factory(self) -> Factory:
+        return partial(_create, self.data, self._lease, self._watch)
+
+    def ports(self) -> dict[str, int]:
+        return super().ports() | {"nntp": self.nntp_port}
+
+    def secret_data(self) -> dict[str, dict[str, str]]:
+        return {name: {"value": text} for name, text in self.secrets.items()}
 
     def peer(self, name: str, port: int, **options: Any) -> None:
         """Describe a peer on a port of this machine; options replace those of its spec."""
@@ -135,44 +132,16 @@ class OutfeedServer:
         place = {"outfeedRef": {"name": IDENTITY[1]}, "hosts": ["127.0.0.1"], "port": port}
         self.peer_options[name] = {**place, "connections": {"max": 1}, **quick, **options}
 
-    def manifests(self) -> list[dict[str, Any]]:
-        peers = [self._manifest("Peerfeed", name, options) for name, options in self.peer_options.items()]
-        return [
-            self._manifest("Spill", "main", self.spill),
-            self._manifest("Outfeed", IDENTITY[1], self.outfeed),
-            *peers,
-        ]
-
-    def _manifest(self, kind: str, name: str, spec: Options) -> dict[str, Any]:
-        metadata = {"name": name, "namespace": IDENTITY[0], "uid": self.uids[f"{kind}/{name}"]}
-        return {"apiVersion": API, "kind": kind, "metadata": metadata, "spec": spec}
-
-    def _secrets(self) -> dict[str, dict[str, Secret]]:
-        return {f"{IDENTITY[0]}/{name}": {"value": Secret(text)} for name, text in self.secrets.items()}
-
-    async def apply(self) -> config_pb2.ApplyResponse:
-        """Send the configuration, as it is described now, to the running service."""
-        document = ConfigDocument(next(self._revisions), tuple(self.manifests()), self._secrets())
-        request = config_pb2.ApplyRequest(revision=document.revision, document=encode(document))
-        return await self.config.Apply(request)
-
-    # Process
-
     async def start(self) -> None:
-        """Start the process, and wait until it takes requests."""
-        document = encode(ConfigDocument(1, tuple(self.manifests()), self._secrets()))
-        self._plan = self._plan.with_document(next(self._revisions), document)
-        self.process = await asyncio.to_thread(fork, self._plan)
         await self._hang_up()
         # A pool of its own: else the back-off of the calls to the process before it would go on.
-        options = [("grpc.use_local_subchannel_pool", 1)]
-        self.channel = grpc.aio.insecure_channel(f"127.0.0.1:{self._plan.grpc_port}", options)
+        self.channel = grpc.aio.insecure_channel(self.address, [("grpc.use_local_subchannel_pool", 1)])
         self.stub = OutfeedServiceStub(self.channel)
         self.config = ConfigServiceStub(self.channel)
-        if not hasattr(self, "_http"):
-            self._http = aiohttp.ClientSession()
-            self.accounting = Accounting(self._http, self._url("metrics")) if self.watch else None
-        await eventually(self._is_ready)
+        if self._watch and not self._accounting:
+            self._accounting = Accounting(self.page_url("metrics"))
+        await super().start()
+        await eventually(lambda: not self._accounting or self._accounting.looks)
 
     async def _hang_up(self) -> None:
         # Not before the next start: calls in progress are to find out for themselves that the process has gone.
@@ -180,61 +149,13 @@ class OutfeedServer:
             await self.channel.close()
             self.channel = None
 
-    async def _is_ready(self) -> bool:
-        assert self.process is not None
-        if not self.process.is_alive():
-            raise RuntimeError(f"the outfeed ended with {self.process.exitcode}: {self.log_text()[-3000:]}")
-        with suppress(aiohttp.ClientError):
-            async with self._http.get(self._url("readyz")) as response:
-                return response.status == 200
-        return False
-
-    def kill_now(self) -> None:
-        """Send SIGKILL; `kill` waits for the end too."""
-        assert self.process is not None
-        assert self.process.pid is not None
-        os.kill(self.process.pid, signal.SIGKILL)
-
-    async def kill(self) -> None:
-        """End the process as `kill -9` does."""
-        self.kill_now()
-        await self._ended()
-
-    async def stop(self) -> None:
-        """End the process in order, by SIGTERM."""
-        assert self.process is not None
-        self.process.terminate()
-        code = await self._ended()
-        assert code == 0, self.log_text()[-3000:]
-
-    async def _ended(self) -> int | None:
-        assert self.process is not None
-        await asyncio.to_thread(self.process.join, 60)
-        code = self.process.exitcode
-        self.process.close()
-        self.process = None
-        return code
-
     async def close(self) -> None:
-        """End everything, and assert that the accounts were sound all the time."""
-        if self.process:
+        """Kill the process, and assert that the counters added up all the time."""
+        if self.is_running:
             await self.kill()
         await self._hang_up()
-        if hasattr(self, "_http"):
-            try:
-                if self.accounting:
-                    await self.accounting.close()
-            finally:
-                await self._http.close()
-
-    @property
-    def pid(self) -> int:
-        """Of the running process."""
-        assert self.process is not None
-        assert self.process.pid is not None
-        return self.process.pid
-
-    # What it says
+        if self._accounting:
+            await self._accounting.close()
 
     async def offer(self, articles: Iterable[Article], *, batch: int = BATCH, into: Offered | None = None) -> Offered:
         """Offer articles over gRPC. When the call fails, `failure` tells how, the rest what was confirmed before."""
@@ -259,30 +180,19 @@ class OutfeedServer:
     async def flush(self, peer: str) -> int:
         return (await self.stub.Flush(pb.FlushRequest(peer=peer))).entries
 
-    async def metrics(self) -> dict[str, float]:
-        """Samples by name, without those that have labels."""
-        return {
-            sample.name: sample.value
-            for family in text_string_to_metric_families(await scrape(self._http, self._url("metrics")))
-            for sample in family.samples
-            if not sample.labels
-        }
-
     async def samples(self, name: str, label: str, peer: str) -> dict[str, float]:
         """The samples of a metric for one peer, by what `label` says."""
         return {
             sample.labels[label]: sample.value
-            for family in text_string_to_metric_families(await scrape(self._http, self._url("metrics")))
-            for sample in family.samples
+            for sample in await self.scrape()
             if sample.name == name and sample.labels.get("peer") == peer
         }
 
-    async def degradations(self) -> dict[str, str]:
-        """Message by reason; GetStatus and /readyz have to agree, and the service has to be ready."""
-        status = await self.config.GetStatus(config_pb2.GetStatusRequest())
-        async with self._http.get(self._url("readyz")) as response:
-            assert response.status == 200
+    async def problems(self) -> dict[str, str]:
+        """Return the degradation messages by reason, and assert that GetStatus and /readyz both report ready."""
+        status = await self.status()
         assert status.ready
+        assert (await self.page("readyz"))[0] == 200
         return {each.reason: each.message for each in status.degradations}
 
     async def connected(self, peer: str) -> None:
@@ -307,23 +217,11 @@ class OutfeedServer:
         """Wait until no body is kept any more."""
 
         async def check() -> bool:
-            kept = (await self.metrics())["forebay_outfeed_store_messages"]
+            kept = await self.metric("forebay_outfeed_store_messages")
             assert kept == 0, f"{kept} bodies are kept"
             return True
 
         await eventually(check, within=within)
-
-    def log_text(self) -> str:
-        return self._plan.log.read_text()
-
-    def logged(self, event: str) -> list[dict[str, Any]]:
-        """Entries of the log about an event."""
-        # The last line may be half written.
-        entries = (json.loads(line) for line in self.log_text().splitlines() if line.endswith("}"))
-        return [entry for entry in entries if entry["event"] == event]
-
-    def _url(self, page: str) -> str:
-        return f"http://127.0.0.1:{self._plan.http_port}/{page}"
 
 
 async def requests(articles: Sequence[Article], batch: int) -> AsyncIterator[pb.OfferRequest]:
@@ -332,9 +230,11 @@ async def requests(articles: Sequence[Article], batch: int) -> AsyncIterator[pb.
         yield pb.OfferRequest(first=first, articles=contents)
 
 
-async def scrape(http: aiohttp.ClientSession, url: str) -> str:
-    async with http.get(url) as response:
-        return await response.text()
+def _create(data: Path, lease: float, short_timers: bool) -> service.OutfeedService:
+    if short_timers:
+        service.POLL_SECONDS, service.GRACE, custody.RETRY_SECONDS = 0.25, 2.0, 1.25
+        service.SpillSettings = partial(SpillSettings, lease_ttl=lease, reconnect_max=0.5)
+    return service.OutfeedService(IDENTITY, data, Surroundings(lambda _: "", lambda _: "127.0.0.1"))
 
 
 def accounts(metrics: str) -> Accounts:

@@ -36,7 +36,7 @@ class StorePods:
         (self._account / "namespace").write_text(IDENTITY[0])
         first = self.pods[self.names[0]]
         for server in self.pods.values():
-            server.uids, server.queues = first.uids, first.queues
+            server.uids, server.children = first.uids, first.children
 
     def queue(self, name: str, **spec: Any) -> None:
         self.pods[self.names[0]].queue(name, **spec)

@@ -6,7 +6,7 @@ from contextlib import suppress
 
 import pytest
 
-from support.announcer.announcerprocess import HastyAnnouncer
+from support.announcer.fasttimers import HastyAnnouncer
 from support.announcer.trackers import GOOD, HttpTracker, Reply, failed
 from support.common.eventually import eventually
 from support.peers.valkey import Valkey

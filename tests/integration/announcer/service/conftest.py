@@ -20,8 +20,7 @@ async def make_announcer(tmp_path):
 
     yield make
     for each in made:
-        if each.running and each.running.running:
-            assert each.running.stop() == 0, each.running.tail()
+        await each.close()
 
 
 @pytest.fixture

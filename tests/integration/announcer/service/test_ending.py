@@ -38,7 +38,7 @@ async def queue(server):
 async def ended(server):
     """Its exit status, after SIGTERM was sent."""
     await eventually(lambda: not server.running.running)
-    return server.running.process.returncode
+    return server.running.status
 
 
 async def test_a_request_in_flight_ends_and_is_not_sent_again_after_the_restart(server, tracker):
@@ -105,7 +105,7 @@ async def idle(server):
 async def test_another_redis_is_told_to_need_a_restart_and_the_rest_is_applied(server, tracker):
     other = HttpTracker()
     await other.start()
-    server.redis = "redis://127.0.0.1:1/0"
+    server.spill["url"] = "redis://127.0.0.1:1/0"
     server.forwarder("two", other.url())
     results = await server.apply()
     (violation,) = results["Spill/spill"].violations

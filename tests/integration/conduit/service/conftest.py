@@ -22,8 +22,7 @@ async def make_node(tmp_path):
 
     yield make
     for each in made:
-        if each.running:
-            await each.stop()
+        await each.close()
 
 
 @pytest.fixture

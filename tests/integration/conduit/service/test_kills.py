@@ -10,7 +10,7 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime import UnavailableError
 from integration.conduit.service.following import collect, numbered
 from support.common.eventually import eventually
-from support.programs.conduitprocess import ConduitProcess
+from support.conduit.server import ConduitProcess
 
 URI = "/plant/press/force"
 
@@ -20,7 +20,7 @@ async def make_press(tmp_path, stack):
     """Start a service in a process of its own, and attach to it."""
 
     async def make(patience=120.0, **spec):
-        press = ConduitProcess(tmp_path, **spec)
+        press = ConduitProcess(tmp_path, "press", **spec)
         await press.start()
         stack.push_async_callback(press.kill)
         client = await stack.enter_async_context(ConduitClient.connect(press.address))

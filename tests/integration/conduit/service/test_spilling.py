@@ -19,7 +19,7 @@ async def spilling(make_node, outside, valkey):
     """A service that spills, and a node outside that takes little until it is read."""
     press = make_node(redis=valkey.url, conduits=SMALL)
     # With `everysec` a server that is killed may forget what it has just taken.
-    press.durability = "always"
+    press.spill["durability"] = "always"
     await press.start()
     edge = await outside(press.place, **EDGE)
     subscription = edge.subscribe(URI)
@@ -131,7 +131,7 @@ async def test_a_spill_is_added_to_a_running_service_and_another_needs_a_restart
     press.redis, press.spec["spillRef"] = valkey.url, {"name": "spill"}
     await press.applied()
     await (await attach(press)).publisher(URI, congestion=pb.CONGESTION_SPILL)
-    press.redis = "redis://127.0.0.1:1"
+    press.spill["url"] = "redis://127.0.0.1:1"
     results = await press.apply()
     [violation] = results["Spill/spill"].violations
     assert "the URL changed: restart the service" in violation.description

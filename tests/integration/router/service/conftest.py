@@ -19,8 +19,7 @@ async def make_router(tmp_path):
 
     yield make
     for each in made:
-        if each.running:
-            await each.stop()
+        await each.close()
 
 
 @pytest.fixture

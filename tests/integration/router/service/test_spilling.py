@@ -33,7 +33,7 @@ async def test_a_spill_is_added_to_a_running_router(make_router, valkey):
 async def test_another_server_needs_a_restart(make_router, valkey):
     router = make_router(redis=valkey.url)
     await router.start()
-    router.redis = "redis://127.0.0.1:1"
+    router.spill["url"] = "redis://127.0.0.1:1"
     results = await router.apply()
     [violation] = results["Spill/spill"].violations
     assert "the URL changed: restart the service" in violation.description

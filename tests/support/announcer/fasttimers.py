@@ -1,0 +1,78 @@
+"""An Announcer with shortened timers, for tests that kill it several times."""
+
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+from yarl import URL
+
+from forebay.announcer import service, tracker
+from forebay.announcer.forwarding import relay
+from forebay.announcer.lasting.swarmkeeper import SwarmKeeper
+from forebay.pb.announcer.v1 import announcer_pb2 as pb
+from forebay.spill import SpillSettings
+from support.announcer.server import AnnouncerServer, create_announcer
+from support.common.harness import Factory
+
+TICK = 0.25
+"""Seconds between two looks at the schedule, in place of 5."""
+SNAPSHOT = 0.25
+"""Seconds between two snapshots."""
+
+
+class HastyKeeper(SwarmKeeper):
+    """Writes more often than any spec may say."""
+
+    interval = property(lambda self: SNAPSHOT, lambda self, seconds: None)  # type: ignore[assignment]
+
+
+def _create(data: Path) -> service.AnnouncerService:
+    relay.TICK = TICK
+    tracker.SwarmKeeper = HastyKeeper
+    service.SpillSettings = partial(SpillSettings, lease_ttl=2.0, reconnect_max=0.5)
+    return create_announcer(data)
+
+
+class HastyAnnouncer(AnnouncerServer):
+    """In between `start` and `close` its process may end and be started again."""
+
+    def __init__(self, folder: Path, redis: str = "", **spec: Any) -> None:
+        super().__init__(folder, redis, **spec)
+        self.http = aiohttp.ClientSession()
+
+    def factory(self) -> Factory:
+        return partial(_create, self.data)
+
+    async def close(self) -> None:
+        if self.is_running:
+            await self.kill()
+        await self.http.close()
+
+    async def announce(self, torrent: bytes, peer: bytes = b"peer", **parameters: object) -> bytes:
+        """Announce as a client does; the answer."""
+        fields = {"info_hash": padded(torrent), "peer_id": padded(peer), "port": 6881, "left": 5, **parameters}
+        query = "&".join(f"{name}={quoted(value)}" for name, value in fields.items())
+        async with self.http.get(URL(f"{self.url()}?{query}", encoded=True)) as answer:
+            return await answer.read()
+
+    async def queue(self) -> pb.GetQueueResponse:
+        async with self.client() as client:
+            return await client.queue()
+
+    async def conditions(self) -> dict[str, str]:
+        """The condition of each forwarder."""
+        async with self.client() as client:
+            listed = await client.forwarders()
+        name = pb.ForwarderCondition.Name
+        return {each.name: name(each.condition).removeprefix("FORWARDER_CONDITION_") for each in listed}
+
+
+def padded(text: bytes) -> bytes:
+    """20 octets that begin with the text."""
+    return text.ljust(20, b".")
+
+
+def quoted(value: object) -> str:
+    """A value as clients put it into a query."""
+    return "".join(f"%{octet:02x}" for octet in value) if isinstance(value, bytes) else str(value)
