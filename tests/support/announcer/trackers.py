@@ -138,9 +138,9 @@ class HttpTracker:
         self.gate.set()
         self.tasks = set()
 
-    async def start(self, host="127.0.0.1", tls=None):
+    async def start(self, host="127.0.0.1", tls=None, port=0):
         self.scheme = "https" if tls else "http"
-        self.server = await asyncio.start_server(self.serve, host, 0, ssl=tls)
+        self.server = await asyncio.start_server(self.serve, host, port, ssl=tls)
         self.port = self.server.sockets[0].getsockname()[1]
         self.host = f"[{host}]" if ":" in host else host
 

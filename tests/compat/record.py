@@ -1,0 +1,108 @@
+"""Record the fixtures of a release. In tests/: `RELEASE/.venv/bin/python -m compat.record RELEASE DIRECTORY`.
+
+RELEASE is a checkout of that release, after `make venv`. Fixtures that are committed are never recorded again: a new
+format version gets a directory of its own.
+"""
+
+import asyncio
+import json
+import subprocess
+import sys
+import tarfile
+import tempfile
+import time
+from contextlib import AsyncExitStack
+from pathlib import Path
+
+import yaml
+
+import forebay
+from compat.site import ACKNOWLEDGED, ARTICLES, ENDINGS, MESSAGES, SAMPLES, TORRENTS, TRACKER, URI, Site
+from compat.surface import cli_surface, crd_surface, python_surface
+from forebay.client import OutfeedClient
+from forebay.pb.announcer.v1 import announcer_pb2
+from forebay.pb.conduit.v1 import conduit_pb2
+from integration.conduit.service.following import declared
+from support.announcer.announcing import told
+from support.announcer.trackers import HttpTracker
+from support.common.environment import FOREBAY
+from support.common.eventually import eventually
+from support.common.ports import free_port
+from support.peers.recordingpeer import RecordingPeer
+
+
+async def fill_announcer(site: Site) -> None:
+    async with site.announcer.client() as client:
+        for fields in ({"peer": "leecher"}, {"peer": "seed", "port": 7000, "event": announcer_pb2.EVENT_STARTED}):
+            await client.announce([told(info_hash=torrent, **fields) for torrent in TORRENTS])
+        done = {"peer": "seed", "port": 7000, "left": 0, "event": announcer_pb2.EVENT_COMPLETED}
+        await client.announce([told(info_hash=torrent, **done) for torrent in TORRENTS])
+
+
+async def fill_store(site: Site) -> None:
+    async with site.store.client() as client:
+        async with client.publisher("till") as publisher:
+            await publisher.send(MESSAGES)
+        assert len(await client.get("orders", ACKNOWLEDGED)) == ACKNOWLEDGED
+
+
+async def fill_outfeed(site: Site) -> None:
+    async with OutfeedClient.connect(site.outfeed.address) as client:
+        for part in (ARTICLES[:30], ARTICLES[30:]):
+            assert [verdict async for verdict in client.offer(article.content for article in part)]
+            await client.flush("west")
+
+        async def spilled() -> bool:
+            east, west = await client.peers()
+            return east.counters.accepted == west.backlog.entries == len(ARTICLES)
+
+        await eventually(spilled)
+
+
+async def fill_conduit(site: Site, stack: AsyncExitStack) -> int:
+    """Return how many of the last samples went to the Spill."""
+    (await stack.enter_async_context(site.edge())).subscribe(URI)
+    await declared(site.conduit, conduit_pb2.DECLARATION_KIND_SUBSCRIBER, URI)
+    async with site.conduit.client() as client, client.attach("recorder") as attached:
+        publisher = await attached.publisher(URI, congestion=conduit_pb2.CONGESTION_SPILL)
+        assert (await publisher.publish(SAMPLES)).accepted == len(SAMPLES)
+        await asyncio.sleep(12)  # also long enough for a snapshot of the swarms
+        return (await client.node()).spilled
+
+
+async def record_data(folder: Path, ending: str) -> None:
+    east, tracker = RecordingPeer(), HttpTracker()
+    await east.start()
+    await tracker.start(**TRACKER)
+    tracker.gate.clear()
+    site = Site(folder, east.port, free_port(), tracker.url())
+    await site.start(time.time())
+    async with AsyncExitStack() as stack:
+        await fill_announcer(site)
+        await fill_store(site)
+        await fill_outfeed(site)
+        spilled = await fill_conduit(site, stack)
+        if ending == "killed":
+            site.kill()
+        else:
+            assert await asyncio.to_thread(site.running.stop, 60) == 0
+    await tracker.stop()
+    (folder / "facts.json").write_text(json.dumps({"time": time.time(), "spilled": spilled}))
+
+
+def main(release: Path, target: Path) -> None:
+    assert Path(forebay.__file__).is_relative_to(release), "run this with the Python of the release"
+    crds = [yaml.safe_load(path.read_text()) for path in release.glob("charts/forebay/files/crds/*.yaml")]
+    for name, lines in (("python", python_surface()), ("cli", cli_surface()), ("crd", crd_surface(crds))):
+        (target / f"{name}.txt").write_text("\n".join(sorted(lines)) + "\n")
+    build = [FOREBAY.with_name("buf"), "build", release / "protos", "--exclude-source-info"]
+    subprocess.run([*build, "--output", target / "protos.binpb"], check=True)
+    for ending in ENDINGS:
+        with tempfile.TemporaryDirectory() as folder, tarfile.open(target / f"{ending}.tar.xz", "w:xz") as archive:
+            asyncio.run(record_data(Path(folder), ending))
+            for name in ("data", "facts.json"):
+                archive.add(Path(folder, name), name)
+
+
+if __name__ == "__main__":
+    main(*(Path(argument).resolve() for argument in sys.argv[1:]))

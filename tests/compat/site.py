@@ -1,0 +1,88 @@
+"""The `forebay up` site that wrote the data fixtures and opens them again, and what it contains."""
+
+import json
+import sys
+from pathlib import Path
+
+import psutil
+
+from forebay.client import make_message
+from forebay.client.conduit import ConduitNodeSettings, Node
+from forebay.conduit.core.conduits.settings import ConduitSettings
+from support.announcer.server import AnnouncerServer
+from support.common.environment import DATA
+from support.common.eventually import eventually
+from support.common.processes import Running
+from support.conduit.server import ConduitProcess
+from support.outfeed.corpus import synthetic
+from support.outfeed.server import OutfeedServer
+from support.store.server import StoreServer
+
+RELEASED = DATA / "released"
+ENDINGS = ("stopped", "killed")
+ARTICLES = list(synthetic(60, 1000))
+# Small bodies are kept in the queue index, large ones in the message store.
+MESSAGES = [
+    make_message("orders.new", b"%04d" % n * (5000 if n % 2 else 5), headers={"n": str(n)}, priority=n % 3)
+    for n in range(40)
+]
+ACKNOWLEDGED = 10
+"""Messages that were taken from the head of `orders`."""
+TORRENTS = [b"%020d" % n for n in range(5)]
+TRACKER = {"host": "127.84.5.1", "port": 9969}
+"""A fixed loopback address, because stored jobs are tied to the URL of their forwarder."""
+URI = "/plant/press/force"
+SAMPLES = [b"sample %d" % n for n in range(200)]
+
+# Swarms, jobs and the history expire, so the services run with their wall clock set to when the fixture was written.
+MAIN = """
+import sys, time
+real, offset = time.time, float(sys.argv.pop(1)) - time.time()
+time.time = lambda: real() + offset
+from forebay.cli.main import app
+app()
+"""
+
+
+class Site:
+    """A Store, an Outfeed, an Announcer and a ConduitNode on one embedded Valkey."""
+
+    def __init__(self, folder: Path, east: int, west: int, tracker: str) -> None:
+        """`east` and `west` are the ports of the NNTP peers, `tracker` the URL of the upstream tracker."""
+        self.folder = folder
+        self.data = folder / "data"
+        self.store = StoreServer(folder)
+        self.store.queue("orders", bindings=["orders.#"])
+        self.store.queue("ranked", bindings=["orders.#"], maxPriority=2)
+        self.outfeed = OutfeedServer(folder, "managed")
+        self.outfeed.peer("east", east)
+        self.outfeed.peer("west", west, backlog={"rotateBytes": "1KB", "rotateAge": "1s"})
+        self.announcer = AnnouncerServer(folder, "managed", swarms={"snapshotInterval": "10s"})
+        self.announcer.forwarder("upstream", tracker, timeout="1m")
+        self.conduit = ConduitProcess(folder, "press", "managed", conduits=[{"window": {"samples": 8}}])
+
+    async def start(self, wall_time: float) -> None:
+        services = self.store, self.outfeed, self.announcer, self.conduit
+        for service in services:
+            service.spill = {"managed": {}, "durability": "always"} if service is self.outfeed else {}
+        manifests = [manifest for service in services for manifest in service.manifests()]
+        for manifest in manifests:
+            del manifest["metadata"]["uid"]  # they come from the data directory
+        file = self.folder / "site.yaml"
+        file.write_text("\n---\n".join(map(json.dumps, manifests)))
+        command = [sys.executable, "-c", MAIN, wall_time, "up", "-f", file, "--data", self.data]
+        self.running = Running(command, self.folder / "log")
+        await eventually(lambda: not self.running.running or len(self.store.logged("ready")) == len(services))
+        assert self.running.running, self.running.tail()
+
+    def kill(self) -> None:
+        """Send SIGKILL to the services and their Valkey."""
+        self.running.freeze()
+        for child in psutil.Process(self.running.process.pid).children(recursive=True):
+            child.kill()
+        self.running.kill()
+
+    def edge(self) -> Node:
+        """Return a node whose window is so small that samples for it are spilled until it reads them."""
+        small = {"queue_samples": 4, "conduits": (ConduitSettings(window_samples=8),), "scout_interval": 0.1}
+        return Node(ConduitNodeSettings(listen="udp/127.0.0.1:0", peers=(self.conduit.place,), **small))

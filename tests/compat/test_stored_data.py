@@ -1,0 +1,93 @@
+"""Data that commit 84a5cdb wrote (format version 1) opens whole, after a clean stop and after SIGKILL."""
+
+import asyncio
+import json
+import tarfile
+
+import pytest
+import pytest_asyncio
+
+from compat.site import ACKNOWLEDGED, ARTICLES, ENDINGS, MESSAGES, RELEASED, SAMPLES, TORRENTS, TRACKER, URI, Site
+from forebay.client import OutfeedClient
+from support.announcer.trackers import HttpTracker
+from support.common.eventually import eventually
+from support.peers.recordingpeer import RecordingPeer
+
+pytestmark = pytest.mark.asyncio(loop_scope="module")
+
+
+@pytest_asyncio.fixture(scope="module", loop_scope="module", params=ENDINGS)
+async def site(request, tmp_path_factory):
+    folder = tmp_path_factory.mktemp(request.param)
+    with tarfile.open(RELEASED / f"{request.param}.tar.xz") as archive:
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
+        archive.extractall(folder)  # noqa: S202
+    servers = east, west, tracker = RecordingPeer(), RecordingPeer(), HttpTracker()
+    await asyncio.gather(east.start(), west.start(), tracker.start(**TRACKER))
+    site = Site(folder, east.port, west.port, tracker.url())
+    site.east, site.west, site.tracker = servers
+    site.facts = json.loads((folder / "facts.json").read_text())
+    await site.start(site.facts["time"] + 1)
+    yield site
+    assert await asyncio.to_thread(site.running.stop) == 0
+    for server in servers:
+        await server.stop()
+
+
+def contents(messages):
+    return [(each.address, each.body, dict(each.headers), each.priority) for each in messages]
+
+
+async def test_queues_hold_exactly_the_unacknowledged_messages(site):
+    expected = {"orders": MESSAGES[ACKNOWLEDGED:], "ranked": sorted(MESSAGES, key=lambda each: -each.priority)}
+    async with site.store.client() as client:
+        for queue, messages in expected.items():
+            assert contents(each.message for each in await client.get(queue, 100)) == contents(messages)
+
+
+async def test_the_store_remembers_its_publisher(site):
+    async with site.store.client() as client, client.publisher("till") as publisher:
+        await publisher.send(MESSAGES)
+    assert publisher.tally.duplicate == len(MESSAGES)
+
+
+async def test_the_backlog_reaches_its_peer_and_no_other(site):
+    await eventually(lambda: len(site.west.articles) == len(ARTICLES))
+    assert site.west.articles == {article.message_id: article.wire for article in ARTICLES}
+    assert site.east.offered == []
+
+
+async def test_the_history_knows_every_article(site):
+    async with OutfeedClient.connect(site.outfeed.address) as client:
+        offering = client.offer(article.content for article in ARTICLES)
+        assert [verdict async for verdict in offering]
+    assert offering.tally.duplicate == len(ARTICLES)
+
+
+async def test_outcomes_are_kept_in_closed_files(site):
+    def recorded():
+        lines = [json.loads(line) for path in site.data.rglob("*.jsonl") for line in path.read_text().splitlines()]
+        return [line["message_id"].encode() for line in lines if line["peer"] == "east" and "outcome" in line]
+
+    assert sorted(await eventually(recorded)) == sorted(article.message_id for article in ARTICLES)
+
+
+async def test_swarms_have_their_peers_and_counts(site):
+    async with site.announcer.client() as client:
+        swarms = await client.scrape(*TORRENTS)
+    assert [(each.complete, each.incomplete, each.downloaded) for each in swarms] == [(1, 1, 1)] * len(TORRENTS)
+
+
+async def test_pending_announces_are_forwarded(site):
+    assert await eventually(lambda: {each.octets("info_hash") for each in site.tracker.requests} == set(TORRENTS))
+
+
+async def test_spilled_samples_arrive_in_order(site):
+    received = []
+    async with site.edge() as edge, asyncio.timeout(60):
+        async for delivery in edge.subscribe(URI):
+            received += delivery.payloads
+            if received[-1] == SAMPLES[-1]:
+                break
+    assert len(received) >= site.facts["spilled"] > len(SAMPLES) // 2
+    assert received == SAMPLES[-len(received) :]

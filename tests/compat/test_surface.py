@@ -1,0 +1,43 @@
+"""Programs, scripts and manifests written for the released version keep working."""
+
+import subprocess
+
+import pytest
+import yaml
+
+from compat.site import RELEASED
+from compat.surface import breaks, cli_surface, crd_surface, python_surface
+from support.common.environment import CHECKOUT, FOREBAY
+
+
+def current_crds():
+    paths = (CHECKOUT / "charts" / "forebay" / "files" / "crds").glob("*.yaml")
+    return crd_surface([yaml.safe_load(path.read_text()) for path in paths])
+
+
+@pytest.mark.parametrize(("name", "current"), [("python", python_surface), ("cli", cli_surface), ("crd", current_crds)])
+def test_the_released_surface_is_still_offered(name, current):
+    released = (RELEASED / f"{name}.txt").read_text().splitlines()
+    assert released
+    assert breaks(released, list(current())) == []
+
+
+@pytest.mark.parametrize(
+    ("current", "expected"),
+    [
+        ("send 0:body= ttl= priority=", []),
+        ("post 0:body ttl=", ["send is missing"]),
+        ("send 0:body", ["send lacks ttl="]),
+        ("send 0:body ttl= key", ["send requires key"]),
+        ("send 0:body ttl", ["send lacks ttl=", "send requires ttl"]),
+        ("send 0:key= 1:body= ttl=", ["send lacks 0:body"]),
+    ],
+)
+def test_only_additions_are_compatible(current, expected):
+    assert breaks(["send 0:body ttl="], [current]) == expected
+
+
+def test_the_protos_have_no_breaking_change():
+    command = [FOREBAY.with_name("buf"), "breaking", CHECKOUT / "protos", "--against", RELEASED / "protos.binpb"]
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stdout + result.stderr
