@@ -153,7 +153,7 @@ class Intake:
             self._wake()
         match message:
             case Scout():
-                return sessions.scouted(message, source)
+                return sessions.scouted(message, source, now)
             case Ping():
                 peer = sessions.at(source)
                 return [Posted(Pong(message.hash), source, peer.peer_id)] if peer else []

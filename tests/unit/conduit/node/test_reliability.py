@@ -3,7 +3,7 @@
 from random import Random
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from forebay.conduit.core.conduits.settings import ConduitSettings
@@ -120,6 +120,19 @@ def test_numbers_wrap(bits):
     group=st.sampled_from([GROUP, None]),
     members=st.integers(1, 3),
     writes=st.lists(st.tuples(st.integers(1, 60), st.floats(0.0, 0.05)), min_size=1, max_size=8),
+)
+# Every ACCEPT to one member is lost, which leaves its session half-open.
+@example(
+    seed=3736073291,
+    loss=0.3,
+    duplication=0.0,
+    longest=0.02,
+    window=(200, 3),
+    reorder=0,
+    budget=0.0,
+    group=None,
+    members=3,
+    writes=[(1, 0.0)],
 )
 def test_whatever_happens(seed, loss, duplication, longest, window, reorder, budget, group, members, writes):
     net = SimNet(seed, Weather(loss, duplication, (0.0001, longest)))

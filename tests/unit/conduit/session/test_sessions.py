@@ -24,33 +24,41 @@ def kinds(posted):
 
 
 def test_a_scout_is_answered_with_hello(house):
-    assert house.sessions.scouted(Scout(5), "a") == [Posted(Hello(Role.PEER), "a")]
+    assert house.sessions.scouted(Scout(5), "a", 0.0) == [Posted(Hello(Role.PEER), "a")]
 
 
 def test_hello_tells_where_the_node_is_reached(make_house):
     house = make_house(locators=("udp/1.2.3.4:7447",))
-    assert house.sessions.scouted(Scout(4), "a")[0].message.locators == ("udp/1.2.3.4:7447",)
+    assert house.sessions.scouted(Scout(4), "a", 0.0)[0].message.locators == ("udp/1.2.3.4:7447",)
 
 
 @pytest.mark.parametrize("mask", [0, 1, 2, 8])
 def test_a_scout_for_others_is_not_answered(house, mask):
-    assert house.sessions.scouted(Scout(mask), "a") == []
+    assert house.sessions.scouted(Scout(mask), "a", 0.0) == []
 
 
 def test_a_scout_of_an_established_peer_is_not_answered(house):
     house.opened(YOU, "a")
-    assert house.sessions.scouted(Scout(5), "a") == []
-    assert house.sessions.scouted(Scout(5, ((PEER_ID, YOU),)), "a") == []
+    assert house.sessions.scouted(Scout(5), "a", 0.0) == []
+    assert house.sessions.scouted(Scout(5, ((PEER_ID, YOU),)), "a", 0.0) == []
+
+
+def test_a_scout_of_a_peer_that_was_sent_nothing_for_long_gets_a_keepalive(house):
+    house.opened(YOU, "a")
+    scout = Scout(5, ((PEER_ID, YOU),))
+    assert kinds(house.sessions.scouted(scout, "a", 10.0)) == [("KeepAlive", "a")]
+    house.sessions.peers.group_sent = 9.0
+    assert house.sessions.scouted(scout, "a", 10.0) == []
 
 
 def test_a_scout_of_somebody_else_at_the_address_of_a_peer_is_answered(house):
     house.opened(YOU, "a")
-    assert kinds(house.sessions.scouted(Scout(5, ((PEER_ID, NEW),)), "a")) == [("Hello", "a")]
+    assert kinds(house.sessions.scouted(Scout(5, ((PEER_ID, NEW),)), "a", 0.0)) == [("Hello", "a")]
 
 
 def test_the_nodes_own_scout_is_not_answered(house):
-    assert house.sessions.scouted(house.sessions.scout_message(), "self") == []
-    assert house.sessions.scouted(Scout(5), "self") == []
+    assert house.sessions.scouted(house.sessions.scout_message(), "self", 0.0) == []
+    assert house.sessions.scouted(Scout(5), "self", 0.0) == []
     assert house.sessions.greeted(HELLO, "self", 0.0) == []
 
 
@@ -202,7 +210,7 @@ def test_the_nodes_own_open_is_not_accepted(house):
 def test_a_late_open_of_who_was_at_the_nodes_address_before_it_leaves_no_peer(house):
     """Else what the node sends to all would renew its lease for ever."""
     house.opened(YOU, "self")
-    house.sessions.scouted(house.sessions.scout_message(), "self")
+    house.sessions.scouted(house.sessions.scout_message(), "self", 0.0)
     assert house.states == [(YOU, "self", "expired")]
 
 

@@ -29,6 +29,8 @@ if TYPE_CHECKING:
     from forebay.conduit.core.wire.messages import Properties
 
 MOST_OWN_ADDRESSES = 16
+GROUP_SILENCE = 4.0
+"""Seconds without a datagram to the group, just over the default scout interval, after which a node counts as idle."""
 HURRIED_INTERVAL = 0.1
 """Seconds between two OPENs to a peer that shows that it is there."""
 
@@ -89,13 +91,16 @@ class Sessions:
         peer = self.peers.by_address(source)
         return peer if peer and peer.state is PeerState.ESTABLISHED else None
 
-    def scouted(self, scout: Scout, source: Hashable) -> list[Posted]:
-        """Somebody asks who is there; a peer that has a session need not be told."""
+    def scouted(self, scout: Scout, source: Hashable, now: float) -> list[Posted]:
+        """Answer a SCOUT: with HELLO, or with a keepalive if its sender may have missed that it has a session."""
         scouter = peer_id_of(scout.properties)
         if self._is_own(scouter, source) or not scout.mask & self.settings.role:
             return []
         if (peer := self.at(source)) and scouter in {None, peer.peer_id}:
-            return []
+            # If every ACCEPT was lost, the session is half-open, and these SCOUTs keep renewing its lease. Any recent
+            # datagram of ours, such as a SCOUT to the group, has the same effect as the keepalive.
+            is_idle = now - peer.sent > HURRIED_INTERVAL and now - self.peers.group_sent > GROUP_SILENCE
+            return [self.reminder(source)] if is_idle and scouter is not None else []
         return [Posted(Hello(self.settings.role, self.settings.locators), source)]
 
     def greeted(self, hello: Hello, source: Hashable, now: float) -> list[Posted]:
