@@ -4,6 +4,8 @@ import os
 from pathlib import Path
 from types import TracebackType
 
+from forebay.osfeatures import read_ahead
+
 AHEAD = 8 << 20
 """Octets that the disk is asked for before they are read, so that it works while checksums are made."""
 
@@ -37,7 +39,7 @@ class ReadFile:
     def _ask(self, stop: int) -> None:
         if self._asked < min(stop + AHEAD // 2, self._size):
             self._asked = max(self._asked, stop)
-            os.posix_fadvise(self._descriptor, self._asked, AHEAD, os.POSIX_FADV_WILLNEED)
+            read_ahead(self._descriptor, self._asked, AHEAD)
             self._asked += AHEAD
 
     def size(self) -> int:

@@ -6,6 +6,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Protocol
 
+from forebay.osfeatures import UNSUPPORTED, read_into, sync_data, write_vector
+
 Buffer = bytes | bytearray | memoryview
 """What may be written: bytes-like, one octet an item."""
 
@@ -13,8 +15,7 @@ PIECES = 1024
 """Buffers one `writev` takes (IOV_MAX of Linux)."""
 
 COPY_BLOCK = 1 << 20
-_NO_NOWAIT = frozenset({errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS})
-_NO_COPY_RANGE = frozenset({errno.EXDEV, errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP})
+_NO_COPY_RANGE = UNSUPPORTED | {errno.EXDEV, errno.EPERM}  # EPERM: a seccomp profile that does not know the call
 
 
 class Readable(Protocol):
@@ -128,7 +129,7 @@ class RealFile:
         self._name = name
         self._fd = os.open(path, os.O_RDWR | os.O_CLOEXEC | flags, 0o600)
         self._end = os.fstat(self._fd).st_size
-        self._nowait = True
+        self._nowait = hasattr(os, "RWF_NOWAIT") and hasattr(os, "preadv")
 
     @property
     def name(self) -> str:
@@ -148,7 +149,7 @@ class RealFile:
 
     def _write(self, pieces: Sequence[Buffer]) -> None:
         size = sum(map(len, pieces))
-        done = os.pwritev(self._fd, pieces, self._end)
+        done = write_vector(self._fd, pieces, self._end)
         self._end += done
         if done < size:
             # A full disk or a signal cuts a write short; only the next try tells which.
@@ -170,6 +171,8 @@ class RealFile:
         return start
 
     def _copy_range(self, source: "RealFile", size: int, offset: int) -> bool:
+        if not hasattr(os, "copy_file_range"):
+            return False
         start = self._end
         while (done := self._end - start) < size:
             try:
@@ -204,7 +207,7 @@ class RealFile:
         """`preadv`, with RWF_NOWAIT where it must not wait and the file system knows that."""
         if wait or not self._nowait:
             done = 0
-            while done < len(buffer) and (more := os.preadv(self._fd, (buffer[done:],), offset + done)):
+            while done < len(buffer) and (more := read_into(self._fd, buffer[done:], offset + done)):
                 done += more
             return done
         try:
@@ -212,7 +215,7 @@ class RealFile:
         except BlockingIOError:
             return None
         except OSError as error:
-            if error.errno not in _NO_NOWAIT:
+            if error.errno not in UNSUPPORTED:
                 raise
             self._nowait = False
             return self.pread_into(buffer, offset, wait=True)
@@ -220,7 +223,7 @@ class RealFile:
 
     def datasync(self) -> None:
         """`fdatasync`."""
-        os.fdatasync(self._fd)
+        sync_data(self._fd)
 
     def size(self) -> int:
         """Octets written so far."""

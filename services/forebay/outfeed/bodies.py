@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import OrderedDict
-from collections.abc import Callable, Coroutine, Iterable, Sequence
+from collections.abc import Coroutine, Iterable, Sequence
 from operator import itemgetter
 from typing import TYPE_CHECKING
 
@@ -11,6 +11,7 @@ from forebay.outfeed.token import Token
 
 if TYPE_CHECKING:
     from forebay.outfeed.sending.feed import Bodies as Loaded
+    from forebay.outfeed.sending.feed import OnLoaded
 
 _key = itemgetter(1)
 
@@ -38,7 +39,7 @@ class Bodies:
         while self._recent_bytes > RECENT_BYTES:
             self._recent_bytes -= len(recent.popitem(last=False)[1])
 
-    def load(self, tokens: Sequence[Token], later: "Callable[[Loaded], None]") -> "Loaded | None":
+    def load(self, tokens: Sequence[Token], later: "OnLoaded") -> "Loaded | None":
         """As `Feed.load` has it: bodies in order, or None, and `later` is called with them."""
         keys = list(map(_key, tokens))
         bodies = list(map(self._recent.get, keys))
@@ -57,8 +58,13 @@ class Bodies:
         self._fetches.add(task)
         task.add_done_callback(self._fetches.discard)
 
-    async def _fetch(self, keys: list[bytes], later: "Callable[[Loaded], None]") -> None:
-        later(await self._store.fetch(keys))
+    async def _fetch(self, keys: list[bytes], later: "OnLoaded") -> None:
+        try:
+            bodies = await self._store.fetch(keys)
+        except Exception as error:  # noqa: BLE001 - the connection that waits reports it
+            later(error)
+        else:
+            later(bodies)
 
     async def close(self) -> None:
         """Wait for the reads that are under way."""

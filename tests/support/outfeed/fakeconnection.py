@@ -19,7 +19,7 @@ class FakeConnection:
         self.skips_check = False
         self.streams = True
         self.compresses = False
-        self.asked_to_end = False
+        self.asked_to_end = self.failed_internally = False
         self.place: tuple[str, int] | None = None
         self.ended = ""
         self.grace: float | None = None

@@ -12,6 +12,25 @@ def disk(tmp_path):
     return RealDisk(tmp_path / "deep" / "root")
 
 
+@pytest.fixture
+def nowait(monkeypatch):
+    """The flag, for tests that fake `preadv`, also on Python builds that lack it."""
+    monkeypatch.setattr(os, "RWF_NOWAIT", 8, raising=False)
+
+
+@pytest.mark.parametrize("feature", ["RWF_NOWAIT", "copy_file_range", "preadv", "pwritev", "fdatasync"])
+def test_files_work_without_an_optional_feature(disk, monkeypatch, feature):
+    monkeypatch.delattr(os, feature, raising=False)
+    source, target = disk.create("a"), disk.create("b")
+    source.append([b"abc", b"def"])
+    target.copy_from(source, 4, 1)
+    target.datasync()
+    assert read_into(source, 10, 2) == b"cdef"
+    assert read_into(target, 10, 0, wait=True) == b"bcde"
+    source.close()
+    target.close()
+
+
 def test_append_returns_where_it_begins(disk):
     file = disk.create("f")
     assert file.append([b"abc"]) == 0
@@ -81,7 +100,7 @@ def test_read_into_a_buffer_ends_with_the_file(disk, wait):
     file.close()
 
 
-def test_read_without_waiting_says_none_when_it_would_wait(disk, monkeypatch):
+def test_read_without_waiting_says_none_when_it_would_wait(disk, monkeypatch, nowait):
     def cold(*_):
         raise BlockingIOError
 
@@ -92,7 +111,7 @@ def test_read_without_waiting_says_none_when_it_would_wait(disk, monkeypatch):
     file.close()
 
 
-def test_read_without_waiting_that_got_a_part_says_none(disk, monkeypatch):
+def test_read_without_waiting_that_got_a_part_says_none(disk, monkeypatch, nowait):
     file = disk.create("f")
     file.append([b"abc"])
     monkeypatch.setattr(os, "preadv", lambda *_: 1)
@@ -109,7 +128,7 @@ def test_read_that_waits_goes_on_after_a_part(disk, monkeypatch):
     file.close()
 
 
-def test_read_without_waiting_waits_where_the_file_system_can_not_tell(disk, monkeypatch):
+def test_read_without_waiting_waits_where_the_file_system_can_not_tell(disk, monkeypatch, nowait):
     real = os.preadv
 
     def knows_no_flags(fd, buffers, at, *flags):
@@ -143,7 +162,7 @@ def test_copy_from_another_file(disk, monkeypatch, kernel):
         def other_device(*_):
             raise OSError(errno.EXDEV, "no")
 
-        monkeypatch.setattr(os, "copy_file_range", other_device)
+        monkeypatch.setattr(os, "copy_file_range", other_device, raising=False)
         monkeypatch.setattr(disk_module, "COPY_BLOCK", 1000)
     source, target = disk.create("a"), disk.create("b")
     source.append([bytes(range(256)) * 40])

@@ -22,8 +22,8 @@ def impose(decision: Decision, failure: Failure, forwarder: ForwarderState, thre
         forwarder.disable(failure.cause, failure.reason)
     elif decision.step is Step.SUSPEND:
         forwarder.suspend(now + decision.seconds, failure.cause, failure.reason)
-    # A name server that is away says nothing about the tracker.
-    elif decision.step is Step.GIVE_UP and failure.cause is not Cause.NAME_SERVER_AWAY:
+    # An unavailable name server or an error on our side says nothing about the tracker.
+    elif decision.step is Step.GIVE_UP and failure.cause not in {Cause.NAME_SERVER_AWAY, Cause.INTERNAL}:
         _count(failure, forwarder, threshold)
 
 

@@ -87,5 +87,5 @@ class HttpConnection(asyncio.Protocol):
             if exc is not None:
                 raise exc
             answer.set_result(self._reader.end())
-        except (HttpError, OSError) as error:
+        except Exception as error:  # noqa: BLE001 - else an error of ours would end as a timeout of the tracker
             answer.set_exception(error)

@@ -13,6 +13,7 @@ from struct import Struct
 
 import google_crc32c
 
+from forebay.osfeatures import allocate, sync_data
 from forebay.outfeed.errors import OutfeedError
 
 MAGIC = b"FOREBAYH"
@@ -59,7 +60,7 @@ class IdTable:
         descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
         try:
             # A hole in a mapped file would kill the process when the disk is full.
-            os.posix_fallocate(descriptor, 0, HEADER_OCTETS + slots * KEY_OCTETS)
+            allocate(descriptor, HEADER_OCTETS + slots * KEY_OCTETS)
             header = _HEADER.pack(MAGIC, VERSION, 0, day, slots)
             os.pwrite(descriptor, header + _CHECKSUM.pack(google_crc32c.value(header)), 0)
             return cls(path, descriptor, day, slots)
@@ -115,7 +116,7 @@ class IdTable:
         """Wait until all that was added is on disk; other threads run meanwhile. Raises `OSError`."""
         with self._closing:
             if self._descriptor >= 0:
-                os.fdatasync(self._descriptor)
+                sync_data(self._descriptor)
 
     def close(self) -> None:
         """Unmap the file."""

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import count
 from random import Random
@@ -23,7 +23,7 @@ from forebay.runtime.clock import Clock
 
 if TYPE_CHECKING:
     from forebay.outfeed.peering.source import Source
-    from forebay.outfeed.sending.feed import Bodies
+    from forebay.outfeed.sending.feed import Bodies, OnLoaded
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -81,7 +81,7 @@ class Line:
         self._taken += len(tokens)
         return tokens
 
-    def load(self, tokens: Sequence[Token], later: "Callable[[Bodies], None]") -> "Bodies | None":  # noqa: D102
+    def load(self, tokens: Sequence[Token], later: "OnLoaded") -> "Bodies | None":  # noqa: D102
         return self._source.load(tokens, later)
 
     def suspect(self, tokens: list[Token]) -> None:  # noqa: D102
@@ -98,7 +98,8 @@ class Line:
 
     def give_back(self, tokens: list[Token]) -> None:  # noqa: D102
         self._taken -= len(tokens)
-        if not self.connection.asked_to_end and self._lines.breaks.broke(tokens):
+        ended_by_us = self.connection.asked_to_end or self.connection.failed_internally
+        if not ended_by_us and self._lines.breaks.broke(tokens):
             self._source.broke(*tokens)
         else:
             self._source.give_back(tokens)
@@ -269,7 +270,8 @@ class Lines:
         if not line.connection.asked_to_end:
             self._note(ending)
             self._backoff.fail()
-            self._host += 1
+            if ending.cause is not Cause.INTERNAL_ERROR:
+                self._host += 1
         log.info("line down", peer=self._peer, line=line.number, address=line.address, reason=ending.reason)
         if line.is_up and not self.is_up:
             self.source.disconnected()

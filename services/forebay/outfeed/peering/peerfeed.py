@@ -1,7 +1,7 @@
 """A peerfeed: one peer's share of the masterfeed, from the feed log to its final answer."""
 
 import asyncio
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 import structlog
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from forebay.outfeed.peering.backlog import Backlog
     from forebay.outfeed.peering.lines import Lines
     from forebay.outfeed.sending.feed import Bodies as Loaded
+    from forebay.outfeed.sending.feed import OnLoaded
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -260,12 +261,12 @@ class Peerfeed:
                 self._behind.set()
         return tokens
 
-    def load(self, tokens: Sequence[Token], later: "Callable[[Loaded], None]") -> "Loaded | None":
+    def load(self, tokens: Sequence[Token], later: "OnLoaded") -> "Loaded | None":
         """Bodies in wire form."""
         bodies = self._shared.bodies
         if not self._flow.headers_only:
             return bodies.load(tokens, later)
-        loaded = bodies.load(tokens, lambda loaded: later(without_bodies(loaded)))
+        loaded = bodies.load(tokens, lambda read: later(read if isinstance(read, Exception) else without_bodies(read)))
         return loaded and without_bodies(loaded)
 
     def suspect(self, tokens: list[Token]) -> None:

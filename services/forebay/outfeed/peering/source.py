@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
 
-    from forebay.outfeed.sending.feed import Bodies, Outcome
+    from forebay.outfeed.sending.feed import Bodies, OnLoaded, Outcome
     from forebay.outfeed.token import Token
 
 
@@ -17,7 +17,7 @@ class Source(Protocol):
     def take(self, limit: int) -> list[Token]:
         """See `Feed`."""
 
-    def load(self, tokens: Sequence[Token], later: Callable[[Bodies], None]) -> Bodies | None:
+    def load(self, tokens: Sequence[Token], later: OnLoaded) -> Bodies | None:
         """See `Feed`."""
 
     def suspect(self, tokens: list[Token]) -> None:

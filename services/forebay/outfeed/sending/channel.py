@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from forebay.outfeed.sending.deflate import Deflate
@@ -50,8 +51,8 @@ class Channel:
         self._deflate = Deflate()
 
     def write(self, batch: list[Buffer]) -> None:
-        """Send a batch."""
-        if self._transport:
+        """Send a batch, unless the connection broke: uvloop would raise, and `connection_lost` follows anyway."""
+        if self._transport and not self._transport.is_closing():
             self.wrote = True
             self._transport.writelines([self._deflate.pack(batch)] if self._deflate else batch)
 
@@ -65,7 +66,9 @@ class Channel:
         What is written carries the acknowledgement with it.
         """
         if self._transport and (connection := self._transport.get_extra_info("socket")):
-            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
+            # Only an optimisation, which not every Python build or kernel has.
+            with suppress(AttributeError, OSError):
+                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
 
     def abort(self) -> None:
         """End it at once."""

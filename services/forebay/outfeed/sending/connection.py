@@ -8,6 +8,8 @@ import ssl
 from enum import Enum, auto
 from typing import TYPE_CHECKING, cast
 
+import structlog
+
 from forebay.outfeed.errors import CompressionError
 from forebay.outfeed.sending.channel import Channel
 from forebay.outfeed.sending.dialling import dial
@@ -27,6 +29,8 @@ if TYPE_CHECKING:
 
 QUIT_TIMEOUT = 5.0
 """Seconds that a peer has for its answer to QUIT."""
+
+log = structlog.stdlib.get_logger(__name__)
 
 
 class Phase(Enum):
@@ -50,6 +54,8 @@ class Connection(asyncio.Protocol):
         self.phase = Phase.CONNECTING
         self.asked_to_end = False
         """The connection ends because its owner, or its idleness, wants it to."""
+        self.failed_internally = False
+        """The connection ends because of an error on our side."""
         self._feed = feed
         self._settings = settings
         self._loop = asyncio.get_running_loop()
@@ -109,6 +115,8 @@ class Connection(asyncio.Protocol):
         except asyncio.CancelledError:
             self._end(Cause.WANTED, "connecting was cancelled")
             raise
+        except Exception as error:  # noqa: BLE001 - logged by `_fail`
+            self._fail(error)
 
     async def _open(self, host: str, port: int) -> None:
         connection = await dial(host, port, self._settings.network)
@@ -168,6 +176,8 @@ class Connection(asyncio.Protocol):
                 self._end(Cause.WANTED, self._closing)
         except CompressionError as error:
             self._end(Cause.PROTOCOL_ERROR, str(error))
+        except Exception as error:  # noqa: BLE001 - asyncio would report it as a lost connection
+            self._fail(error)
         if self.phase is not Phase.ENDED and not self._channel.wrote:
             self._channel.acknowledge()
 
@@ -252,8 +262,11 @@ class Connection(asyncio.Protocol):
     def _pump(self) -> None:
         self._woken = False
         now = self._loop.time()
-        while self.phase is Phase.FEEDING and not self._paused and (batch := self._window.fill(now)):
-            self._write(batch)
+        try:
+            while self.phase is Phase.FEEDING and not self._paused and (batch := self._window.fill(now)):
+                self._write(batch)
+        except Exception as error:  # noqa: BLE001 - the replies that were just read still have to be settled
+            self._fail(error)
         if self._window.fault:
             self._end(*self._window.fault)
         if self.phase is Phase.FEEDING and self._closing and self._window.empty:
@@ -287,6 +300,11 @@ class Connection(asyncio.Protocol):
         timeout = self._settings.response_timeout
         if now - since >= timeout:
             self._end(Cause.TIMEOUT, f"no answer to {awaiting} within {timeout:g} s")
+
+    def _fail(self, error: Exception) -> None:
+        log.error("internal error on a peer connection", host=self._host, exc_info=error)
+        self.failed_internally = True
+        self._end(Cause.INTERNAL_ERROR, f"internal error ({type(error).__name__}); see the service's log")
 
     def _end(self, cause: Cause, reason: str) -> None:
         if self.phase is Phase.ENDED:

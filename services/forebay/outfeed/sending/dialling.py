@@ -90,5 +90,5 @@ def _mark(connection: socket.socket, dscp: int) -> None:
 def _choose_algorithm(connection: socket.socket, name: str) -> None:
     try:
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, name.encode())
-    except OSError as error:
+    except (AttributeError, OSError) as error:
         raise OSError(f"the kernel does not have or allow the congestion control {name}") from error

@@ -25,6 +25,8 @@ class Cause(StrEnum):
     """The peer sent what no news server should."""
     ARTICLES_FAILED = "ARTICLES_FAILED"
     """The peer answered nothing but errors about articles."""
+    INTERNAL_ERROR = "INTERNAL_ERROR"
+    """Forebay itself failed, for example to read a body. Neither the peer nor an article is at fault."""
 
 
 class Ending(NamedTuple):

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from forebay.outfeed.token import Token
 
     Bodies = Sequence[Buffer | None]
+    OnLoaded = Callable[[Bodies | Exception], None]
 
 
 class Outcome(Enum):
@@ -45,11 +46,12 @@ class Feed(Protocol):
         The feed calls `Connection.wake` when there is something again.
         """
 
-    def load(self, tokens: Sequence[Token], later: Callable[[Bodies], None]) -> Bodies | None:
+    def load(self, tokens: Sequence[Token], later: OnLoaded) -> Bodies | None:
         """The bodies of `tokens`, in order, in wire form with their terminating dot; None for a body that is gone.
 
         Returns None when some are not in memory: they are then being read, and `later` is called once, from the event
-        loop, with all of them. Until then the connection asks for no other bodies, but goes on with CHECK.
+        loop, with all of them or with the error that the read raised. Until then the connection asks for no other
+        bodies, but goes on with CHECK.
         """
 
     def suspect(self, tokens: list[Token]) -> None:

@@ -54,7 +54,7 @@ class FeedWindow:
         self._recv_queue: deque[Sent] = deque()
         self._send_queue: deque[Run] = deque()
         self._loading: list[Run] = []
-        self._bodies: Bodies | None = None
+        self._bodies: Bodies | Exception | None = None
         self._lines = ReplyBuffer()
         self._company = Company()
         self._heard_at = 0.0
@@ -141,12 +141,14 @@ class FeedWindow:
             self._bodies = self._feed.load(tokens_of(runs), partial(self._loaded, runs))
         return self._bodies is not None
 
-    def _loaded(self, runs: list[Run], bodies: Bodies) -> None:
+    def _loaded(self, runs: list[Run], bodies: Bodies | Exception) -> None:
         if runs is self._loading:
             self._bodies = bodies
             self._ready()
 
     def _send_bodies(self, now: float) -> list[Buffer]:
+        if isinstance(self._bodies, Exception):
+            raise self._bodies
         runs, bodies = self._loading, self._bodies or ()
         self._loading, self._bodies = [], None
         self._unsent -= len(bodies)

@@ -34,7 +34,7 @@ class IhaveWindow:
         self._ready = ready
         self._sent: Sent | None = None
         self._wanted: Run | None = None
-        self._bodies: Bodies | None = None
+        self._bodies: Bodies | Exception | None = None
         self._loading = False
         self._lines = ReplyBuffer()
         self._company = Company()
@@ -114,6 +114,8 @@ class IhaveWindow:
                 self._loading, self._bodies = False, bodies
         if self._bodies is None:
             return []
+        if isinstance(self._bodies, Exception):
+            raise self._bodies
         body, self._bodies = self._bodies[0], None
         if body is None:
             self._wanted = None
@@ -124,7 +126,7 @@ class IhaveWindow:
         self._sent, self._wanted = Sent(0, run.tokens, Command.ARTICLE, now), None
         return [body]
 
-    def _loaded(self, bodies: Bodies) -> None:
+    def _loaded(self, bodies: Bodies | Exception) -> None:
         self._loading = False
         if self._wanted:
             self._bodies = bodies

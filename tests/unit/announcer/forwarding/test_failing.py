@@ -57,10 +57,11 @@ def test_ten_failed_requests_in_a_row_disable(failures, disabled):
     assert driven.core.forwarders.get("f0").disabled is disabled
 
 
-def test_a_name_server_that_is_away_never_disables():
+@pytest.mark.parametrize("cause", [Cause.NAME_SERVER_AWAY, Cause.INTERNAL])
+def test_a_failure_that_is_not_the_trackers_never_disables(cause):
     driven = Driven()
     for number in range(20):
-        failed_for_good(driven, f"t{number}", failure(Cause.NAME_SERVER_AWAY))
+        failed_for_good(driven, f"t{number}", failure(cause))
     assert (driven.state().condition, driven.state().failures) == (Condition.ENABLED, 0)
 
 

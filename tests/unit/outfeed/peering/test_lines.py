@@ -561,10 +561,11 @@ async def test_the_one_that_is_alone_on_a_line_that_breaks_makes_way(careful, ma
     assert len(reopen(careful, made).feed.take(10)) == 3, "the others go together again"
 
 
-async def test_a_line_that_we_end_tells_nothing_of_its_articles(lines, made):
+@pytest.mark.parametrize("why", ["asked_to_end", "failed_internally"])
+async def test_a_line_that_we_end_tells_nothing_of_its_articles(lines, made, why):
     for _ in range(5):
         connection = reopen(lines, made)
-        connection.asked_to_end = True
+        setattr(connection, why, True)
         break_with(connection, tokens(1))
     assert not lines.breaks.careful
     assert not [event for event in lines.source.events if event.startswith("broke")]

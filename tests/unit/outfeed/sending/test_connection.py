@@ -2,11 +2,15 @@
 
 import asyncio
 import socket
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from forebay.msgstore import COLD
+from forebay.outfeed.bodies import Bodies
 from forebay.outfeed.sending.connection import QUIT_TIMEOUT, Connection, Phase
 from forebay.outfeed.sending.connectionsettings import ConnectionSettings
+from forebay.outfeed.sending.ending import Cause
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.feedwindow import BATCH_BYTES
 from forebay.outfeed.sending.nocheck import NoCheckSettings
@@ -39,6 +43,9 @@ class Transport(asyncio.Transport):
 
     def writelines(self, buffers):
         self.write(b"".join(buffers))
+
+    def is_closing(self):
+        return False
 
     def abort(self):
         self.aborted = True
@@ -498,3 +505,43 @@ async def test_an_end_instead_of_an_answer_to_quit_is_as_good(end):
     await asyncio.sleep(0)
     bench.connection.eof_received() if end == "eof" else bench.connection.connection_lost(None)
     assert bench.feed.reason == "nothing to send"
+
+
+# Errors on our side
+
+
+async def test_an_error_while_loading_is_internal_and_loses_no_reply():
+    bench = Bench(3)
+    bench.feed.load = Mock(side_effect=AttributeError("RWF_NOWAIT"))
+    bench.up()
+    bench.say(*lines(438, 0), *lines(238, 1))
+    assert (bench.feed.cause, bench.connection.failed_internally) == (Cause.INTERNAL_ERROR, True)
+    assert bench.feed.outcomes == {b"<0@t>": Outcome.REFUSED}
+    assert bench.returned == ids(1, 2)
+
+
+@pytest.mark.parametrize("replies", [(b"203 ok", b"238 <0@t>"), (b"500 no", b"335 send")], ids=["streaming", "IHAVE"])
+async def test_a_failed_background_read_returns_its_articles(replies):
+    bench = Bench(1).made()
+    bodies = Bodies(Mock(read=lambda keys: [COLD], fetch=AsyncMock(side_effect=OSError("too many open files"))))
+    bench.feed.load = bodies.load
+    for reply in (b"200 hello", *replies):
+        bench.say(reply)
+    await bodies.close()
+    bench.later(0)
+    assert (bench.feed.cause, bench.returned, bench.feed.outcomes) == (Cause.INTERNAL_ERROR, ids(0), {})
+
+
+async def test_an_error_while_connecting_is_internal(monkeypatch):
+    monkeypatch.setattr("forebay.outfeed.sending.connection.dial", AsyncMock(side_effect=AttributeError))
+    bench = Bench(1)
+    await bench.connection.connect("127.0.0.1", 119)
+    assert bench.feed.cause is Cause.INTERNAL_ERROR
+
+
+async def test_feeding_works_without_quick_acknowledgements(monkeypatch):
+    monkeypatch.delattr(socket, "TCP_QUICKACK")
+    bench = Bench(1)
+    bench.up()
+    bench.say(*lines(438, 0))
+    assert (bench.connection.phase, bench.feed.outcomes) == (Phase.FEEDING, {b"<0@t>": Outcome.REFUSED})

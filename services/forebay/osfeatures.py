@@ -1,0 +1,53 @@
+"""File operations that not every Python build or file system has, each with a fallback."""
+
+import errno
+import os
+from collections.abc import Sequence
+from contextlib import suppress
+
+UNSUPPORTED = frozenset({errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS})
+"""Error numbers by which a kernel or file system declines an operation."""
+ZERO_BLOCK = 1 << 20
+
+
+def write_vector(descriptor: int, buffers: Sequence[bytes | bytearray | memoryview], offset: int) -> int:
+    """Write buffers at an offset and return the number of bytes written, which may be short."""
+    if hasattr(os, "pwritev"):
+        return os.pwritev(descriptor, buffers, offset)
+    return os.pwrite(descriptor, b"".join(buffers), offset)
+
+
+def read_into(descriptor: int, buffer: memoryview, offset: int) -> int:
+    """Read from an offset into a buffer and return the number of bytes read, which may be short."""
+    if hasattr(os, "preadv"):
+        return os.preadv(descriptor, (buffer,), offset)
+    data = os.pread(descriptor, len(buffer), offset)
+    buffer[: len(data)] = data
+    return len(data)
+
+
+def sync_data(descriptor: int) -> None:
+    """Make the content of a file durable."""
+    getattr(os, "fdatasync", os.fsync)(descriptor)
+
+
+def allocate(descriptor: int, size: int) -> None:
+    """Extend an empty file to `size` zero bytes without leaving a hole. Raises `OSError` if the disk is full."""
+    if hasattr(os, "posix_fallocate"):
+        try:
+            os.posix_fallocate(descriptor, 0, size)
+        except OSError as error:
+            if error.errno not in UNSUPPORTED:
+                raise
+        else:
+            return
+    written = 0
+    while written < size:
+        written += os.pwrite(descriptor, bytes(min(ZERO_BLOCK, size - written)), written)
+
+
+def read_ahead(descriptor: int, offset: int, size: int) -> None:
+    """Hint that a range will be read soon."""
+    if hasattr(os, "posix_fadvise"):
+        with suppress(OSError):
+            os.posix_fadvise(descriptor, offset, size, os.POSIX_FADV_WILLNEED)
