@@ -16,6 +16,7 @@ COPY pyproject.toml uv.lock ./
 # Apart from the project, so that a change of it does not fetch them again.
 RUN /opt/uv/bin/uv sync --frozen --no-install-project --extra operator
 COPY LICENSE README.md ./
+COPY examples examples
 COPY operator operator
 COPY services services
 RUN /opt/uv/bin/uv sync --frozen --no-editable --extra operator \

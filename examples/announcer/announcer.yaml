@@ -1,12 +1,12 @@
-# A tracker for the machines of a network. It answers by HTTP and UDP on port 6969, tells what it knows itself, and asks the
-# trackers below for more. `address: "::"` would let other machines in.
+# A BitTorrent tracker on port 6969, HTTP and UDP. It returns the peers that it knows and asks the trackers in
+# forwarders.yaml for more. Set `address: "::"` to accept clients from other machines.
 apiVersion: forebay.dev/v1alpha1
 kind: Announcer
 metadata:
   name: lan
 spec:
   spillRef:
-    name: spill
+    name: announces
   listeners:
     http:
       address: 127.0.0.1
@@ -22,7 +22,7 @@ spec:
 apiVersion: forebay.dev/v1alpha1
 kind: Spill
 metadata:
-  name: spill
+  name: announces
 spec:
   managed:
     memory: 64MiB

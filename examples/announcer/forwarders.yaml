@@ -1,4 +1,4 @@
-# The trackers that `lan` passes announces on to. These two are on this machine, if at all: name your own.
+# The trackers that `lan` passes announces on to. These two are placeholders: replace the URLs with your own.
 apiVersion: forebay.dev/v1alpha1
 kind: Forwarder
 metadata:
@@ -8,7 +8,7 @@ spec:
     name: lan
   url: http://127.0.0.1:7070/announce
 ---
-# It is told another address than the one it sees, and given up on only after fifty failures.
+# This one receives `externalIp` as the clients' address, and tolerates fifty failures in a row.
 apiVersion: forebay.dev/v1alpha1
 kind: Forwarder
 metadata:

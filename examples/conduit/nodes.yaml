@@ -9,7 +9,7 @@ spec:
     - uri: /plant/press/force
       reliable: true
   spillRef:
-    name: spill
+    name: samples
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: ConduitNode
@@ -27,7 +27,7 @@ spec:
 apiVersion: forebay.dev/v1alpha1
 kind: Spill
 metadata:
-  name: spill
+  name: samples
 spec:
   managed:
     memory: 64MiB

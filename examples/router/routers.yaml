@@ -8,7 +8,7 @@ spec:
   domain: east
   peers: ["127.0.0.1:7720", "127.0.0.1:7721"]
   spillRef:
-    name: spill
+    name: overflow
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: Router
@@ -35,7 +35,7 @@ spec:
 apiVersion: forebay.dev/v1alpha1
 kind: Spill
 metadata:
-  name: spill
+  name: overflow
 spec:
   managed:
     memory: 64MiB

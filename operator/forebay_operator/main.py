@@ -13,10 +13,10 @@ os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
 import typer
 import uvloop
 
+from forebay.commandline import CONTEXT_SETTINGS, VersionOption
+from forebay.extras import install_hint
 from forebay.runtime import ForebayError, configure_logs, parse_address
-from forebay_operator.application import operate
 from forebay_operator.errors import OperatorError, SettingsFileError
-from forebay_operator.quieting import quieten_kopf
 from forebay_operator.settings import read_settings
 
 HELP = """Bring Forebay's resources about on Kubernetes: `kubectl apply` an Outfeed, and it runs.
@@ -29,7 +29,7 @@ EPILOG = "Example: `POD_NAMESPACE=forebay forebay-operator --settings settings.y
 app = typer.Typer(add_completion=False, pretty_exceptions_enable=False, rich_markup_mode="markdown")
 
 
-@app.command(help=HELP, epilog=EPILOG)
+@app.command(help=HELP, epilog=EPILOG, context_settings=CONTEXT_SETTINGS)
 def run(
     settings: Annotated[
         Path, typer.Option("--settings", help="The YAML file that the chart makes as a ConfigMap.", show_default=False)
@@ -37,8 +37,15 @@ def run(
     http: Annotated[
         str, typer.Option("--http", metavar="HOST:PORT", help="Where /healthz and /metrics are shown.")
     ] = "0.0.0.0:8080",
+    version: VersionOption = False,
 ) -> None:
     """Run the operator until SIGTERM or Ctrl-C."""
+    try:
+        from forebay_operator.application import operate
+        from forebay_operator.quieting import quieten_kopf
+    except ModuleNotFoundError as error:
+        typer.echo(f"Error: {error.name} is not installed. {install_hint('operator')}", err=True)
+        sys.exit(1)
     try:
         work = operate(read_settings(settings), own_namespace(), parse_address(http))
         configure_logs("info", "json")

@@ -13,6 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
+from forebay.extras import install_hint
 from forebay.runtime import ForebayError
 from forebay_spark.errors import OptionError
 from forebay_spark.figures import Figures, line, publish
@@ -70,9 +71,12 @@ def main(arguments: Sequence[str]) -> int:
     """Run a job; the exit status."""
     # The others, and what they need, are not imported for nothing.
     named = [name for name in arguments[:1] if name in JOBS]
-    options = parser_of(named or JOBS).parse_args(arguments)
     try:
+        options = parser_of(named or JOBS).parse_args(arguments)
         figures = run(options)
+    except ModuleNotFoundError as error:
+        sys.stderr.write(f"Error: {error.name} is not installed. {install_hint('spark')}\n")
+        return FAILED
     except (ForebayError, OSError) as error:
         sys.stderr.write(f"Error: {error}\n")
         return MISUSED if isinstance(error, OptionError) else FAILED

@@ -28,10 +28,11 @@ class Compacting:
     """Called when it has ended, however it did."""
     outcome: Outcome = field(default=Outcome({}, "it did not get to its end"))
 
-    async def run(self, offered: asyncio.Event) -> None:
+    async def run(self, offered: asyncio.Event, step: Callable[[str], None] = lambda _: None) -> None:
         """Wait for the offer, then compact. What goes wrong is the outcome's: backlogs are drained without it too."""
         try:
             await offered.wait()
+            step("Compacting the backlogs with Spark")
             with self.place as arguments:
                 self.outcome = await outcome_of(["compact-spill", *arguments])
         except (CliError, ApiError, OSError) as error:

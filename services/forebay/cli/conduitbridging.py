@@ -14,6 +14,7 @@ import structlog
 from forebay.cli.errors import InputError
 from forebay.client.conduit import ConduitNodeSettings
 from forebay.conduit.core.errors import ConduitError
+from forebay.extras import install_hint
 
 if TYPE_CHECKING:
     from forebay.client.bridge import Bridge
@@ -45,7 +46,7 @@ class Ways(NamedTuple):
 async def run_bridge(ways: Ways) -> None:
     """Bring samples over until a signal ends it. Raises `InputError`, `BridgeSettingError`."""
     if find_spec("zenoh") is None:
-        raise InputError("zenoh is not installed", "Install it with `pip install 'forebay[zenoh]'`.")
+        raise InputError("zenoh is not installed", install_hint("zenoh"))
     bridge = bridge_of(ways)
     task, loop = asyncio.ensure_future(bridge.run()), asyncio.get_running_loop()
     for number in (signal.SIGINT, signal.SIGTERM):

@@ -1,27 +1,31 @@
-"""Showing a feed while it goes on: a table that is drawn again and again, lines of text, or nothing."""
+"""Progress of a feed: a live table, a line for each step, or nothing."""
 
 import sys
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Protocol
 
 from rich.live import Live
 
-from forebay.cli.accounting import Accounts
+from forebay.cli.accounting import Accounts, is_settled
 from forebay.cli.options import Output
-from forebay.cli.peertable import PeerTable, peer_line
+from forebay.cli.peertable import PeerTable
 from forebay.cli.printing import stdout
+from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 
-LINE_SECONDS = 1.0
-"""Between two lines about the same peer."""
+STARTUP_UPDATES = 10
+"""Updates (five per second) before failures are printed: the peers in this process have only just started."""
 
 
 class Display(Protocol):
     """Where progress is shown."""
 
-    def show(self, accounts: Accounts) -> None:
-        """Show the state of this moment."""
+    def show(self, accounts: Accounts, offered: bool) -> None:
+        """Show the current state. `offered`: every article has its verdict, and the peers' counters include it."""
+        ...
+
+    def step(self, text: str) -> None:
+        """Announce a step."""
         ...
 
 
@@ -31,38 +35,52 @@ class LiveDisplay:
     def __init__(self, live: Live) -> None:
         self._live = live
 
-    def show(self, accounts: Accounts) -> None:  # noqa: D102
+    def show(self, accounts: Accounts, offered: bool) -> None:  # noqa: D102
         self._live.update(PeerTable(accounts.peers, headline(accounts)), refresh=True)
+
+    def step(self, text: str) -> None:  # noqa: D102
+        self._live.console.print(text)
 
 
 class LineDisplay:
-    """Lines about what changed, at most one a second for each peer."""
+    """One line for each step, for output that is not a terminal."""
 
     def __init__(self) -> None:
-        self._printed: dict[str, tuple[str, float]] = {}
-        self._newest: dict[str, str] = {}
+        self._printed: set[str] = set()
+        self._updates = 0
 
-    def show(self, accounts: Accounts) -> None:  # noqa: D102
-        self._newest = {"": headline(accounts)} | {peer.name: peer_line(peer) for peer in accounts.peers}
-        self._print(LINE_SECONDS)
+    def show(self, accounts: Accounts, offered: bool) -> None:  # noqa: D102
+        self._updates += 1
+        self._once("offering", f"Offering {accounts.files} articles")
+        if offered:
+            self._once("offered", headline(accounts))
+        for peer in accounts.peers:
+            name, counters = peer.name, peer.counters
+            if peer.state == pb.PEER_STATE_CONNECTED:
+                self._once(f"{name} connected", f"{name}: connected")
+            elif peer.reason and (offered or self._updates > STARTUP_UPDATES):
+                self._once(f"{name} failed {peer.error_reason}", f"{name}: {peer.reason}")
+            if offered and is_settled([peer]):
+                self._once(f"{name} done", f"{name}: done, accepted {counters.accepted} of {counters.offered}")
+            elif offered and peer.reason and peer.backlog.entries == counters.queued:
+                self._once(f"{name} waiting", f"{name}: {counters.queued} articles wait in its backlog")
 
-    def end(self) -> None:
-        """Print what was held back."""
-        self._print(0)
+    def step(self, text: str) -> None:  # noqa: D102
+        print(text, flush=True)
 
-    def _print(self, pause: float) -> None:
-        now = time.monotonic()
-        for name, line in self._newest.items():
-            last, when = self._printed.get(name, ("", 0.0))
-            if line != last and now - when >= pause:
-                self._printed[name] = line, now
-                print(line, flush=True)
+    def _once(self, key: str, text: str) -> None:
+        if key not in self._printed:
+            self._printed.add(key)
+            self.step(text)
 
 
 class NoDisplay:
     """Shows nothing."""
 
-    def show(self, accounts: Accounts) -> None:  # noqa: D102
+    def show(self, accounts: Accounts, offered: bool) -> None:  # noqa: D102
+        return
+
+    def step(self, text: str) -> None:  # noqa: D102
         return
 
 
@@ -75,9 +93,7 @@ def display(output: Output) -> Iterator[Display]:
         with Live(console=stdout(), auto_refresh=False) as live:
             yield LiveDisplay(live)
     else:
-        lines = LineDisplay()
-        yield lines
-        lines.end()
+        yield LineDisplay()
 
 
 def headline(accounts: Accounts) -> str:

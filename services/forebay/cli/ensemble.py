@@ -15,8 +15,10 @@ from forebay.api.v1alpha1 import Spill, Store
 from forebay.cli.documents import document_of
 from forebay.cli.errors import InputError
 from forebay.cli.hosting import Hosting
+from forebay.cli.options import Output
 from forebay.cli.revision import next_revision
 from forebay.cli.servicekind import kind_of
+from forebay.cli.summary import print_summary
 from forebay.cli.targets import nntp_host
 from forebay.cli.valkey import Valkeys
 from forebay.outfeed import Surroundings
@@ -79,6 +81,8 @@ class Ensemble:
         self._gathering = gathering
         self._choice = choice
         self._valkeys = valkeys
+        self.started = asyncio.Event()
+        """Set once every service that is not delayed has started."""
         self.manifests = manifests = read_manifests(gathering)
         self.resources = {resource.identity: resource for resource in choice(manifests)}
         document = document_of(manifests, next_revision(gathering.hosting.data))
@@ -86,14 +90,27 @@ class Ensemble:
             identity: self._host(resource, document) for identity, resource in self.resources.items()
         }
 
-    async def run(self) -> None:
-        """Run all services until SIGTERM or SIGINT, then drain them; see `forebay.runtime.serve`."""
+    async def run(self, summary: Output | None = None) -> None:
+        """Run all services until SIGTERM or SIGINT, then drain them. `summary` is the format to list them in."""
         now = asyncio.get_running_loop().time()
         for (*_, name), host in self.hosts.items():
             host.due = now + self._gathering.later.get(name, 0.0)
         # They are started one after the other, and what is held may wait for what is not.
         in_order = sorted(self.hosts.values(), key=lambda host: (not host.released.is_set(), host.due))
-        await serve(in_order, self.reload)
+        listing = asyncio.ensure_future(self._report_start(summary))
+        try:
+            await serve(in_order, self.reload)
+        finally:
+            listing.cancel()
+
+    async def _report_start(self, output: Output | None) -> None:
+        delayed = self._gathering.later
+        for (*_, name), host in self.hosts.items():
+            if name not in delayed:
+                await host.started.wait()
+        self.started.set()
+        if output:
+            print_summary(self.resources.values(), self._gathering.hosting, delayed, output)
 
     def hold_late(self, fed: Identity) -> None:
         """Keep what starts later, but for the fed one, from starting before `release`; to be called before `run`."""

@@ -36,9 +36,8 @@ class Feeding:
         """What is known so far."""
         return Accounts(len(self.files), self.report, self.peers)
 
-    async def run(self, started: asyncio.Event, display: Display, until_delivered: bool) -> None:
-        """Offer all files once the service has started, and show how they fare: for ever, or until all arrived."""
-        await started.wait()
+    async def run(self, display: Display, until_delivered: bool) -> None:
+        """Offer all files, and show how they fare: for ever, or until all arrived."""
         async with OutfeedClient.connect(self.address, self.tls) as client:
             offering = asyncio.ensure_future(self.report.follow(client.offer(self._articles())))
             try:
@@ -58,9 +57,10 @@ class Feeding:
             self.peers = response.peers
             if offered := offering.done():
                 await offering
-                self.offered.set()
                 # The figures of the stream may be older than the last verdict.
                 self.peers = await client.peers()
-            display.show(self.accounts)
+            display.show(self.accounts, offered)
+            if offered:
+                self.offered.set()
             if until_delivered and offered and is_settled(self.peers):
                 return

@@ -10,17 +10,20 @@ from forebay.cli.commands import announcer, conduit, outfeed, router, spark, spi
 from forebay.cli.commands.apply import apply
 from forebay.cli.commands.channel import channel
 from forebay.cli.commands.imports import import_
+from forebay.cli.commands.init import init
 from forebay.cli.commands.serve import serve
 from forebay.cli.commands.up import up
 from forebay.cli.commands.validate import validate
 from forebay.cli.commands.version import version
 from forebay.cli.errors import INTERRUPTED
 from forebay.cli.failures import report
+from forebay.cli.grpctuning import tune_grpc
+from forebay.commandline import CONTEXT_SETTINGS, VersionOption
 
 HELP = """In once, kept once, out to everyone at each one's own pace.
 
-Begin with `forebay up -f examples/quickstart`, which runs all that the files describe in one process; then look at
-`forebay outfeed peers`. Shell completion: `forebay --install-completion`.
+To get started, write example manifests with `forebay init demo`, then run them with `forebay up -f demo`.
+Shell completion: `forebay --install-completion`.
 """
 
 
@@ -28,12 +31,20 @@ Begin with `forebay up -f examples/quickstart`, which runs all that the files de
 os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
 
 
+def _root(version: VersionOption = False) -> None:
+    """Declare the options that come before a command."""
+
+
 class Application(typer.Typer):
     """The whole command; its errors are told without a traceback."""
+
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**{"callback": _root, "context_settings": CONTEXT_SETTINGS, **options})
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
         """Run the command that the arguments name, and end the process."""
         try:
+            tune_grpc()
             return super().__call__(*args, **kwargs)
         except KeyboardInterrupt:
             sys.exit(INTERRUPTED)
@@ -44,10 +55,11 @@ class Application(typer.Typer):
 app = Application(
     name="forebay", help=HELP, no_args_is_help=True, pretty_exceptions_enable=False, rich_markup_mode="markdown"
 )
-app.command(epilog="Example: `forebay up -f examples/quickstart --offer examples/articles`")(up)
+app.command(epilog="Example: `forebay init outfeed store demo`")(init)
+app.command(epilog="Example: `forebay up -f demo --offer demo/articles`")(up)
 app.add_typer(serve, name="serve")
-app.command(epilog="Example: `forebay apply -f examples/quickstart`")(apply)
-app.command(epilog="Example: `forebay validate -f examples/quickstart`")(validate)
+app.command(epilog="Example: `forebay apply -f demo`")(apply)
+app.command(epilog="Example: `forebay validate -f demo`")(validate)
 app.command("import", epilog="Example: `forebay import innfeed.conf newsfeeds --to manifests`")(import_)
 app.command(epilog="Example: `forebay channel --journal /var/spool/news/outgoing/forebay.journal`")(channel)
 app.command(epilog="Example: `forebay version --output json`")(version)

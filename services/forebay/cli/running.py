@@ -101,7 +101,7 @@ async def up(gathering: Gathering, wish: Wish) -> None:
     files = article_files([wish.offer] if wish.offer else [])
     async with gathered(gathering, choice) as ensemble:
         if wish.offer is None:
-            await ensemble.run()
+            await ensemble.run(wish.output)
             return
         fed = fed_one(ensemble.manifests)
         feeding = Feeding(files, grpc_address(fed), gathering.hosting.tls, Report(files), wish.pace)
@@ -125,8 +125,9 @@ async def feed(
     with display(wish.output) as shown:
         # Again, for a display may have put itself in the place of standard error, so that entries go above its table.
         configure_logs("warning")
-        serving = asyncio.ensure_future(ensemble.run())
-        started = ensemble.hosts[identity].started
+        # JSON output is one document, the accounts.
+        serving = asyncio.ensure_future(ensemble.run(None if wish.output is Output.JSON else wish.output))
+        started = ensemble.started, ensemble.hosts[identity].started
         work = asyncio.ensure_future(fed_and_compacted(feeding, compacting, started, shown, wish))
         deadline = wish.deadline if wish.until_delivered else None
         try:
@@ -148,12 +149,14 @@ async def feed(
 
 
 async def fed_and_compacted(
-    feeding: Feeding, compacting: Compacting | None, started: asyncio.Event, shown: Display, wish: Wish
+    feeding: Feeding, compacting: Compacting | None, started: Sequence[asyncio.Event], shown: Display, wish: Wish
 ) -> None:
     """Feed, and compact meanwhile if that is wished."""
-    aside = asyncio.ensure_future(compacting.run(feeding.offered)) if compacting else None
+    aside = asyncio.ensure_future(compacting.run(feeding.offered, shown.step)) if compacting else None
     try:
-        await feeding.run(started, shown, wish.until_delivered)
+        for event in started:
+            await event.wait()
+        await feeding.run(shown, wish.until_delivered)
         if aside:
             await aside
     finally:

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 from forebay.cli.errors import InputError
 from forebay.cli.options import Output
 from forebay.cli.printing import print_json, print_table
+from forebay.extras import install_hint
 
 PROGRAM = "forebay_spark"
 
@@ -79,7 +80,7 @@ def last_words(text: str) -> str:
 def check_installed() -> None:
     """Raises `InputError` when Spark is not installed."""
     if find_spec("pyspark") is None:
-        raise InputError("Spark is not installed", "Install it with `pip install 'forebay[spark]'`.")
+        raise InputError("Spark is not installed", install_hint("spark"))
 
 
 def said_in(line: str) -> dict[str, Any]:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import grpc
 
+from forebay.extras import install_hint
 from forebay.runtime.access import HEALTH
 from forebay.runtime.errors import TracingUnavailableError
 from forebay.runtime.handlers import Context
@@ -74,9 +75,7 @@ def make_tracing(endpoint: str, service: str) -> Tracing:
     try:
         return OtelTracing(otlp_provider(endpoint, service))
     except ImportError as error:
-        raise TracingUnavailableError(
-            f"traces for {endpoint} need more packages: pip install 'forebay[tracing]'"
-        ) from error
+        raise TracingUnavailableError(f"traces for {endpoint} need OpenTelemetry. {install_hint('tracing')}") from error
 
 
 def otlp_provider(endpoint: str, service: str) -> "TracerProvider":

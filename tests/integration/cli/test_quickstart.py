@@ -24,15 +24,16 @@ def up(files, *options, offer=ARTICLES):
 
 
 def is_waiting_for_west(running):
-    return any(re.match(r"west .* queued [1-9]", line) for line in running.out)
+    return any(re.match(r"west: \d+ articles wait", line) for line in running.out)
 
 
 async def test_every_article_reaches_every_peer_also_the_late_one(files):
     result = await forebay(*up(files, "--start-later", "west=2"))
     assert result.status == 0, result.err
     assert f"articles {COUNT} of {COUNT}: accepted {COUNT}" in result.out
-    waiting = max(int(count) for count in re.findall(r"^west .* backlog (\d+) ", result.out, re.MULTILINE))
-    assert waiting > 50
+    assert f"west: done, accepted {COUNT - 1} of {COUNT - 1}" in result.out
+    assert re.search(r"Outfeed hub +started +127.0.0.1:\d+ ", result.out)
+    assert len(result.out.splitlines()) < 25
     assert "All accounts add up" in result.out
     again = await forebay(*up(files, "-o", "json"))
     assert again.status == 0, again.err
@@ -84,6 +85,7 @@ async def test_a_signal_before_all_is_delivered_is_told(files):
     async with started(*up(files, "--start-later", "west=1000")) as running:
         await eventually(lambda: is_waiting_for_west(running))
         assert await running.ended() == 1
+    assert f"west: {COUNT - 1} articles wait in its backlog\n" in running.out
     assert any("did not reach it" in line for line in running.out)
 
 

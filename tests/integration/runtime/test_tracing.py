@@ -74,5 +74,5 @@ async def test_a_traced_client_passes_its_trace_on(service):
 
 def test_without_the_extra_the_remedy_is_told(monkeypatch):
     monkeypatch.setitem(sys.modules, "opentelemetry.exporter.otlp.proto.grpc.trace_exporter", None)
-    with pytest.raises(TracingUnavailableError, match=r"pip install 'forebay\[tracing\]'"):
+    with pytest.raises(TracingUnavailableError, match=r"pip install .*opentelemetry-sdk"):
         make_tracing("http://collector:4317", "echo")

@@ -80,4 +80,4 @@ async def test_without_zenoh_it_says_how_to_install_it(monkeypatch):
     monkeypatch.setattr(conduitbridging, "find_spec", lambda _: None)
     with pytest.raises(InputError) as caught:
         await run_bridge(WAYS)
-    assert caught.value.remedy == "Install it with `pip install 'forebay[zenoh]'`."
+    assert "eclipse-zenoh==" in caught.value.remedy

@@ -1,54 +1,44 @@
-import pytest
-
 from forebay.cli.accounting import Accounts
-from forebay.cli.display import LINE_SECONDS, LineDisplay
+from forebay.cli.display import LineDisplay
 from forebay.cli.offers import Report
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 
-
-@pytest.fixture
-def now(monkeypatch):
-    time = [1000.0]
-    monkeypatch.setattr("time.monotonic", lambda: time[0])
-    return time
+DOWN = {"state": pb.PEER_STATE_BACKING_OFF, "reason": "connection refused", "error_reason": "CONNECT_FAILED"}
+UP = {"state": pb.PEER_STATE_CONNECTED}
 
 
-def accounts(queued, accepted=0):
-    counters = pb.PeerCounters(offered=9, queued=queued, accepted=accepted)
-    peer = pb.PeerStatus(name="west", state=pb.PEER_STATE_BACKING_OFF, counters=counters)
-    return Accounts(9, Report([]), [peer])
+def accounts(state, queued, accepted=0):
+    counters = pb.PeerCounters(offered=queued + accepted, queued=queued, accepted=accepted)
+    return Accounts(
+        9, Report([]), [pb.PeerStatus(name="west", counters=counters, backlog={"entries": queued}, **state)]
+    )
 
 
 def lines(capsys):
     return [line for line in capsys.readouterr().out.splitlines() if line.startswith("west")]
 
 
-def test_a_line_tells_state_and_figures(capsys, now):
-    LineDisplay().show(accounts(9))
+def test_each_step_is_printed_once_however_the_counters_change(capsys):
+    display = LineDisplay()
+    for queued in range(10):
+        display.show(accounts(DOWN, queued), offered=queued == 9)
+    for accepted in (*range(10), 9):
+        display.show(accounts(UP, 9 - accepted, accepted), offered=True)
     assert lines(capsys) == [
-        "west backing off: offered 9 accepted 0 refused 0 rejected 0 deferred 0 queued 9 backlog 0 rate 0/s"
+        "west: connection refused",
+        "west: 9 articles wait in its backlog",
+        "west: connected",
+        "west: done, accepted 9 of 9",
     ]
 
 
-def test_what_has_not_changed_is_not_told_again(capsys, now):
+def test_a_peer_is_not_done_while_articles_are_still_offered(capsys):
+    LineDisplay().show(accounts(UP, 0, accepted=3), offered=False)
+    assert lines(capsys) == ["west: connected"]
+
+
+def test_another_kind_of_failure_is_printed(capsys):
     display = LineDisplay()
-    for _ in range(3):
-        display.show(accounts(9))
-        now[0] += LINE_SECONDS
-    assert len(lines(capsys)) == 1
-
-
-def test_changes_are_told_once_a_second_at_most(capsys, now):
-    display = LineDisplay()
-    for queued in range(9, 0, -1):
-        display.show(accounts(queued))
-        now[0] += LINE_SECONDS / 4
-    assert len(lines(capsys)) == 3
-
-
-def test_the_last_state_is_told_in_the_end(capsys, now):
-    display = LineDisplay()
-    display.show(accounts(9))
-    display.show(accounts(0, accepted=9))
-    display.end()
-    assert "accepted 9" in lines(capsys)[-1]
+    for state in (DOWN, DOWN | {"reason": "wrong password", "error_reason": "AUTH_FAILED"}, DOWN):
+        display.show(accounts(state, 2), offered=True)
+    assert lines(capsys) == ["west: connection refused", "west: 2 articles wait in its backlog", "west: wrong password"]

@@ -74,4 +74,4 @@ def test_without_spark_the_remedy_is_told(monkeypatch):
     monkeypatch.setattr(sparkjobs, "find_spec", lambda name: None)
     with pytest.raises(InputError) as raised:
         sparkjobs.run_job([], Output.TABLE)
-    assert "forebay[spark]" in raised.value.remedy
+    assert "pyspark>=" in raised.value.remedy

@@ -88,7 +88,7 @@ def bridge(
 ) -> None:
     """Bring samples over between nodes of conduit and programs with zenoh 1.x, until Ctrl-C.
 
-    The URI /plant/oven is the key plant/oven. It needs `forebay[zenoh]`. While zenoh is away, samples for it are left
+    The URI /plant/oven is the key plant/oven. It needs the zenoh extra. While zenoh is away, samples for it are left
     out and counted: nodes are not held up.
     """
     import uvloop

@@ -22,7 +22,7 @@ from forebay.cli.options import (
 group = typer.Typer(no_args_is_help=True, help="Offer articles to an outfeed; see and steer its peers.")
 
 
-@group.command(epilog="Example: `forebay outfeed offer examples/articles`")
+@group.command(epilog="Example: `forebay outfeed offer demo/articles`")
 def offer(
     paths: Annotated[
         list[Path],
@@ -92,7 +92,7 @@ def top(
     _run(watch_peers(Watch(names or [], interval, output, once), addresses, tls))
 
 
-@group.command(epilog="Example: `forebay outfeed explain examples/articles/001-plain-sluice-opened.article`")
+@group.command(epilog="Example: `forebay outfeed explain demo/articles/001-plain-sluice-opened.article`")
 def explain(
     file: Annotated[
         str,

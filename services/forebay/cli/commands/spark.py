@@ -17,12 +17,12 @@ CoresOption = Annotated[
 def spark() -> None:
     """Run Spark jobs on this machine: compaction of backlogs and logs, reports and checks.
 
-    They need `forebay[spark]`, and a Java of version 17 or later, which that brings if the machine has none. In a
+    They need the spark extra, and a Java of version 17 or later, which that brings if the machine has none. In a
     cluster the same jobs run as Compactions.
     """
 
 
-@group.command(epilog="Example: `forebay spark compact -f examples/quickstart --max-age 10d`")
+@group.command(epilog="Example: `forebay spark compact -f demo --max-age 10d`")
 def compact(
     files: AnyFilesOption = None,
     name: Annotated[

@@ -64,7 +64,7 @@ def up(
         typer.Option(
             "--compact",
             help="With --until-delivered: once all is offered, compact on this machine by Spark what waits on Redis, "
-            "as `forebay spark compact` does; an Outfeed of --start-later starts only then. Needs `forebay[spark]`; "
+            "as `forebay spark compact` does; an Outfeed of --start-later starts only then. Needs the spark extra; "
             "if it fails, that is told, and the delivery goes on.",
         ),
     ] = False,

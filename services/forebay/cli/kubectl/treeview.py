@@ -35,7 +35,7 @@ def show_status(kubectl: Kubectl, resource: str, output: Output) -> None:
     elif branches:
         print_trees(branches, now)
     else:
-        print("There is nothing of Forebay here. To begin: kubectl apply -f examples/quickstart")
+        print("There is nothing of Forebay here. To begin: forebay init outfeed demo && kubectl apply -f demo")
 
 
 def print_trees(branches: Sequence[Branch], now: datetime) -> None:

@@ -1,0 +1,24 @@
+"""Install commands for the optional dependencies."""
+
+import re
+import shlex
+import sys
+from importlib.metadata import requires
+from importlib.util import find_spec
+
+
+def install_command(extra: str) -> str:
+    """Return the shell command that adds an extra to this environment.
+
+    It names the extra's packages and not `forebay[extra]`, because Forebay is not on PyPI.
+    """
+    declared = (requirement.partition(";") for requirement in requires("forebay") or ())
+    packages = [package.strip() for package, _, marker in declared if re.search(f"extra == .{extra}.$", marker)]
+    if find_spec("pip"):
+        return shlex.join([sys.executable, "-m", "pip", "install", *packages])
+    return shlex.join(["uv", "pip", "install", "--python", sys.executable, *packages])
+
+
+def install_hint(extra: str) -> str:
+    """Return the remedy for a missing extra. It ends with the command, so that it is easy to copy."""
+    return f"Install the {extra} extra: {install_command(extra)}"
