@@ -13,7 +13,7 @@ from typing import Any
 def binaries() -> Path:
     """The folder of kube-apiserver, etcd, helm and perhaps kubectl."""
     cache = Path(os.environ.get("CLUSTER_CACHE", Path.home() / ".cache" / "forebay-cluster"))
-    return Path(os.environ.get("KUBE_BINARIES", cache / "bin"))
+    return Path(os.environ.get("KUBE_BINARIES", cache / "conda" / "bin"))
 
 
 def program(name: str) -> str | None:

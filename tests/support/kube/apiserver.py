@@ -53,7 +53,7 @@ def lacking() -> str:
     """Why no API server can be started here; empty when one can."""
     absent = [name for name in SERVERS if not os.access(binaries() / name, os.X_OK)]
     if absent:
-        return f"needs {', '.join(absent)} in {binaries()} (KUBE_BINARIES names another folder)"
+        return f"needs {', '.join(absent)} in {binaries()}: run tests/cluster/binaries.sh, or set KUBE_BINARIES"
     return "" if program("kubectl") else "needs kubectl"
 
 
@@ -119,6 +119,7 @@ class ApiServer:
                 "--service-cluster-ip-range=172.30.0.0/16",
                 "--authorization-mode=RBAC",
                 "--allow-privileged",
+                "--feature-gates=WatchList=false",  # needs a newer etcd than 3.4
                 f"--audit-policy-file={self.folder / 'audit.yaml'}",
                 f"--audit-log-path={self.audit_log}",
             ],

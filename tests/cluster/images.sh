@@ -1,0 +1,40 @@
+#!/bin/bash
+# images.sh IMAGE SPARK_IMAGE: builds Forebay's images with buildah and loads them into the test cluster.
+# No registry is used. The base images are stand-ins made from Debian, conda-forge and PyPI, with the versions of
+# Python and Spark that the Containerfile names.
+set -euo pipefail
+HERE=$(cd "$(dirname "$0")" && pwd)
+. "$HERE/lib.sh"
+running containerd || fail "the test cluster is not running; start it with make cluster"
+cd "$HERE/../.."
+python=$(sed -nE 's/^ARG BASE=.*:([0-9.]+).*/\1/p' Containerfile)
+spark=$(sed -nE 's/^ARG SPARK_BASE=.*:([0-9.]+).*/\1/p' Containerfile)
+context=$(mktemp -d); trap 'rm -rf "$context"' EXIT
+
+has() { buildah inspect --type image "$1" >/dev/null 2>&1; }
+
+build_base() { # name tag debian-packages
+  mmdebstrap --quiet --variant=minbase --include="ca-certificates$3" bookworm "$context/root.tar"
+  # Builds must trust the same CAs as this machine.
+  cp /etc/ssl/certs/ca-certificates.crt "$context/"
+  buildah build -q -f "$HERE/$1.Containerfile" -t "$2" "$context" >/dev/null
+}
+
+base=localhost/forebay-base-python:$python
+if ! has "$base"; then
+  conda_create "$context/python" --relocate-prefix /opt/python --always-copy "python=$python"
+  build_base python "$base" ""
+fi
+
+spark_base=localhost/forebay-base-spark:$spark
+if ! has "$spark_base"; then
+  "${UV:-uv}" pip install --quiet --no-deps --target "$context/site" "pyspark==$spark"
+  mkdir "$context/spark"
+  mv "$context"/site/pyspark/{bin,sbin,jars,python} "$context/spark/"
+  cp "$HERE/spark-entrypoint.sh" "$context/"
+  build_base spark "$spark_base" ,python3,python3-pip,tini,procps,openjdk-17-jre-headless
+fi
+
+make --silent image image-spark BUILDER=buildah IMAGE="$1" BASE="$base" SPARK_IMAGE="$2" SPARK_BASE="$spark_base"
+"$HERE/load-image.sh" "$1"
+"$HERE/load-image.sh" "$2"
