@@ -3,9 +3,12 @@
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
+from typing import TYPE_CHECKING
 
-from forebay.api.v1alpha1 import AccessRule
 from forebay.runtime.errors import PermissionDeniedError, UnauthenticatedError
+
+if TYPE_CHECKING:  # clients import this module, and building the models takes half a second
+    from forebay.api.v1alpha1 import AccessRule
 
 HEALTH = "grpc.health.v1.Health"
 CONFIG = "forebay.config.v1.ConfigService"
@@ -24,12 +27,12 @@ class Caller:
     """Whether the call comes from this machine."""
 
 
-def allows(rule: AccessRule, caller: Caller, method: str) -> bool:
+def allows(rule: "AccessRule", caller: Caller, method: str) -> bool:
     """Whether a rule lets the caller call the method, which is `package.Service/Method`."""
     return covers(rule, method) and any(fnmatchcase(name, rule.principal) for name in caller.names or ("",))
 
 
-def covers(rule: AccessRule, method: str) -> bool:
+def covers(rule: "AccessRule", method: str) -> bool:
     """Whether one of the rule's globs stands for the method in its full form or one of its short ones."""
     service, _, name = method.rpartition("/")
     forms = (method, f"{service.rpartition('.')[2]}/{name}", name)
@@ -46,7 +49,7 @@ class Authorizer:
     """
 
     def __init__(
-        self, rules: Callable[[], Sequence[AccessRule]], operator: str = "", watched: Collection[str] = ()
+        self, rules: Callable[[], Sequence["AccessRule"]], operator: str = "", watched: Collection[str] = ()
     ) -> None:
         """`rules` is asked at every call, so that a new configuration counts at once; `operator` is a glob of names.
 
