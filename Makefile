@@ -1,5 +1,6 @@
 .DEFAULT_GOAL := help
 SHELL := /bin/bash
+PYTHON ?= python3
 VENV  := .venv
 BIN   := $(VENV)/bin
 SCALE ?= 1
@@ -8,6 +9,8 @@ WORKERS ?= 4
 # Seconds that a test may take.
 PYTEST_TIMEOUT ?= $(shell expr 300 '*' $(SCALE))
 export SCALE PYTEST_TIMEOUT
+# Tests start hundreds of processes, each of which would compile the same modules.
+unexport PYTHONDONTWRITEBYTECODE
 IMAGE ?= localhost/forebay:0.1.0
 SPARK_IMAGE ?= localhost/forebay-spark:0.1.0
 # Builds the image: docker, podman or buildah, whichever is there.
@@ -15,12 +18,13 @@ BUILDER ?= $(firstword $(notdir $(shell command -v docker podman buildah)))
 
 .PHONY: help
 help: ## List what there is
-	@grep -hE '^[a-z][a-z-]*:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-16s %s\n", $$1, $$2}'
+	@grep -hE '^[a-z][a-z0-9-]*:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-16s %s\n", $$1, $$2}'
 
 $(VENV)/.ready: pyproject.toml uv.lock
-	python3 -m venv $(VENV)
-	$(BIN)/pip --quiet --disable-pip-version-check install 'uv==0.13.9'
-	$(BIN)/uv sync --quiet --frozen --extra dev
+	@echo "Installing the dependencies into $(VENV)"
+	@$(PYTHON) -m venv $(VENV)
+	@$(BIN)/pip --quiet --disable-pip-version-check install 'uv==0.13.9'
+	@UV_PROJECT_ENVIRONMENT=$(VENV) $(BIN)/uv sync --quiet --frozen --extra dev
 	@touch $@
 
 .PHONY: venv
@@ -32,8 +36,25 @@ run: venv ## Feed the example articles to two peers, and compact the backlog of 
 		--offer examples/articles --pace 30 --start-later west=5 --compact --until-delivered
 
 .PHONY: test
-test: venv ## Run the tests (SCALE=10 for the full sizes, WORKERS=0 for one after the other)
-	$(BIN)/pytest --numprocesses $(WORKERS)
+test: venv ## Run the quick tests, which need no other program and no root
+	$(BIN)/pytest --numprocesses $(WORKERS) -m 'not slow and not external'
+
+.PHONY: test-unit
+test-unit: venv ## Run only the quick unit tests
+	$(BIN)/pytest --numprocesses $(WORKERS) -m 'not slow and not external' tests/unit
+
+.PHONY: test-all
+test-all: venv ## Run the slow tests and those against external programs too (SCALE=10 for the full sizes)
+	$(BIN)/pytest --numprocesses $(WORKERS) --durations=30
+
+.PHONY: test-explore
+test-explore: venv ## Run the property tests with new random examples, ten times as many
+	EXPLORE=1 PYTEST_TIMEOUT=3000 $(BIN)/pytest --numprocesses $(WORKERS) -m 'hypothesis and not external' \
+		-o faulthandler_timeout=0
+
+.PHONY: test-package
+test-package: venv ## Install the wheel and a git URL outside the checkout, without the lock file, and run them
+	$(BIN)/pytest tests/package
 
 .PHONY: format
 format: venv ## Put the code into its standard form
@@ -92,9 +113,21 @@ image-spark: ## Build the image of the Spark jobs SPARK_IMAGE, from the image of
 	$(BUILDER) build --target spark $(if $(SPARK_BASE),--build-arg SPARK_BASE=$(SPARK_BASE)) -t $(SPARK_IMAGE) \
 		-f Containerfile .
 
+.PHONY: cluster
+cluster: ## Start a single-node Kubernetes on this machine (root; see CONTRIBUTING.md)
+	@tests/cluster/up.sh
+
+.PHONY: cluster-images
+cluster-images: venv ## Build IMAGE and SPARK_IMAGE without a registry, and load them into that cluster
+	@UV=$(BIN)/uv tests/cluster/images.sh $(IMAGE) $(SPARK_IMAGE)
+
+.PHONY: cluster-down
+cluster-down: ## Stop that cluster and delete its data
+	@tests/cluster/down.sh
+
 .PHONY: e2e
 e2e: venv ## Run the end-to-end tests on the cluster of KUBECONFIG, which has IMAGE and SPARK_IMAGE
-	FOREBAY_IMAGE=$(IMAGE) FOREBAY_SPARK_IMAGE=$(SPARK_IMAGE) $(BIN)/pytest tests/e2e
+	FOREBAY_IMAGE=$(IMAGE) FOREBAY_SPARK_IMAGE=$(SPARK_IMAGE) $(BIN)/pytest --durations=15 tests/e2e
 
 .PHONY: check
 check: venv ## Check format, lint, types, layers, protos and generated files

@@ -6,13 +6,7 @@ import tempfile
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from pathlib import Path
 
-# Read as gRPC is imported. With its support of forks, a program that a test starts can be aborted between fork and
-# exec by a thread that gRPC starts in the child, or find gRPC's complaint in its log.
-os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "false"
-
 import pytest
-from hypothesis import settings
-from xdist.scheduler import LoadScopeScheduling
 
 from support.common.environment import SCALE
 from support.common.ports import free_port
@@ -21,34 +15,6 @@ from support.kube.apiserver import ApiServer, lacking
 from support.peers.fakepeer import FakePeer
 from support.peers.inn import NEWS_BIN, InnPeer
 from support.peers.innsend import InnSender
-
-# A machine that stands still for a while is no fault of what is tested.
-settings.register_profile("patient", deadline=None)
-settings.load_profile("patient")
-
-
-ROOMS = {
-    "tests/integration/operator/": "node",
-    "tests/integration/spark/": "spark",
-    "tests/integration/chart/": "apiserver",
-    "tests/integration/crds/": "apiserver",
-    "tests/integration/kubectl/": "apiserver",
-}
-"""Folders whose tests run in one process when there are several: what they share takes seconds to start, and memory."""
-
-
-class ByRoom(LoadScopeScheduling):
-    """Tests of a file stay together, too: they share what its modules and classes set up."""
-
-    def _split_scope(self, nodeid: str) -> str:
-        file = nodeid.partition("::")[0]
-        return next((room for folder, room in ROOMS.items() if file.startswith(folder)), file)
-
-
-@pytest.hookimpl(optionalhook=True)
-def pytest_xdist_make_scheduler(config: pytest.Config, log: object) -> LoadScopeScheduling:
-    """How tests are dealt out to processes."""
-    return ByRoom(config, log)
 
 
 @pytest.fixture(scope="session")

@@ -9,7 +9,7 @@ import pytest_asyncio
 
 from compat.site import ACKNOWLEDGED, ARTICLES, ENDINGS, MESSAGES, RELEASED, SAMPLES, TORRENTS, TRACKER, URI, Site
 from forebay.client import OutfeedClient
-from support.announcer.trackers import HttpTracker
+from support.announcer.trackers import HttpTracker, Reply
 from support.common.eventually import eventually
 from support.peers.recordingpeer import RecordingPeer
 
@@ -23,6 +23,7 @@ async def site(request, tmp_path_factory):
         archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
         archive.extractall(folder)  # noqa: S202
     servers = east, west, tracker = RecordingPeer(), RecordingPeer(), HttpTracker()
+    tracker.replies["/announce"] = Reply(body=b"d8:intervali1800e5:peers0:e")  # adds nothing to the counts
     await asyncio.gather(east.start(), west.start(), tracker.start(**TRACKER))
     site = Site(folder, east.port, west.port, tracker.url())
     site.east, site.west, site.tracker = servers

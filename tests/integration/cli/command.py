@@ -3,50 +3,23 @@
 import asyncio
 import json
 import signal
-import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import NamedTuple
 
+from support.common.commands import Result, run_command
+from support.common.environment import CHECKOUT, FOREBAY
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
-CHECKOUT = Path(__file__).parents[3]
 QUICKSTART = CHECKOUT / "examples" / "quickstart"
 ARTICLES = CHECKOUT / "examples" / "articles"
-FOREBAY = Path(sys.executable).with_name("forebay")
-
-
-class Result(NamedTuple):
-    """How a command ended."""
-
-    status: int
-    out: str
-    err: str
-
-    def json(self):
-        return json.loads(self.out)
 
 
 async def forebay(*arguments, stdin=b"", within=60.0, **environment) -> Result:
     """Run a command to its end."""
-    process = await asyncio.create_subprocess_exec(
-        FOREBAY,
-        *map(str, arguments),
-        stdin=asyncio.subprocess.PIPE,
-        stdout=asyncio.subprocess.PIPE,
-        stderr=asyncio.subprocess.PIPE,
-        env={"PATH": "/usr/bin:/bin", "HOME": "/nonexistent", **environment},
-    )
-    try:
-        async with asyncio.timeout(within):
-            out, err = await process.communicate(stdin)
-    finally:
-        if process.returncode is None:
-            process.kill()
-            await process.wait()
-    return Result(process.returncode, out.decode(), err.decode())
+    environment = {"PATH": "/usr/bin:/bin", "HOME": "/nonexistent", **environment}
+    return await run_command(["forebay", *arguments], environment, stdin, within)
 
 
 class Running:

@@ -19,6 +19,8 @@ from support.peers.valkey import run_valkey
 
 from .command import forebay, started
 
+pytestmark = pytest.mark.slow
+
 REFERENCE = {"secretRef": {"name": "redis", "key": "url"}}
 
 

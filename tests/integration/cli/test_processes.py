@@ -21,6 +21,7 @@ async def test_one_service_is_served_alone(tmp_path):
         assert await running.ended() == 0
 
 
+@pytest.mark.slow
 async def test_over_tls_the_operator_alone_applies_and_others_use_the_service(tmp_path):
     authority, local = Authority(), x509.IPAddress(ipaddress.ip_address("127.0.0.1"))
     server, operator, user = [

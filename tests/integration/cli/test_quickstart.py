@@ -52,6 +52,7 @@ async def test_a_backlog_is_compacted_before_its_peer_comes(files):
     assert west["offered"] == west["accepted"] > 50
 
 
+@pytest.mark.slow
 async def test_a_compaction_that_fails_is_told_and_keeps_nothing_from_its_peer(files):
     result = await forebay(*up(files, "--start-later", "west=0", "--compact"), JAVA_HOME="/nonexistent")
     assert result.status == 0, result.err
@@ -59,6 +60,7 @@ async def test_a_compaction_that_fails_is_told_and_keeps_nothing_from_its_peer(f
     assert re.search(r"^Not compacted: \S", result.out, re.MULTILINE)
 
 
+@pytest.mark.slow
 async def test_a_peer_that_does_not_come_is_told_at_the_deadline(files):
     result = await forebay(*up(files, "--start-later", "west=1000", "--deadline", "4", "-o", "json"))
     assert result.status == 1
@@ -81,6 +83,7 @@ async def test_a_rejected_article_is_told_by_its_file(files):
     assert re.search(r"Missing:\n  \S+/2\.article was rejected: \S", result.out)
 
 
+@pytest.mark.slow
 async def test_a_signal_before_all_is_delivered_is_told(files):
     async with started(*up(files, "--start-later", "west=1000")) as running:
         await eventually(lambda: is_waiting_for_west(running))
@@ -89,6 +92,7 @@ async def test_a_signal_before_all_is_delivered_is_told(files):
     assert any("did not reach it" in line for line in running.out)
 
 
+@pytest.mark.slow
 async def test_a_killed_process_leaves_nothing_that_stops_the_next(files):
     lock = files.parent / "data" / "valkey" / "default.main" / "lock"
     async with started(*up(files, "--start-later", "west=1000")) as running:

@@ -16,6 +16,7 @@ pytestmark = pytest.mark.asyncio(loop_scope="module")
 FILES = sorted(ARTICLES.glob("*.article"))
 
 
+@pytest.mark.slow
 async def test_articles_are_offered_and_reach_the_peers(site):
     result = await site.outfeed("offer", *FILES[:20], "-o", "json")
     assert result.status == 0, result.err

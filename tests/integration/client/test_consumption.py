@@ -191,6 +191,7 @@ async def test_an_unknown_queue_is_an_error(store):
     assert caught.value.resource == ("StoreQueue", "gone")
 
 
+@pytest.mark.slow
 async def test_a_store_that_comes_later_is_found(scripted):
     port = free_port()
     scripted.queue.extend(bodies(1))

@@ -116,6 +116,7 @@ async def test_a_name_of_ones_own_passes_over_what_was_kept_before(store, script
     assert len(scripted.kept) == 25
 
 
+@pytest.mark.slow
 async def test_a_restarted_store_gets_the_rest(scripted):
     port, second = free_port(), ScriptedStore()
     scripted.open.clear()

@@ -7,7 +7,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from forebay.api.manifests import read_object
-from support.common.environment import SCALE
+from support.common.environment import examples
 
 from .admission import admission
 
@@ -454,7 +454,7 @@ def joined(*parts):
     return "".join(f"{amount}{unit}" for amount, unit in parts)
 
 
-@settings(max_examples=300 * SCALE, deadline=None)
+@settings(max_examples=examples(300))
 @given(VALUES)
 @example(("Outfeed", "storage.size", "1048576KiB"))
 def test_both_agree_on_any_value(server, value):

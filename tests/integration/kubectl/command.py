@@ -1,27 +1,15 @@
 """`kubectl forebay` as a process."""
 
 import asyncio
-import json
 import os
 import sys
 from pathlib import Path
-from typing import NamedTuple
 
+from support.common.commands import Result, run_command
 from support.kube.access import program
 
 PLUGIN = Path(sys.executable).with_name("kubectl-forebay")
 STANDIN = Path(__file__).with_name("standin.py")
-
-
-class Result(NamedTuple):
-    """How a command ended."""
-
-    status: int
-    out: str
-    err: str
-
-    def json(self):
-        return json.loads(self.out)
 
 
 class Plugin:
@@ -32,7 +20,9 @@ class Plugin:
         self.temporary = folder / "temporary"
         self.temporary.mkdir()
         standin = folder / "kubectl"
-        standin.write_text(f'#!/bin/sh\nexec {sys.executable} {STANDIN} "$@"\n')
+        standin.write_text(
+            f'#!/bin/sh\n[ "$1" = port-forward ] || exec "$REAL_KUBECTL" "$@"\nexec {sys.executable} {STANDIN} "$@"\n'
+        )
         standin.chmod(0o755)
         self.environment = {
             "PATH": os.environ["PATH"],
@@ -55,13 +45,6 @@ class Plugin:
 
     async def __call__(self, *arguments, within=60.0) -> Result:
         """Run a command to its end."""
-        process = await self.start(*arguments)
-        try:
-            async with asyncio.timeout(within):
-                out, err = await process.communicate()
-        finally:
-            if process.returncode is None:
-                process.kill()
-                await process.wait()
+        result = await run_command([PLUGIN.name, *arguments], self.environment, within=within)
         assert not [*self.temporary.iterdir()], "files were left behind"
-        return Result(process.returncode, out.decode(), err.decode())
+        return result

@@ -1,7 +1,7 @@
 """Stands in for kubectl where there are no nodes: `port-forward` leads to a port of this machine instead of a pod's.
 
 As kubectl's does, it says where it forwards from, fails when the pod does not run (here: nobody listens), and ends once
-the pod does not take a connection any more. Everything else is left to the real kubectl, which REAL_KUBECTL names.
+the pod does not take a connection any more.
 """
 
 import asyncio
@@ -49,9 +49,5 @@ async def forward(local, remote):
 
 
 if __name__ == "__main__":
-    if sys.argv[1] == "port-forward":
-        ports = next(filter(None, (re.fullmatch(r"(\d*):(\d+)", each) for each in sys.argv)))
-        asyncio.run(forward(int(ports[1] or 0), int(ports[2])))
-    else:
-        real = os.environ["REAL_KUBECTL"]
-        os.execv(real, [real, *sys.argv[1:]])  # noqa: S606
+    ports = next(filter(None, (re.fullmatch(r"(\d*):(\d+)", each) for each in sys.argv)))
+    asyncio.run(forward(int(ports[1] or 0), int(ports[2])))

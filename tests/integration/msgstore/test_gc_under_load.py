@@ -18,6 +18,8 @@ from support.common.eventually import eventually
 from support.common.messagestores import body, collected, ids, message_id, opened
 from support.programs import gcprocess
 
+pytestmark = pytest.mark.slow
+
 FILE = 1 << 20
 SETTINGS = StoreSettings(file_size=FILE, reserve=0)
 IN_WORK = BEHIND + 4

@@ -12,6 +12,7 @@ from forebay.msgstore import DiskFullError, MessageStore, RealDisk, StoreFailedE
 from support.common.eventually import eventually
 from support.common.messagestores import SMALL, body, collected, ids, lost, opened, put, puts
 from support.common.powerloss import PowerLossDisk, PowerLossFile
+from support.common.prerequisites import missing
 
 FILES = StoreSettings(file_size=64 * 1024, reserve=0)
 
@@ -172,7 +173,7 @@ def tiny_disk(tmp_path):
     """A real disk of 8 MiB."""
     command = ["mount", "-t", "tmpfs", "-o", "size=8m", "tmpfs", tmp_path]
     if subprocess.run(command, capture_output=True, check=False).returncode:
-        pytest.skip("needs the right to mount a tmpfs")
+        missing("needs the right to mount a tmpfs")
     yield RealDisk(tmp_path)
     subprocess.run(["umount", tmp_path], check=True)
 

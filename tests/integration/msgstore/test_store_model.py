@@ -3,11 +3,13 @@
 import asyncio
 import random
 
+import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
 
 from forebay.msgstore import MessageStore
+from support.common.environment import examples
 from support.common.messagestores import SMALL, abandon, body, ids, message_id, put
 from support.common.powerloss import PowerLossDisk
 
@@ -80,6 +82,7 @@ class StoreModel(RuleBasedStateMachine):
         assert self.store.stats.live_bytes == len(self.refs) * 244
 
 
+@pytest.mark.hypothesis
 def test_any_history_is_as_a_dictionary_says():
-    options = settings(max_examples=25, stateful_step_count=25, deadline=None, suppress_health_check=list(HealthCheck))
+    options = settings(max_examples=examples(25), stateful_step_count=25, suppress_health_check=list(HealthCheck))
     run_state_machine_as_test(StoreModel, settings=options)

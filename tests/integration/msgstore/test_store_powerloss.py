@@ -78,6 +78,7 @@ def check(disk, owner):
 
 
 @pytest.mark.parametrize("scenario", [put_only, put_and_remove, collect])
+@pytest.mark.slow
 async def test_power_loss_at_every_operation(scenario):
     whole = PowerLossDisk()
     await run(whole, scenario)

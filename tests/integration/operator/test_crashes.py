@@ -41,7 +41,7 @@ async def test_a_restart_never_drops_a_peer(site: Site, scale: int):
     for _ in range(3):
         site.operator.kill()
         site.operator.start()
-        await site.edit("Peerfeed", "peer-0", window=random.Random().randint(10, 1000))
+        await site.edit("Peerfeed", "peer-0", window=random.randint(10, 1000))
         await site.until_ready(("Peerfeed", "peer-0"))
         assert await ages(site) == first
 

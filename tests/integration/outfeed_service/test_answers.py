@@ -10,6 +10,8 @@ from support.outfeed.corpus import synthetic
 
 from .waiting import ids, is_whole
 
+pytestmark = pytest.mark.slow
+
 
 async def dead_letters(outfeed, peer):
     return list((await outfeed.stub.ListDeadLetters(pb.ListDeadLettersRequest(peer=peer))).dead_letters)

@@ -3,6 +3,8 @@
 import asyncio
 from functools import partial
 
+import pytest
+
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
@@ -50,6 +52,7 @@ async def fill(outfeed, redis, articles, segments):
     return offered
 
 
+@pytest.mark.slow
 async def test_the_oldest_stream_becomes_the_one_to_resend(outfeed, peer, redis):
     await peer.stop()
     outfeed.peer("away", peer.port, backlog=SMALL, window=10, queue={"size": 40})
@@ -66,6 +69,7 @@ async def test_the_oldest_stream_becomes_the_one_to_resend(outfeed, peer, redis)
     assert list(dict.fromkeys(peer.offered)) == ids(articles[:offered])
 
 
+@pytest.mark.slow
 async def test_what_the_peer_puts_off_rests_and_is_offered_again_in_order(outfeed, peer, redis):
     peer.check_reply = b"431"
     outfeed.peer("busy", peer.port, deferral={"minAge": "2s"})
@@ -85,6 +89,7 @@ async def test_what_the_peer_puts_off_rests_and_is_offered_again_in_order(outfee
     await outfeed.emptied()
 
 
+@pytest.mark.slow
 async def test_what_is_put_off_again_and_again_is_never_lost(outfeed, peer):
     peer.check_reply = b"431"
     outfeed.peer("busy", peer.port)
@@ -114,6 +119,7 @@ async def test_what_is_put_off_survives_a_stop(outfeed, peer):
     await outfeed.emptied()
 
 
+@pytest.mark.slow
 async def test_nothing_is_lost_when_the_service_stops_in_the_middle_of_put_offs(outfeed, peer):
     peer.check_reply = b"431"
     outfeed.peer("busy", peer.port)

@@ -98,8 +98,12 @@ async def test_an_offer_that_is_cut_off_stores_whole_batches_alone(limited, peer
     await eventually(lambda: len(peer.articles) > 50, every=0.001)
     offering.cancel()
     await asyncio.gather(offering, return_exceptions=True)
-    counters = await limited.drained("east")
-    assert counters.accepted == len(peer.articles)
+
+    async def all_arrived():
+        # Batches that were being written at the cancellation are still fed after it.
+        return (await limited.drained("east")).accepted == len(peer.articles)
+
+    await eventually(all_arrived)
     assert all(
         peer.articles[article.message_id] == article.wire for article in articles if article.message_id in peer.articles
     )

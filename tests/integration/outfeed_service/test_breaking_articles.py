@@ -8,6 +8,8 @@ from support.outfeed.corpus import synthetic
 
 from .waiting import has_spilled, ids
 
+pytestmark = pytest.mark.slow
+
 COUNT = 200
 OPTIONS = {"reconnect": {"initial": "100ms", "maximum": "200ms"}}
 

@@ -178,6 +178,7 @@ async def has_owners(redis, count):
 
 
 @pytest.mark.parametrize("how", ["stop", "kill"])
+@pytest.mark.slow
 async def test_a_start_with_a_faulty_peer_keeps_what_waits_for_it(outfeed, two_backlogs, redis, how):
     await getattr(outfeed, how)()
     port = two_backlogs["west"].port
@@ -195,6 +196,7 @@ async def test_a_start_with_a_faulty_peer_keeps_what_waits_for_it(outfeed, two_b
 
 
 @pytest.mark.parametrize("how", ["stop", "kill"])
+@pytest.mark.slow
 async def test_a_peer_deleted_while_the_service_is_down_leaves_nothing(outfeed, two_backlogs, redis, how):
     await getattr(outfeed, how)()
     delete(outfeed, "west")

@@ -162,6 +162,7 @@ async def test_files_are_named_by_their_paths(outfeed, peer, tmp_path):
 
 
 @pytest.mark.parametrize("form", ["wire", "unix"])
+@pytest.mark.slow
 async def test_one_article_may_be_the_whole_input(outfeed, peer, form):
     outfeed.peer("east", peer.port)
     await outfeed.start()

@@ -17,6 +17,8 @@ from support.spill.compacting import KilledError, MortalClient, compact, of_arti
 
 from .waiting import has_deferred, has_spilled, ids, is_without_streams, keeps_bodies, streams
 
+pytestmark = pytest.mark.slow
+
 SMALL = {"rotateBytes": "4KB", "rotateAge": "1s"}
 BYTES = 4000
 

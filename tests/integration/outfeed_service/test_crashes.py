@@ -2,15 +2,15 @@
 
 import asyncio
 from contextlib import suppress
-from random import Random, SystemRandom
+from random import Random
 
 import pytest
 
-from support.common.environment import SCALE
+from support.common.environment import SCALE, SEED
 from support.outfeed.corpus import synthetic
 from support.outfeed.nntp import NntpSender
 
-pytestmark = pytest.mark.timeout(300 * SCALE)
+pytestmark = [pytest.mark.timeout(300 * SCALE), pytest.mark.slow]
 
 MOMENTS = (0.05, 0.4)
 """Seconds within which the end comes: in the midst of the offer, or while what it brought goes out."""
@@ -18,9 +18,7 @@ MOMENTS = (0.05, 0.4)
 
 @pytest.fixture
 def chance():
-    seed = SystemRandom().randrange(1 << 32)
-    print(f"seed {seed}")  # noqa: T201
-    return Random(seed)
+    return Random(SEED)
 
 
 @pytest.fixture

@@ -12,6 +12,8 @@ from support.peers.badpeers import BadServer
 
 from .waiting import ids
 
+pytestmark = pytest.mark.slow
+
 MIB = 1 << 20
 ROOM = 64 * MIB
 """Octets by which the service may grow beside a bad peer."""

@@ -20,7 +20,7 @@ ROOM = 40 * MIB + PEERS * MIB // 2
 SPARE = 64
 """Threads and files that are not a peer's."""
 
-pytestmark = pytest.mark.timeout(300 * SCALE)
+pytestmark = [pytest.mark.timeout(300 * SCALE), pytest.mark.slow]
 
 
 @pytest.fixture

@@ -9,6 +9,8 @@ from support.outfeed.corpus import synthetic
 
 from .waiting import has_spilled, ids
 
+pytestmark = pytest.mark.slow
+
 COUNT = 200
 
 

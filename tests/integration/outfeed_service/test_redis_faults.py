@@ -9,6 +9,8 @@ from support.outfeed.corpus import synthetic
 
 from .waiting import has_deferred, has_spilled, ids, is_whole, is_without_streams
 
+pytestmark = pytest.mark.slow
+
 RESTARTS = {"no restart": None, "clean restart": "stop", "dirty restart": "kill"}
 FAULTS = {
     "keeps everything": lambda redis: None,

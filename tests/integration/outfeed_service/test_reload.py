@@ -9,6 +9,8 @@ from support.outfeed.corpus import synthetic
 
 from .waiting import ids
 
+pytestmark = pytest.mark.slow
+
 COUNT = 3_000
 CHANGES = [
     pytest.param({"window": 7}, True, id="window"),

@@ -38,6 +38,7 @@ async def test_when_receipts_are_lost_messages_are_repeated_and_handled_once(rou
 
 
 @pytest.mark.parametrize("seed", range(3))
+@pytest.mark.slow
 async def test_over_a_lossy_router_each_message_arrives_once_and_in_order(router, attach, seed):
     random = Random(seed)
     parcels, receipts = router.switch.parcels, router.switch.receipts

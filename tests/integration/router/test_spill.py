@@ -17,6 +17,8 @@ from support.programs.routerprocess import router_process
 from support.router.routers import Router
 from support.router.threads import Inbox, thread_process
 
+pytestmark = pytest.mark.slow
+
 BODY = bytes(10_000)
 SENT = 1000
 LIMITS = OutletLimits(high=100_000, low=50_000, most=200_000, response=50_000)

@@ -24,14 +24,17 @@ from forebay_spark.plans import text_of
 from forebay_spark.sources.spill import SpillSource
 from forebay_spark.split import compact_split
 from support.announcer.forwardings import announce
+from support.common.environment import examples
 from support.peers.valkey import Valkey
 from support.spill.contents import SERVICE, UID, Contents, entries, fill, streams, token
 from support.spill.oracle import Expected, expected
 from support.spill.strategies import EPOCH, contents
 
+pytestmark = pytest.mark.slow
+
 OWNERS = st.dictionaries(st.sampled_from(["a", "b/ü", "c", "d", "e", "f"]), contents(), min_size=1, max_size=6)
 FEW = settings(
-    max_examples=3,
+    max_examples=examples(3),
     deadline=None,
     # A smaller example of what fails is not worth as many jobs.
     phases=[Phase.explicit, Phase.reuse, Phase.generate],

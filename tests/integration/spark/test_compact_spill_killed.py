@@ -27,6 +27,8 @@ from support.peers.valkey import Valkey
 from support.spill.contents import UID, Contents, entries, fill, streams, token
 from support.spill.strategies import EPOCH
 
+pytestmark = pytest.mark.slow
+
 OWNERS = [f"peer{number}" for number in range(16)]
 ARTICLES = 800
 

@@ -8,6 +8,8 @@ from forebay_spark.sources.messages import FORMAT, TABLES, MessagesSource
 from support.outfeed.feedlogs import key
 from support.spark.datafolders import opened
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def folder(tmp_path: Path) -> Path:

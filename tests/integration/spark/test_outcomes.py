@@ -17,6 +17,8 @@ from forebay_spark.outcomes import OUTCOMES, read_lines, rows_of
 from forebay_spark.outcomestore import OutcomeStore
 from support.spark.outcomelogs import DAY, HOUR, START, outcome, sample, write
 
+pytestmark = pytest.mark.slow
+
 DAY_FOLDER = "day=2025-11-28"
 NEXT_DAY = "day=2025-11-29"
 

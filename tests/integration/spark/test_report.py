@@ -20,6 +20,8 @@ from forebay_spark.report.summary import (
 )
 from support.spark.outcomelogs import DAY, HOUR, START, outcome, sample, write
 
+pytestmark = pytest.mark.slow
+
 MIDNIGHT = datetime(2025, 11, 28, tzinfo=UTC)
 
 

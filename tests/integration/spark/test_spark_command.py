@@ -6,9 +6,13 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from forebay.spill.keys import Kind
 from support.spill.contents import UID, entries, fill, token
 from support.spill.strategies import EPOCH
+
+pytestmark = pytest.mark.slow
 
 PROGRAM = "from forebay.cli.commands.spark import group; group()"
 

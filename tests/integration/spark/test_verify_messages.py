@@ -12,6 +12,8 @@ from forebay_spark.jobs import verify_messages
 from support.outfeed.feedlogs import key, records
 from support.spark.datafolders import flip, message_file, message_files, opened, place_of
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def verify(spark):

@@ -12,6 +12,8 @@ from support.common.eventually import eventually
 from support.peers.valkey import Cluster, Valkey, run_cluster, run_sentinels, run_small_valkey, run_valkey
 from support.spill.compacting import KINDS, Choice, Compaction, KilledError, MortalClient, compact, stage
 
+pytestmark = pytest.mark.slow
+
 BACKLOG = [[b"b", b"c"], [b"a", b"b"], [b"c", b"d"], [b"open"]]
 DEFERRED = [[b"y", b"x"], [b"x"], [b"open too"]]
 BEFORE = {Kind.BACKLOG: [b"b", b"c", b"a", b"b", b"c", b"d", b"open"], Kind.DEFERRED: [b"y", b"x", b"x", b"open too"]}

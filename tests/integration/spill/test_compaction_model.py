@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Iterable
 from typing import NamedTuple
 
+import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import invariant, precondition, rule, run_state_machine_as_test
@@ -13,8 +14,11 @@ from forebay.spill.blockingclient import BlockingClient
 from forebay.spill.compaction import Compactor
 from forebay.spill.ledger import Ledger
 from integration.spill.test_model import ROTATE_BYTES, SpoolMachine, Stream, depth
+from support.common.environment import examples
 from support.peers.valkey import new_valkey
 from support.spill.compacting import KINDS, Choice, Compaction, KilledError, MortalClient, compact, stage
+
+pytestmark = pytest.mark.slow
 
 
 def stays(data: bytes) -> bool:
@@ -185,6 +189,7 @@ def outputs(entries: list[bytes]) -> list[Stream]:
     return streams
 
 
+@pytest.mark.hypothesis
 def test_a_compacted_spool_behaves_like_lists(scale: int) -> None:
     with asyncio.Runner() as runner:
         server = new_valkey()
@@ -195,7 +200,7 @@ def test_a_compacted_spool_behaves_like_lists(scale: int) -> None:
             run_state_machine_as_test(
                 CompactionMachine,
                 settings=settings(
-                    max_examples=40 * scale,
+                    max_examples=examples(40) * scale,
                     stateful_step_count=50,
                     deadline=None,
                     suppress_health_check=list(HealthCheck),

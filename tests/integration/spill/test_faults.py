@@ -23,6 +23,8 @@ from integration.spill.conftest import QUICK, connect, contents, drain
 from support.common.eventually import eventually
 from support.peers.valkey import Valkey, new_valkey, run_small_valkey, run_valkey
 
+pytestmark = pytest.mark.slow
+
 Clients = Callable[..., Awaitable[Spill]]
 
 

@@ -10,6 +10,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 
 from forebay.spill import DeadLetter, Depth, Entry, Kind, Spill, SpillSettings, SpoolSettings
 from integration.spill.conftest import contents
+from support.common.environment import examples
 from support.peers.valkey import new_valkey
 
 ROTATE_BYTES = 20
@@ -206,6 +207,7 @@ def runner() -> Iterator[asyncio.Runner]:
         yield runner
 
 
+@pytest.mark.hypothesis
 def test_a_spool_behaves_like_lists(runner: asyncio.Runner, scale: int) -> None:
     server = new_valkey()
     valkey = runner.run(server.__aenter__())
@@ -215,7 +217,7 @@ def test_a_spool_behaves_like_lists(runner: asyncio.Runner, scale: int) -> None:
         run_state_machine_as_test(
             SpoolMachine,
             settings=settings(
-                max_examples=60 * scale,
+                max_examples=examples(60) * scale,
                 stateful_step_count=40,
                 deadline=None,
                 suppress_health_check=list(HealthCheck),

@@ -77,6 +77,7 @@ async def test_what_an_interrupted_purge_left_is_deleted_by_the_next(valkey):
     assert await valkey.command("DBSIZE") == 0
 
 
+@pytest.mark.slow
 async def test_owners_that_are_spread_over_a_cluster_are_all_deleted():
     async with run_cluster() as cluster:
         async with connect(cluster.url) as spill:

@@ -28,6 +28,8 @@ from support.common.authority import Authority
 from support.common.eventually import eventually
 from support.peers.valkey import Cluster, Valkey, run_cluster, run_sentinels, run_valkey
 
+pytestmark = pytest.mark.slow
+
 OWNERS = [f"peer {number}" for number in range(12)]
 
 

@@ -9,6 +9,8 @@ from forebay.client import Store
 from integration.cli.command import CHECKOUT, forebay, started
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def store(command):

@@ -41,6 +41,7 @@ async def test_a_primary_that_ends_in_order_lets_another_lead_at_once(pods):
     assert await bodies(await pods.led_by_another(first)) == numbered(50)
 
 
+@pytest.mark.slow
 async def test_a_killed_pod_comes_back_as_a_mirror_and_may_lead_again(pods):
     first = pods.holder
     old = pods.primary
@@ -60,6 +61,7 @@ async def test_a_killed_pod_comes_back_as_a_mirror_and_may_lead_again(pods):
     assert await bodies(await pods.led_by_another(second)) == numbered(100)
 
 
+@pytest.mark.slow
 async def test_a_pod_that_only_keeps_a_copy_names_the_primary(pods):
     other = next(server for name, server in pods.pods.items() if name != pods.holder)
     async with insecure_channel(other.address) as channel:
@@ -76,6 +78,7 @@ async def test_without_mirrors_the_primary_goes_on_alone(pods):
     assert pods.members == [pods.holder]
 
 
+@pytest.mark.slow
 async def test_a_pod_outside_the_set_is_never_primary(pods):
     """Both mirrors are gone when something is confirmed: they come back, and wait for who has it."""
     first = pods.holder
@@ -95,6 +98,7 @@ async def test_a_pod_outside_the_set_is_never_primary(pods):
     assert await bodies(pods.primary) == numbered(10)
 
 
+@pytest.mark.slow
 async def test_a_primary_without_mirrors_that_was_stalled_for_too_long_goes_on_once_it_is_started_again(pods):
     """None but itself may be primary."""
     for name, server in pods.pods.items():
@@ -111,6 +115,7 @@ async def test_a_primary_without_mirrors_that_was_stalled_for_too_long_goes_on_o
     assert await bodies(pods.primary) == numbered(10)
 
 
+@pytest.mark.slow
 async def test_clients_find_the_primary_and_follow_it(pods):
     """A client that knows only a pod which keeps a copy publishes and consumes over a change of the primary."""
     door = next(name for name in pods.names if name != pods.holder)
@@ -128,6 +133,7 @@ async def test_clients_find_the_primary_and_follow_it(pods):
         assert [queue.name for queue in await client.queues()] == ["orders", "ranked"]
 
 
+@pytest.mark.slow
 async def test_mirrors_come_and_go_while_the_primary_goes_on(pods):
     away = pods.names[2]
     epoch = pods.lease["spec"]["leaseTransitions"]
@@ -142,6 +148,7 @@ async def test_mirrors_come_and_go_while_the_primary_goes_on(pods):
     assert (pods.holder, pods.lease["spec"]["leaseTransitions"]) == (pods.names[0], epoch)
 
 
+@pytest.mark.slow
 async def test_without_a_lease_none_begins_but_the_first_pod(tmp_path):
     """It has what there was before there were mirrors."""
     alone = StorePods(tmp_path, mirrors=1)

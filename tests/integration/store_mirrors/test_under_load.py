@@ -10,11 +10,13 @@ from grpc.aio import AioRpcError, insecure_channel
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from support.common.environment import SEED
 from support.common.eventually import eventually
 from support.store.calls import SECONDS
 
+pytestmark = pytest.mark.slow
+
 ROUNDS = 2 * int(os.environ.get("SCALE", "1"))
-SEED = int(os.environ.get("SEED", str(random.randrange(1 << 32))))
 BATCH = 20
 TAKEN = 10
 
@@ -83,7 +85,6 @@ async def judged(load: Load) -> None:
 
 @pytest.mark.parametrize("number", range(ROUNDS))
 async def test_primaries_are_killed(pods, number: int):
-    print(f"SEED={SEED}")  # noqa: T201 - to repeat it
     chance = random.Random(SEED + number)
     load = Load(pods)
     work = asyncio.ensure_future(load.run())

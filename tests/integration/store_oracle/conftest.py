@@ -26,7 +26,7 @@ def rabbit() -> Iterator[RabbitMq]:
             asyncio.run(broker.stop())
 
 
-@pytest.fixture(params=["RabbitMQ", "store"])
+@pytest.fixture(params=[pytest.param("RabbitMQ", marks=pytest.mark.external), "store"])
 def make_broker(request: pytest.FixtureRequest) -> Callable[[], Broker]:
     if request.param == "store":
         return StoreBroker

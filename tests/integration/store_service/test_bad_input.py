@@ -12,6 +12,8 @@ from forebay.runtime import FailedPreconditionError, InvalidArgumentError, NotFo
 
 from .streams import batch, confirms_of, deliveries_of, raw_publish, refusal, settlement, start, stub_of
 
+pytestmark = pytest.mark.slow
+
 MEBIBYTE = 1 << 20
 
 

@@ -21,7 +21,7 @@ QUICK = BackoffSettings(0.02, 0.2)
 SIZES = (10, 900, 5_000, 40_000)
 """Octets of bodies: half of them are embedded, the others are not."""
 
-pytestmark = pytest.mark.timeout(300 * SCALE)
+pytestmark = [pytest.mark.timeout(300 * SCALE), pytest.mark.slow]
 
 
 class Traffic:

@@ -2,6 +2,8 @@
 
 import asyncio
 
+import pytest
+
 from forebay.client import PublishSettings, make_message
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import BackoffSettings, UnavailableError
@@ -27,6 +29,7 @@ async def test_what_was_confirmed_is_there_after_a_kill(server, client):
         assert await contents(again) == [b"%d" % number for number in range(20)]
 
 
+@pytest.mark.slow
 async def test_a_publisher_goes_on_over_kills_and_everything_is_kept_once(server):
     async with server.client() as client, client.publisher(settings=QUICK) as publisher:
 

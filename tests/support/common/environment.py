@@ -1,6 +1,7 @@
 """Where the checkout is, and what the environment asks of a test run."""
 
 import os
+import secrets
 import sys
 from pathlib import Path
 
@@ -11,3 +12,11 @@ PEER_SCRIPTS = TESTS / "support" / "peers" / "scripts"
 FOREBAY = Path(sys.executable).with_name("forebay")
 SCALE = int(os.environ.get("SCALE", "1"))
 """Size of the tests: 1 by default, 10 for the full sizes."""
+EXPLORE = os.environ.get("EXPLORE", "0") != "0"
+"""Whether randomized tests look for new cases instead of repeating the same ones."""
+SEED = int(os.environ.get("SEED", secrets.randbits(32) if EXPLORE else 1))
+
+
+def examples(count: int) -> int:
+    """Return how many examples a property test gets that has `count` by default."""
+    return count * SCALE * (10 if EXPLORE else 1)

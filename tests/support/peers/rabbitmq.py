@@ -90,7 +90,7 @@ async def run_rabbitmq(parent: Path | None = None) -> AsyncIterator[RabbitMq]:
 def free_ports() -> int:
     """A port that is free together with those that the broker derives from it."""
     while True:
-        port = random.randrange(20_000, 30_000)
+        port = random.SystemRandom().randrange(20_000, 30_000)
         if all(map(is_free, (port + offset for offset in OFFSETS))):
             return port
 

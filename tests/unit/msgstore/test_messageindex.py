@@ -11,6 +11,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, rule, run_stat
 from forebay.msgstore import DiskIndex
 from forebay.msgstore.index import Entry, MessageIndex, where
 from forebay.msgstore.slabindex import SHARDS, SlabIndex
+from support.common.environment import examples
 
 IDS = [bytes([n]) * 16 for n in range(40)]
 
@@ -227,6 +228,7 @@ class Histories(RuleBasedStateMachine):
         assert len(self.index) == len(self.model)
 
 
+@pytest.mark.hypothesis
 def test_any_history_is_as_a_dictionary_says(make):
-    options = settings(max_examples=30, stateful_step_count=40, deadline=None, suppress_health_check=list(HealthCheck))
+    options = settings(max_examples=examples(30), stateful_step_count=40, suppress_health_check=list(HealthCheck))
     run_state_machine_as_test(lambda: Histories(make()), settings=options)

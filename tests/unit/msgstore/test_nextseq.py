@@ -9,6 +9,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, rule, run_stat
 
 from forebay.msgstore import DiskFullError, QueueIndex
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE
+from support.common.environment import examples
 from support.common.powerloss import PowerLossDisk
 from support.store.queueindexes import entries, opened
 
@@ -153,7 +154,8 @@ class Histories(RuleBasedStateMachine):
         assert self.index.next_seq >= self.durable
 
 
+@pytest.mark.hypothesis
 def test_next_number_never_falls_back(monkeypatch):
     monkeypatch.setattr("forebay.msgstore.segment.ENTRIES", 16)
-    options = settings(max_examples=100, stateful_step_count=40, deadline=None)
+    options = settings(max_examples=examples(100), stateful_step_count=40)
     run_state_machine_as_test(Histories, settings=options)

@@ -361,6 +361,7 @@ class Confirmed:
             self.acknowledged = set(self.touched)
 
 
+@pytest.mark.slow
 def test_power_loss_at_every_operation(monkeypatch):
     monkeypatch.setattr("forebay.msgstore.segment.ENTRIES", 64)
 
@@ -387,6 +388,7 @@ def test_power_loss_at_every_operation(monkeypatch):
                 assert found == [entry(item.seq)._replace(deliveries=item.deliveries) for item in found]
 
 
+@pytest.mark.slow
 def test_any_history_reads_as_a_model_says(disk):
     """Random publishes, deliveries, acknowledgements, checkpoints and restarts against a dictionary."""
     chance = random.Random(7)

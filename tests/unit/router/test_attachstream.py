@@ -17,6 +17,7 @@ HELLO = pb.AttachRequest(births=[pb.Birth(name="a", incarnation=5)])
 
 
 @pytest.mark.parametrize("request_", [PARCELS, BIRTHS], ids=["receipts", "registrations"])
+@pytest.mark.slow
 async def test_a_process_that_does_not_read_is_not_listened_to_after_a_while(request_):
     handled = 0
 

@@ -13,6 +13,7 @@ def test_other_hosts_are_left_to_who_listens(host):
     assert dualstack_socket(host, 0) is None
 
 
+@pytest.mark.external
 @pytest.mark.skipif(EVERYWHERE != "::", reason="this machine has no IPv6")
 @pytest.mark.parametrize("host", loopbacks())
 def test_all_families_are_taken(host):
@@ -20,6 +21,7 @@ def test_all_families_are_taken(host):
         listening.accept()[0].close()
 
 
+@pytest.mark.external
 @pytest.mark.skipif(EVERYWHERE != "::", reason="this machine has no IPv6")
 def test_a_port_that_is_taken_is_an_error_of_the_system():
     port = free_port()

@@ -2,7 +2,7 @@ from collections import Counter
 from collections.abc import Sequence
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.outfeed.token import decode
@@ -25,7 +25,6 @@ def at(*entries: bytes) -> list[tuple[bytes, bytes]]:
     return [(b"%d-0" % (EPOCH + number), data) for number, data in enumerate(entries)]
 
 
-@settings(deadline=None)
 @given(segments(), OLDEST, BYTES)
 def test_yields_what_plain_python_yields(found: list[list[tuple[bytes, bytes]]], oldest: int, most: int) -> None:
     entries = [entry for segment in found for entry in segment]
@@ -37,7 +36,6 @@ def test_yields_what_plain_python_yields(found: list[list[tuple[bytes, bytes]]],
     assert sorted(released) == sorted(wanted.released)
 
 
-@settings(deadline=None)
 @given(segments())
 def test_times_of_what_stays_are_those_of_its_first_append(found: list[list[tuple[bytes, bytes]]]) -> None:
     entries = [entry for segment in found for entry in segment]

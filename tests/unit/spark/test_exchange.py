@@ -1,7 +1,7 @@
 from itertools import pairwise
 
 import pyarrow as pa
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay_spark.compaction import Rules
@@ -31,14 +31,12 @@ def sorted_rows(table: pa.Table) -> list[dict[str, object]]:
     return sorted(table.to_pylist(), key=repr)
 
 
-@settings(deadline=None)
 @given(contents())
 def test_a_table_is_thawed_as_it_was_frozen(found: Contents) -> None:
     table = table_of(found)
     assert thawed(frozen(table)).equals(table)
 
 
-@settings(deadline=None)
 @given(contents(), TASKS)
 def test_all_entries_of_a_message_id_go_to_one_task_in_their_order(found: Contents, tasks: int) -> None:
     table = table_of(found)
@@ -52,7 +50,6 @@ def test_all_entries_of_a_message_id_go_to_one_task_in_their_order(found: Conten
     assert sorted_rows(pa.concat_tables([table.slice(0, 0), *(piece for _, piece in pieces)])) == sorted_rows(table)
 
 
-@settings(deadline=None)
 @given(contents(), TASKS)
 def test_ranges_follow_each_other_and_have_all_there_was(found: Contents, tasks: int) -> None:
     parts = judged_parts(found, tasks)

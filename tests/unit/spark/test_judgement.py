@@ -2,7 +2,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 import pyarrow as pa
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.outfeed.token import decode
@@ -29,7 +29,6 @@ def rows_of(batches: Iterator[pa.RecordBatch]) -> list[dict[str, object]]:
     return pa.Table.from_batches(list(batches), ARROW).to_pylist()
 
 
-@settings(deadline=None)
 @given(contents(), st.none() | st.integers(EPOCH, EPOCH + TIMES))
 def test_a_part_becomes_what_plain_python_makes_of_it(found: Contents, oldest: int | None) -> None:
     rows = rows_of(judged(part(found), Rules(oldest)))
@@ -43,7 +42,6 @@ def test_a_part_becomes_what_plain_python_makes_of_it(found: Contents, oldest: i
         assert sorted(decode(row["entry"]).seq for row in gone if row["entry"]) == sorted(wanted.released)
 
 
-@settings(deadline=None)
 @given(contents())
 def test_rows_that_stay_can_be_sorted_back_into_their_order(found: Contents) -> None:
     for kind in found:
@@ -51,7 +49,6 @@ def test_rows_that_stay_can_be_sorted_back_into_their_order(found: Contents) -> 
         assert rows == sorted(rows, key=lambda row: (row["arrival"], row["seq"], row["rank"]))
 
 
-@settings(deadline=None)
 @given(contents(), st.integers(0, 2000))
 def test_a_budget_takes_the_oldest_tokens(found: Contents, budget: int) -> None:
     whole = rows_of(judged(part(found), Rules()))

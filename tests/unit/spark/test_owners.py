@@ -1,6 +1,6 @@
 from collections import Counter
 
-from hypothesis import given, settings
+from hypothesis import given
 
 from forebay.outfeed.token import decode
 from forebay.spill.keys import Kind
@@ -22,7 +22,6 @@ def backlog(*segments: list[bytes]) -> Contents:
     return {Kind.BACKLOG: rows, Kind.DEFERRED: []}
 
 
-@settings(deadline=None)
 @given(contents())
 def test_each_kind_becomes_what_plain_python_makes_of_it(found: Contents) -> None:
     rules = Rules(EPOCH + 5, 500)

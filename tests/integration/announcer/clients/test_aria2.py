@@ -10,6 +10,8 @@ from support.common.ports import free_port
 from support.common.prerequisites import missing
 from support.common.processes import Running
 
+pytestmark = pytest.mark.external
+
 
 @pytest.mark.parametrize("scheme", ["http", "udp"])
 async def test_it_fetches_a_file(server, torrent, tmp_path, scheme):

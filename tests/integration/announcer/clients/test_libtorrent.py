@@ -37,6 +37,7 @@ async def seeds(server, torrent, number):
 
 
 @pytest.mark.parametrize("scheme", ["http", "udp"])
+@pytest.mark.external
 async def test_a_session_finds_one_that_only_an_upstream_tracker_knows(server, torrent, tmp_path, scheme):
     if reason := opentracker.lacking():
         missing(reason)

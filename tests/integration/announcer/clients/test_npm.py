@@ -8,6 +8,8 @@ from support.common.prerequisites import missing
 from support.peers import npmtracker
 from support.peers.npmtracker import npm_announce, run_npm_tracker
 
+pytestmark = pytest.mark.external
+
 
 @pytest.fixture(autouse=True)
 def installed():

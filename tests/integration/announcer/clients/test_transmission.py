@@ -10,6 +10,8 @@ from support.common.ports import free_port
 from support.common.prerequisites import missing
 from support.common.processes import Running
 
+pytestmark = pytest.mark.external
+
 
 @pytest.mark.parametrize("scheme", ["http", "udp"])
 async def test_it_announces_that_it_seeds(server, torrent, tmp_path, scheme):

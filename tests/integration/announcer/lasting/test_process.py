@@ -11,6 +11,8 @@ from support.announcer.trackers import GOOD, HttpTracker, Reply, failed
 from support.common.eventually import eventually
 from support.peers.valkey import Valkey
 
+pytestmark = pytest.mark.slow
+
 WORKERS = 4
 NO_LIMITS = {"rateLimitThreshold": 100, "rateLimitBurst": 1_000_000, "throttleTop": 0}
 

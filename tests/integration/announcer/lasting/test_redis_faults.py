@@ -9,6 +9,8 @@ from support.announcer.keptjobs import Life, connected, life, loaded
 from support.common.eventually import eventually
 from support.peers.valkey import new_valkey
 
+pytestmark = pytest.mark.slow
+
 JOBS = "forebay:{announcer/uid/jobs}:"
 
 

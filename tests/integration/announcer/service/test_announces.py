@@ -34,6 +34,7 @@ async def udp_announce(port, torrent, peer, own_port):
             return (await loop.sock_recv(plug, 2048))[20:]
 
 
+@pytest.mark.slow
 async def test_clients_find_each_other_whichever_way_they_come(server):
     await announce(server, peer="over-http", port=1001)
     assert await udp_announce(server.port, "torrent", "over-udp", 1002) == bytes([127, 0, 0, 1, 3, 233])
@@ -79,6 +80,7 @@ async def test_swarms_are_listed_in_pages(server):
         pytest.param({"event": 9}, "event 9 is unknown", id="event"),
     ],
 )
+@pytest.mark.slow
 async def test_one_wrong_announce_leaves_the_others_alone(server, fields, failure):
     async with server.client() as client:
         wrong, right = await client.announce([told(**fields), told(peer="other")])

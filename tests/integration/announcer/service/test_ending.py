@@ -65,6 +65,7 @@ async def refuses(server):
     return False
 
 
+@pytest.mark.slow
 async def test_one_that_does_not_end_is_waited_for_no_longer_than_the_grace_and_sent_again(server, tracker):
     tracker.gate.clear()
     await announce(server)

@@ -7,6 +7,8 @@ from support.announcer.announcing import announce
 from support.announcer.trackers import GOOD, Reply
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 
 async def scheduled(server):
     async with server.client() as client:

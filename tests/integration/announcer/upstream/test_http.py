@@ -193,6 +193,7 @@ async def test_closing_closes_connections(tracker):
     await eventually(lambda: tracker.open == 0)
 
 
+@pytest.mark.external
 @pytest.mark.skipif("::1" not in loopbacks(), reason="needs IPv6")
 async def test_over_ipv6(http):
     tracker = HttpTracker()

@@ -10,6 +10,8 @@ from support.announcer.forwardings import announce, octets, spec
 from support.common.prerequisites import missing
 from support.peers.opentracker import lacking, run_opentracker
 
+pytestmark = pytest.mark.external
+
 UNKNOWN = "unknown"
 
 

@@ -174,6 +174,7 @@ async def test_closing_ends_what_is_in_flight(udp_tracker):
     assert (await asked).cause is Cause.CONNECTION_LOST
 
 
+@pytest.mark.external
 @pytest.mark.skipif("::1" not in loopbacks(), reason="needs IPv6")
 async def test_peers_are_of_the_family_of_the_packet(udp):
     tracker = UdpTracker()

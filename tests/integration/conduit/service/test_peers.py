@@ -56,7 +56,7 @@ async def test_a_peer_that_restarts_within_its_lease_is_told_as_reconnected(make
     await press.start()
     following = await watch(press)
     settings = ConduitNodeSettings(
-        listen=f"udp/127.0.0.1:{press.udp_port + 1}", peers=(press.place,), scout_interval=0.1, lease=60
+        listen=f"udp/127.0.0.1:{free_port()}", peers=(press.place,), scout_interval=0.1, lease=60
     )
     first = Node(settings)
     await first.__aenter__()
@@ -67,16 +67,17 @@ async def test_a_peer_that_restarts_within_its_lease_is_told_as_reconnected(make
     async with Node(settings) as second:
         events = await following.until("connected", "reconnected")
         assert (events[1].peer_id, events[1].previous) == (second.peer_id, first.peer_id)
-        assert events[1].address == f"udp/127.0.0.1:{press.udp_port + 1}"
+        assert events[1].address == settings.listen
     events = await following.until("connected", "reconnected", "disconnected")
     assert events[2].reason
     await first.__aexit__(None, None, None)
 
 
+@pytest.mark.slow
 async def test_one_that_keeps_its_id_is_told_as_reconnected_too_and_its_samples_come(make_node, outside, watch, attach):
     press = make_node(lease="60s")
     await press.start()
-    listen = f"udp/127.0.0.1:{press.udp_port + 1}"
+    listen = f"udp/127.0.0.1:{free_port()}"
     subscription = await (await attach(press)).subscribe("/edge")
     following = await watch(press)
     expected = ["connected"]

@@ -2,6 +2,8 @@
 
 import asyncio
 
+import pytest
+
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from integration.conduit.service.following import collect, declared, numbered, peers, subscribed
 from support.common.eventually import eventually
@@ -26,6 +28,7 @@ async def test_samples_go_between_a_service_and_a_node_outside_both_ways(make_no
     assert await collect(at_edge, 200) == numbered(200)
 
 
+@pytest.mark.slow
 async def test_two_services_exchange_samples_over_a_network_that_loses_every_fifth_datagram(make_node, attach):
     press = make_node("press")
     await press.start()

@@ -32,6 +32,7 @@ async def waiting(press):
         return (await client.node()).spilled
 
 
+@pytest.mark.slow
 async def test_samples_without_room_wait_in_the_spill_and_come_in_order(spilling, attach):
     press, subscription = spilling
     publisher = await (await attach(press)).publisher(URI, congestion=pb.CONGESTION_SPILL)
@@ -128,7 +129,7 @@ async def test_a_batch_expires_while_the_spill_is_away(spilling, attach, valkey)
 async def test_a_spill_is_added_to_a_running_service_and_another_needs_a_restart(make_node, attach, valkey):
     press = make_node()
     await press.start()
-    press.redis, press.spec["spillRef"] = valkey.url, {"name": "spill"}
+    press.spill["url"], press.spec["spillRef"] = valkey.url, {"name": "spill"}
     await press.applied()
     await (await attach(press)).publisher(URI, congestion=pb.CONGESTION_SPILL)
     press.spill["url"] = "redis://127.0.0.1:1"

@@ -7,6 +7,8 @@ from asyncio.subprocess import PIPE
 from contextlib import suppress
 from pathlib import Path
 
+import pytest
+
 from forebay.msgstore.disk import RealDisk
 from forebay.outfeed.log.feedlog import FeedLog
 from support.outfeed.feedlogs import key, opened, record, replayed
@@ -53,6 +55,7 @@ async def test_appending_releasing_reading_and_tidying_at_once_keep_every_bit(tm
         assert log.damage == []
 
 
+@pytest.mark.slow
 async def test_a_killed_process_loses_nothing_that_was_confirmed(tmp_path, scale):
     numbers: dict[int, int] = {}
     released: set[int] = set()

@@ -221,7 +221,7 @@ async def test_metrics_tell_of_links_and_drops(pair):
 
 async def test_two_routers_do_not_share_a_data_folder(make_router):
     one, two = make_router(), make_router()
-    two.folder = one.folder
+    two.data = one.data
     await one.start()
     with pytest.raises(SettingsError, match="is in use by"):
         await two.start()

@@ -24,7 +24,7 @@ async def healthy(router):
 async def test_a_spill_is_added_to_a_running_router(make_router, valkey):
     router = make_router()
     await router.start()
-    router.redis, router.spec["spillRef"] = valkey.url, {"name": "spill"}
+    router.spill["url"], router.spec["spillRef"] = valkey.url, {"name": "spill"}
     await router.applied()
     await eventually(lambda: healthy(router))
     assert (await router.metrics())["forebay_router_spilled_bytes",] == 0

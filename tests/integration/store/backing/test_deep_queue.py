@@ -8,6 +8,8 @@ import pytest
 from support.common.environment import TESTS
 from support.programs import deepqueue
 
+pytestmark = pytest.mark.slow
+
 COUNT = 500_000
 """At the size for every day; ten times as many at the full size."""
 

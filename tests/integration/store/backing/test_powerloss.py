@@ -70,6 +70,7 @@ async def check(disk, owner):
     await site.close()
 
 
+@pytest.mark.slow
 async def test_power_loss_at_every_operation():
     whole = PowerLossDisk()
     await Owner(whole).run()

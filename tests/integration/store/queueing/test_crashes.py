@@ -71,6 +71,7 @@ async def test_consumers_are_told_and_may_come_again(queues):
 @pytest.mark.parametrize(
     "method", ["publish", "take", "write", "settle", "fetch", "cold", "octets", "ack", "requeue", "next_expiry"]
 )
+@pytest.mark.slow
 async def test_wherever_it_breaks_others_do_not_notice(queues, method):
     await queues.open(queue("bad"), queue("good"))
     await queues.publish("bad", b"before")

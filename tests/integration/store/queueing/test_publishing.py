@@ -56,6 +56,7 @@ async def test_bindings_change_live(queues):
     assert await queues.contents("q") == [b"2"]
 
 
+@pytest.mark.slow
 async def test_a_hundred_queues_of_one_address_hold_one_copy(queues):
     specs = [queue(f"q{number}", bindings=("news",)) for number in range(100)]
     await queues.open(*specs)

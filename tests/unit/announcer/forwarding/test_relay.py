@@ -205,11 +205,11 @@ async def test_an_upstream_that_never_answers_is_a_timeout():
         assert site.state.failures == 1
 
 
-async def test_a_crash_of_the_client_is_a_failure_and_its_worker_goes_on():
+async def test_a_crash_of_the_client_is_not_charged_to_the_forwarder_and_its_worker_goes_on():
     async with running(workers=1, attempts=1) as site:
         await site.announced("one")
         await site.upstream.answer(RuntimeError("bug"))
-        assert site.state.failures == 1
+        assert (site.state.failures, site.relay.status().pending) == (0, 0)
         await site.announced("two")
         assert len(site.upstream.waiting) == 1
 

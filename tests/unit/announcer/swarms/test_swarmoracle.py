@@ -11,6 +11,7 @@ from forebay.announcer.swarms.figures import Figures
 from forebay.announcer.swarms.outside import News
 from forebay.announcer.swarms.swarmtable import ROUND
 from support.announcer.swarms import NOW, V4, V6, announce, endpoint, octets, split, swarm_table
+from support.common.environment import examples
 
 TORRENTS = st.sampled_from(["one", "two"])
 FAMILIES = st.sampled_from([V4, V6])
@@ -147,5 +148,5 @@ class TableMachine(RuleBasedStateMachine):
         assert set(told) <= wanted | outside
 
 
-TableMachine.TestCase.settings = settings(max_examples=60, stateful_step_count=30, deadline=None)
+TableMachine.TestCase.settings = settings(max_examples=examples(60), stateful_step_count=30)
 test_the_table_agrees_with_its_model = TableMachine.TestCase

@@ -133,6 +133,7 @@ def test_it_all_goes_with_the_peer(net):
     assert (index._selected, index._by_rid) == ({}, {})
 
 
+@pytest.mark.slow
 def test_a_zhe_program_parts():
     net = SimNet(82)
     one, plain = apart(net, "one", "plain", offers=NO_EXTRAS)

@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from forebay.conduit.core.declarations.quality import Told
 from forebay.conduit.core.wire.declarations import ResultStatus
-from support.common.environment import SCALE
+from support.common.environment import examples
 from support.conduit.simnet import SimNet, Weather
 
 from .programs import Program, meet
@@ -84,7 +84,7 @@ def test_what_others_know_and_the_node_does_not_is_avoided_too():
     assert "CONFLICT" in third.reason
 
 
-@settings(max_examples=25 * SCALE, deadline=None)
+@settings(max_examples=examples(25))
 @given(
     seed=st.integers(0, 1 << 32),
     loss=st.sampled_from([0.0, 0.1, 0.3]),

@@ -17,7 +17,7 @@ from forebay.conduit.core.wire.extras import Extra, Extras, extras_property
 from forebay.conduit.core.wire.header import OWN_IDS
 from forebay.conduit.core.wire.messages import VERSION, Data, Declare, Open, Synch, WriteData
 from forebay.conduit.core.wire.ownmessages import Fragment
-from support.common.environment import SCALE
+from support.common.environment import SCALE, examples
 from support.conduit.simnet import GROUP, SimNet, Weather, numbered
 
 from ..wire.test_malformed import fuzzed
@@ -38,7 +38,7 @@ def sealed(net):
     return Authentication({1: KEY}, 1, lambda: 1_700_000_000.0 + net.now)
 
 
-@settings(max_examples=60 * SCALE, deadline=None)
+@settings(max_examples=examples(60))
 @given(
     seed=st.integers(0, 1 << 32),
     loss=st.sampled_from([0.0, 0.01, 0.1, 0.3]),
@@ -161,6 +161,7 @@ def opening(numbers):
 
 
 @pytest.mark.timeout(300 * SCALE)
+@pytest.mark.slow
 def test_a_node_stands_whatever_it_is_sent():
     """It raises nothing and keeps within its bounds; a peer that behaves is served all the while."""
     net = SimNet(4)

@@ -456,6 +456,7 @@ def test_a_node_is_no_peer_of_itself():
     assert len(node.node.sessions.peers) == 0
 
 
+@pytest.mark.slow
 def test_thousands_of_declarations_pass_a_small_window():
     net = SimNet()
     one, two = net.start("one", conduit=SMALL), net.start("two", conduit=SMALL)

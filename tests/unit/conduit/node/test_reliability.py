@@ -7,7 +7,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from forebay.conduit.core.conduits.settings import ConduitSettings
-from support.common.environment import SCALE
+from support.common.environment import SCALE, examples
 from support.conduit.simnet import GROUP, SimNet, Weather, numbered
 
 RID = 7
@@ -108,7 +108,7 @@ def test_numbers_wrap(bits):
     assert source.node.transmission.outlet(0).conduit.window.next > 1 << bits
 
 
-@settings(max_examples=100 * SCALE, deadline=None)
+@settings(max_examples=examples(100))
 @given(
     seed=st.integers(0, 1 << 32),
     loss=st.sampled_from([0.0, 0.01, 0.1, 0.3]),

@@ -225,6 +225,7 @@ def mixed(net):
         pytest.param(ROUGH, sealed, 15, id="rough, sealed"),
     ],
 )
+@pytest.mark.slow
 def test_sixteen_peers_that_restart_at_random(weather, kind, turns):
     """In the end everyone hears everyone; nothing comes twice or in another order on the way."""
     net = SimNet(9, weather)

@@ -58,6 +58,7 @@ def test_a_pattern_matches_what_a_regular_expression_does(pattern: str, uri: str
 
 
 @given(PATTERNS.filter(lambda uri: len(uri) < 5), PATTERNS.filter(lambda uri: len(uri) < 5))
+@pytest.mark.slow
 def test_patterns_match_when_some_string_matches_both(first: str, second: str):
     assert matches(first, second) is share_a_string(first, second, 7)
 

@@ -110,6 +110,7 @@ def fuzzed(random_: random.Random) -> bytes:
 
 
 @pytest.mark.timeout(300 * SCALE)
+@pytest.mark.slow
 def test_nothing_is_raised_and_nothing_kept_whatever_comes():
     random_ = random.Random(9)
     tracemalloc.start()

@@ -3,7 +3,7 @@
 import time
 
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from forebay.outfeed.errors import ArticleError
@@ -272,7 +272,6 @@ CONTENTS = st.one_of(
 )
 
 
-@settings(deadline=None)
 @given(CONTENTS, st.booleans())
 @example(stuff(plain()), True)
 def test_raises_nothing_but_its_own_error_and_rewrites_nothing(content, wire):
@@ -284,7 +283,6 @@ def test_raises_nothing_but_its_own_error_and_rewrites_nothing(content, wire):
         assert article.wire.index(b"\r\n.\r\n") == len(article.wire) - 5
 
 
-@settings(deadline=None)
 @given(CONTENTS)
 def test_plain_and_wire_form_are_judged_alike(content):
     if content.endswith(b"\r\n"):

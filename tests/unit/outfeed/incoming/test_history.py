@@ -18,6 +18,7 @@ from forebay.outfeed.incoming.dayfilter import DayFilter
 from forebay.outfeed.incoming.history import History
 from forebay.outfeed.incoming.idtable import IdTable
 from forebay.outfeed.token import message_key
+from support.common.environment import examples
 
 TEN_DAYS = timedelta(days=10)
 NOW = 20_000 * DAY_MS + 1234
@@ -258,4 +259,4 @@ class Remembering(RuleBasedStateMachine):
 
 
 TestRemembering = Remembering.TestCase
-TestRemembering.settings = settings(max_examples=15, stateful_step_count=12, deadline=None)
+TestRemembering.settings = settings(max_examples=examples(15), stateful_step_count=12)

@@ -176,6 +176,7 @@ ARTICLES = st.builds(
 
 
 @given(st.lists(RULES, max_size=6), st.lists(ARTICLES, min_size=1, max_size=4))
+@pytest.mark.slow
 def test_routing_and_explanation_agree(rules, offered):
     routing = Routing(PeerRules(2 * number, **rule) for number, rule in enumerate(rules))
     for one in offered:

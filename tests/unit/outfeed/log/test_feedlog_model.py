@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
 from forebay.outfeed.log.feedlog import FeedLog
+from support.common.environment import examples
 from support.common.powerloss import PowerLossDisk
 from support.outfeed.feedlogs import SETTINGS, end, key, message_id, record, replayed, token
 
@@ -111,5 +112,5 @@ class FeedLogMachine(RuleBasedStateMachine):
         self.loop.close()
 
 
-FeedLogMachine.TestCase.settings = settings(max_examples=60, stateful_step_count=25, deadline=None)
+FeedLogMachine.TestCase.settings = settings(max_examples=examples(60), stateful_step_count=25)
 test_feed_log_agrees_with_its_model = FeedLogMachine.TestCase

@@ -122,6 +122,7 @@ async def operations() -> int:
 
 
 @pytest.mark.parametrize("seed", [None, 1, 2, 3])
+@pytest.mark.slow
 async def test_what_was_confirmed_survives_a_power_loss_at_every_operation(seed):
     total = await operations()
     assert total > 50

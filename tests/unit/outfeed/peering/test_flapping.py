@@ -221,6 +221,7 @@ async def drain(day) -> None:
     raise AssertionError(f"{day.peer.feed.ledger} was owed for ever")
 
 
+@pytest.mark.slow
 async def test_a_peer_that_comes_and_goes_for_a_day_gets_every_article_once_and_nothing_grows(day):
     tables = []
     with capture_logs() as journal:

@@ -14,6 +14,7 @@ from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.token import message_key
 from forebay.runtime.errors import UnavailableError
 from forebay.spill import Kind
+from support.common.environment import examples
 from support.common.fakeclock import settle
 from support.outfeed.onepeer import MIN_DEFERRED_AGE, OnePeer
 from support.spill.compacting import of_articles
@@ -278,5 +279,5 @@ class OwnershipMachine(RuleBasedStateMachine):
         self.unflushed = set()
 
 
-OwnershipMachine.TestCase.settings = settings(max_examples=40, stateful_step_count=30, deadline=None)
+OwnershipMachine.TestCase.settings = settings(max_examples=examples(40), stateful_step_count=30)
 test_each_article_has_one_owner_until_it_is_settled = OwnershipMachine.TestCase

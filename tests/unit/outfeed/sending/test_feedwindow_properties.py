@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.feedwindow import FeedWindow
 from forebay.outfeed.sending.nocheck import NoCheckFilter, NoCheckSettings
+from support.common.environment import examples
 from support.outfeed.recordingfeed import RecordingFeed, tokens
 
 CODES = (238, 239, 431, 436, 438, 439, 403, 400, 480, 501, 502, 335)
@@ -72,7 +73,7 @@ def likely(verb, dice):
     return (dice.choice(CODES[2:7]) if dice.random() < 0.3 else usual, dice.choice(SHAPES))
 
 
-@settings(max_examples=300)
+@settings(max_examples=examples(300))
 @given(
     seed=st.integers(0, 2**32),
     count=st.integers(0, 120),

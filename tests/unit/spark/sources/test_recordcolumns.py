@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from google_crc32c import extend
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.msgstore.errors import FormatError
@@ -57,7 +57,6 @@ def plainly(path: Path) -> tuple[list[Place], list[Damage]]:
     return found, scanner.damages
 
 
-@settings(deadline=None)
 @given(SIZES, st.lists(st.integers(0, 2**32), max_size=3), st.integers(0, 200), st.sampled_from([1, 7, 8192]))
 def test_columns_hold_what_a_plain_reading_finds(tmp_path_factory, sizes, damage, cut, rows):
     data = bytearray(b"".join(record(number, size) for number, size in enumerate(sizes)))

@@ -11,6 +11,7 @@ from forebay.msgstore.queuerecord import ranges
 from forebay.store.backing.priorityqueue import RANK
 from forebay.store.backing.run import Span, spans_of
 from forebay.store.errors import UnknownSpanError
+from support.common.environment import examples
 from support.common.powerloss import PowerLossDisk
 from support.store.backingqueues import ALL, Stores, contents, deliveries, drain, fetch, publish, settle
 from unit.store.backing.queuemodel import QueueModel
@@ -280,7 +281,9 @@ class Histories(RuleBasedStateMachine):
         assert (self.named([head]) if head else []) == model.ready[:1]
 
 
+@pytest.mark.hypothesis
+@pytest.mark.slow
 def test_any_history_is_as_the_model_says(monkeypatch):
     shrink(monkeypatch)
-    options = settings(max_examples=40, stateful_step_count=40, deadline=None, suppress_health_check=list(HealthCheck))
+    options = settings(max_examples=examples(40), stateful_step_count=40, suppress_health_check=list(HealthCheck))
     run_state_machine_as_test(Histories, settings=options)

@@ -2,12 +2,14 @@
 
 import asyncio
 
+import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
 
 from forebay.msgstore.queuerecord import ranges
 from forebay.store.backing.run import Span
+from support.common.environment import examples
 from support.common.powerloss import PowerLossDisk
 from support.store.backingqueues import ALL, Stores, contents, deliveries, seqs, settle
 from unit.store.backing.queuemodel import QueueModel
@@ -208,7 +210,8 @@ class Histories(RuleBasedStateMachine):
         assert browsed.next == (expected[count] if len(expected) > count else 0)
 
 
+@pytest.mark.hypothesis
 def test_any_history_is_as_the_model_says(monkeypatch):
     shrink(monkeypatch)
-    options = settings(max_examples=60, stateful_step_count=40, deadline=None, suppress_health_check=list(HealthCheck))
+    options = settings(max_examples=examples(60), stateful_step_count=40, suppress_health_check=list(HealthCheck))
     run_state_machine_as_test(Histories, settings=options)

@@ -13,6 +13,7 @@ from forebay.store.backing.run import spans_of
 from forebay.store.mirroring import changes
 from forebay.store.mirroring.mirrorqueue import MirrorQueue
 from forebay.store.mirroring.replica import Replica
+from support.common.environment import examples
 from support.common.powerloss import PowerLossDisk
 from support.store.backingqueues import Stores, deliveries, fetch
 from unit.store.backing.small import shrink
@@ -162,7 +163,7 @@ def changes_of(change: pb.QueueChange) -> list[bytes]:
     return [ids[at : at + 16] for at in range(0, len(ids), 16)]
 
 
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=examples(60))
 @given(st.integers(0, 2**32), st.sampled_from([0, 2]))
 def test_a_mirror_has_what_a_restart_of_the_primary_would_find(seed: int, top: int):
     asyncio.run(check(seed, top))

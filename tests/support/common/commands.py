@@ -1,0 +1,63 @@
+"""Runs Forebay's commands in forks of a preloaded process, which saves the imports: over a second for each call."""
+
+import asyncio
+import json
+import os
+import sys
+import tempfile
+from collections.abc import Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from pkgutil import resolve_name
+from threading import Thread
+from typing import NamedTuple
+
+from support.common.eventually import eventually
+from support.common.processes import Forked
+
+ENTRY_POINTS = {"forebay": "forebay.cli.main:app", "kubectl-forebay": "forebay.cli.kubectl.main:app"}
+
+
+class Result(NamedTuple):
+    """How a command ended."""
+
+    status: int
+    out: str
+    err: str
+
+    def json(self):
+        return json.loads(self.out)
+
+
+async def run_command(
+    words: Sequence[object], environment: Mapping[str, str], stdin: bytes = b"", within: float = 60.0
+) -> Result:
+    """Run a command line to its end, in its own process with only the given environment."""
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        main = partial(_main, [*map(str, words)], environment, stdin, folder / "out")
+        process = await asyncio.to_thread(Forked, main, folder / "err")
+        try:
+            await eventually(lambda: not process.running, within=within)
+        finally:
+            process.kill()
+        return Result(process.status, *((folder / each).read_bytes().decode() for each in ("out", "err")))
+
+
+def _main(words: list[str], environment: Mapping[str, str], stdin: bytes, out: Path) -> None:
+    os.environ.clear()
+    os.environ.update(environment)
+    tempfile.tempdir = None
+    with out.open("wb") as file:
+        os.dup2(file.fileno(), 1)
+    # A pipe, as in a shell.
+    reader, writer = os.pipe()
+    Thread(target=_feed, args=(writer, stdin), daemon=True).start()
+    sys.stdin = os.fdopen(reader)
+    sys.argv = words
+    resolve_name(ENTRY_POINTS[words[0]])()
+
+
+def _feed(descriptor: int, data: bytes) -> None:
+    with os.fdopen(descriptor, "wb") as pipe:
+        pipe.write(data)

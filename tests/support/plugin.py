@@ -1,0 +1,97 @@
+"""The pytest plugin of this suite: tiers, reproducible randomness, and the distribution of tests to workers."""
+
+import gc
+import os
+import random
+import signal
+from unittest.mock import patch
+
+import pytest
+from hypothesis import HealthCheck, settings
+from hypothesis.internal.conjecture import providers
+from xdist.scheduler import LoadScopeScheduling
+
+from support.common.environment import EXPLORE, SEED, examples
+
+EXTERNAL_FIXTURES = {"apiserver", "inn_sender", "make_inn", "need_helm", "small_disk", "tiny_disk"}
+"""A test that uses one of these gets the marker `external`."""
+GROUPS = {
+    "tests/integration/operator/": "node",
+    "tests/integration/spark/": "spark",
+    "tests/integration/chart/": "apiserver",
+    "tests/integration/crds/": "apiserver",
+    "tests/integration/kubectl/": "apiserver",
+}
+"""Directories whose tests run in one worker, because they share a fixture that takes seconds to start."""
+
+# Read as gRPC is imported. With its support of forks, a program that a test starts can be aborted between fork and
+# exec by a thread that gRPC starts in the child, or find gRPC's complaint in its log.
+os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "false"
+
+
+def pytest_configure() -> None:
+    # Background jobs ignore SIGINT, and nohup SIGHUP. The processes that tests start would inherit that; they do not
+    # inherit a handler.
+    for number in (signal.SIGINT, signal.SIGHUP):
+        if signal.getsignal(number) is signal.SIG_IGN:
+            signal.signal(number, lambda *_: None)
+    os.environ["SEED"] = str(SEED)  # for the workers
+    profile = "explore" if EXPLORE else "reproducible"
+    settings.register_profile(
+        profile,
+        derandomize=not EXPLORE,
+        max_examples=examples(100),
+        deadline=None,
+        suppress_health_check=[HealthCheck.too_slow],
+        print_blob=True,
+    )
+    settings.load_profile(profile)
+    if not EXPLORE:
+        # Hypothesis also draws literals from the imported modules, so examples would depend on which tests ran before.
+        patch.object(providers, "_get_local_constants", lambda: providers._local_constants).start()
+
+
+def pytest_report_header() -> str:
+    return f"SEED={SEED}"
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """Keep the garbage collector from scanning the modules and the collected tests, which live until the end."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    for item in items:
+        if EXTERNAL_FIXTURES.intersection(item.fixturenames) or item.get_closest_marker("inn"):
+            item.add_marker(pytest.mark.external)
+
+
+def pytest_runtest_setup() -> None:
+    random.seed(SEED)
+
+
+class ByGroup(LoadScopeScheduling):
+    """Keeps the tests of a group, or else of a file, in one worker."""
+
+    def _split_scope(self, nodeid: str) -> str:
+        file = nodeid.partition("::")[0]
+        return next((group for directory, group in GROUPS.items() if file.startswith(directory)), file)
+
+    def _assign_work_unit(self, node) -> None:
+        # The groups take longest, so they go first.
+        for group in dict.fromkeys(GROUPS.values()):
+            if group in self.workqueue:
+                self.workqueue.move_to_end(group, last=False)
+        super()._assign_work_unit(node)
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_make_scheduler(config: pytest.Config, log: object) -> LoadScopeScheduling:
+    return ByGroup(config, log)
