@@ -29,8 +29,7 @@ GONE_SECONDS = 60
 async def site(apiserver: ApiServer, tmp_path: Path) -> AsyncIterator[Site]:
     """A site without a node: nothing runs."""
     async with site_of(apiserver, tmp_path, None) as site:
-        await site.apply(resource("Spill", "main", url="redis://redis.example"))
-        await site.apply(resource("Outfeed", "hub", spillRef={"name": "main"}))
+        await apply_target(site)
         yield site
 
 
@@ -38,6 +37,23 @@ async def site(apiserver: ApiServer, tmp_path: Path) -> AsyncIterator[Site]:
 async def spark(apiserver: ApiServer) -> None:
     """The API server knows SparkApplications."""
     await know_spark(apiserver)
+
+
+@pytest.fixture
+def no_spark(apiserver: ApiServer) -> None:
+    """The API server does not know SparkApplications when the operator starts."""
+    apiserver.admin.kubectl("delete", "crd", sparkcrd.NAME, "--ignore-not-found", "--timeout=60s", within=90)
+
+
+async def apply_target(site: Site) -> None:
+    """Apply a Spill, and wait until it lists its user: an earlier Compaction would wait 30 s for the next resync."""
+    await site.apply(resource("Spill", "main", url="redis://redis.example"))
+    await site.apply(resource("Outfeed", "hub", spillRef={"name": "main"}))
+
+    async def users() -> list[Body] | None:
+        return (await site.client.get("Spill", site.namespace, "main")).get("status", {}).get("services")
+
+    await eventually(users, every=0.2)
 
 
 async def know_spark(apiserver: ApiServer) -> None:
@@ -188,8 +204,8 @@ async def test_without_the_operator_all_of_it_goes_too(site: Site):
     await eventually(gone, within=GONE_SECONDS, every=0.2)
 
 
+@pytest.mark.usefixtures("no_spark")
 async def test_a_spark_operator_that_comes_late_is_used_and_followed(apiserver: ApiServer, site: Site):
-    apiserver.admin.kubectl("delete", "crd", sparkcrd.NAME, "--ignore-not-found", "--timeout=60s", within=90)
     await site.apply(resource("Compaction", "nightly", **ONCE))
     await until(site, "Ready", "False", "SparkOperatorMissing")
     await know_spark(apiserver)
@@ -204,8 +220,7 @@ async def test_a_spark_operator_that_comes_late_is_used_and_followed(apiserver: 
 
 async def test_a_failing_job_is_tried_again_and_then_told(make_site: MakeSite):
     site = await make_site()
-    await site.apply(resource("Spill", "main", url="redis://redis.example"))
-    await site.apply(resource("Outfeed", "hub", spillRef={"name": "main"}))
+    await apply_target(site)
     await site.apply(resource("Compaction", "nightly", engine="Job", retries=1, **ONCE))
     await until(site, "Degraded", "True", "RunFailed", within=120)
     last = (await status_of(site))["lastRun"]

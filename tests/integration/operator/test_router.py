@@ -147,11 +147,23 @@ async def test_a_link_to_nobody_is_down_with_its_reason(linked):
 
 async def test_a_link_may_be_over_udp(linked):
     listener = {"udp": {"keyFrom": {"secretRef": {"name": "links", "key": "key"}}}}
+    before = await linked.pods()
     for name in ("east", "west"):
         await linked.edit("Router", name, listeners=listener)
     await linked.edit(
         "RouterLink", "west", transport="udp", addresses=[f"west-links.{linked.namespace}.svc:{PORT}"], tls=None
     )
+
+    async def rolled_out():
+        # The new port restarts the pods one by one, and a Router stays Ready meanwhile.
+        for name in (*PODS, "west-router-0"):
+            pod = await linked.client.find("Pod", linked.namespace, name)
+            assert pod
+            assert pod["metadata"]["uid"] != before[name]
+            assert ("Ready", "True") in {(each["type"], each["status"]) for each in pod["status"].get("conditions", ())}
+        return True
+
+    await eventually(rolled_out, within=240, every=0.2)
     await linked.until_ready(within=240)
     await eventually(lambda: is_up(linked), within=120)
     service = await linked.client.get("Service", linked.namespace, "west-links")

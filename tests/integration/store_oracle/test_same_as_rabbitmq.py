@@ -47,7 +47,8 @@ async def test_a_message_that_is_rejected_and_retried_keeps_count(broker):
 
 
 async def test_a_message_that_only_expires_goes_round_once(broker):
-    await broker.declare({MAIN: Options(dead_letter=DEAD, ttl_ms=50), DEAD: Options(dead_letter=MAIN, ttl_ms=50)})
+    # It stays in the second queue long enough for a poll to see it there.
+    await broker.declare({MAIN: Options(dead_letter=DEAD, ttl_ms=50), DEAD: Options(dead_letter=MAIN, ttl_ms=3000)})
     await broker.publish(MAIN, "round")
     await until_ready(broker, DEAD, 1)
     await until_ready(broker, DEAD, 0)

@@ -56,6 +56,7 @@ async def until_the_end_of_power(queues, session):
 
 
 @pytest.mark.parametrize("seed", range(3))
+@pytest.mark.slow
 async def test_the_power_goes_at_any_operation(seed):
     calm = PowerLossDisk()
     queues = Queues(calm)
