@@ -30,7 +30,7 @@ ON_NODE=(nsenter "--net=/run/netns/$NETNS")
 
 start() { # name command...: run a daemon on the node
   local name=$1; shift
-  setsid "${ON_NODE[@]}" "$@" > "$DIR/log/$name.log" 2>&1 < /dev/null &
+  GOGC=300 setsid "${ON_NODE[@]}" "$@" > "$DIR/log/$name.log" 2>&1 < /dev/null &
   echo $! > "$DIR/$name.pid"; disown
 }
 

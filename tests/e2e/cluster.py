@@ -83,7 +83,7 @@ def is_near(host: str) -> bool:
 
 def until(check: Callable[[], T], within: float = 180.0, every: float = 0.5) -> T:
     """Call `check` until it gives something true; failures by assertion or kubectl are tried again as well."""
-    deadline = time.monotonic() + within
+    began = time.monotonic()
     while True:
         try:
             if value := check():
@@ -91,6 +91,8 @@ def until(check: Callable[[], T], within: float = 180.0, every: float = 0.5) -> 
             problem = AssertionError(f"still {value!r} after {within:g} s")
         except (AssertionError, KubectlError) as error:
             problem = error
-        if time.monotonic() > deadline:
+        waited = time.monotonic() - began
+        if waited > within:
             raise problem
-        time.sleep(every)
+        # Each check starts kubectl, which takes CPU time from the pods that it waits for.
+        time.sleep(max(every, min(2.0, waited / 10)))

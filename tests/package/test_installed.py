@@ -92,7 +92,7 @@ def test_the_main_job_runs_after_following_the_advice_to_install_spark(installed
     for command in ("forebay", "kubectl-forebay", "forebay-operator"):
         assert installed(f"{command} --version && {command} -h").stderr == ""
     installed("forebay init outfeed demo")
-    assert "eclipse-zenoh" in installed.remedy("forebay conduit bridge --peer udp/127.0.0.1:7448", 2)
+    assert "kopf" in installed.remedy("forebay-operator --settings absent.yaml", 1)
     assert "opentelemetry" in installed.remedy("forebay up -f demo --traces http://127.0.0.1:4317", 1)
     assert "pyspark" in installed.remedy("python -m forebay_spark --help", 1)
     installed(installed.remedy("forebay spark verify --data .forebay", 2))
@@ -106,6 +106,5 @@ def test_pip_installs_from_a_git_url_and_adds_an_extra(tmp_path):
     shell.environment["PIP_COMPILE"] = "no"
     shell('"$PYTHON" -m venv venv && pip install --quiet "git+file://$CHECKOUT" && forebay init outfeed demo')
     assert "All accounts add up" in shell(MAIN_JOB).stdout
-    operator = "forebay-operator --settings absent.yaml"
-    shell(shell.remedy(operator, 1))
-    assert "absent.yaml" in shell(operator, 1).stderr
+    shell(shell.remedy("forebay conduit bridge --peer udp/127.0.0.1:7448", 2))
+    shell("python -c 'import forebay.client.bridge'")

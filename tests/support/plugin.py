@@ -16,13 +16,18 @@ from support.common.environment import EXPLORE, SEED, examples
 EXTERNAL_FIXTURES = {"apiserver", "inn_sender", "make_inn", "need_helm", "small_disk", "tiny_disk"}
 """A test that uses one of these gets the marker `external`."""
 GROUPS = {
+    # These mostly wait, so they get a second API server and node.
+    **{
+        f"tests/integration/operator/test_{name}": "waiting"
+        for name in ("absence", "compaction", "idle", "rights", "watches")
+    },
     "tests/integration/operator/": "node",
     "tests/integration/spark/": "spark",
     "tests/integration/chart/": "apiserver",
     "tests/integration/crds/": "apiserver",
     "tests/integration/kubectl/": "apiserver",
 }
-"""Directories whose tests run in one worker, because they share a fixture that takes seconds to start."""
+"""Path prefixes whose tests run in one worker, because they share a fixture that takes seconds to start."""
 
 # Read as gRPC is imported. With its support of forks, a program that a test starts can be aborted between fork and
 # exec by a thread that gRPC starts in the child, or find gRPC's complaint in its log.
@@ -82,7 +87,7 @@ class ByGroup(LoadScopeScheduling):
 
     def _split_scope(self, nodeid: str) -> str:
         file = nodeid.partition("::")[0]
-        return next((group for directory, group in GROUPS.items() if file.startswith(directory)), file)
+        return next((group for prefix, group in GROUPS.items() if file.startswith(prefix)), file)
 
     def _assign_work_unit(self, node) -> None:
         # The groups take longest, so they go first.

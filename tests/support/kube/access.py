@@ -82,6 +82,7 @@ def run_kubectl(kubeconfig: Path, *arguments: object, stdin: str = "", within: f
     assert executable, "needs kubectl"
     command = [executable, *map(str, arguments)]
     environment = {"PATH": os.environ["PATH"], "HOME": str(kubeconfig.parent), "KUBECONFIG": str(kubeconfig)}
+    environment["GOGC"] = "off"  # saves a third of the CPU time of such a short run
     try:
         done = subprocess.run(
             command, input=stdin, capture_output=True, text=True, timeout=within, check=False, env=environment

@@ -212,7 +212,7 @@ class ApiServer:
         return self.processes["server"]
 
     def _run(self, name: str, command: list[object]) -> None:
-        self.processes[name] = Running(command, self.folder / f"{name}.log")
+        self.processes[name] = Running(command, self.folder / f"{name}.log", {"GOGC": "300"})  # trades memory for CPU
 
     def _serves(self) -> bool:
         context = ssl.create_default_context(cafile=self.folder / "ca.crt")

@@ -1,6 +1,7 @@
 """The chart, as it lies in the checkout and as Helm renders it."""
 
 import json
+import os
 import subprocess
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -28,6 +29,7 @@ def helm(*arguments: object, stdin: str = "", environment: Mapping[str, str] | N
     executable = program("helm")
     assert executable, "needs helm"
     command = [executable, *map(str, arguments)]
+    environment = {**(environment or os.environ), "GOGC": "400"}
     done = subprocess.run(
         command, input=stdin, capture_output=True, text=True, timeout=120, check=False, env=environment
     )

@@ -23,7 +23,7 @@ LAUNCHED = "sparkoperator.k8s.io/launched-by-spark-operator"
 KIND = "sparkapplications.sparkoperator.k8s.io"
 SUBMIT = "/opt/spark/bin/spark-submit"
 TEMPLATES = "/templates"
-STEP_SECONDS = 1.0
+STEP_SECONDS = 2.0
 RIGHTS = [
     {
         "apiGroups": [""],
