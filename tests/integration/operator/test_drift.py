@@ -96,16 +96,22 @@ def differs(body, edit) -> bool:
     )
 
 
-async def test_what_is_edited_is_put_back(running: Site):
-    for (kind, name), edit in EDITS.items():
-        await running.client.patch(kind, running.namespace, name, edit)
+async def edit_until_restored(site: Site, edits) -> None:
+    for (kind, name), edit in edits.items():
+        await site.client.patch(kind, site.namespace, name, edit)
 
     async def restored():
-        for (kind, name), edit in EDITS.items():
-            assert differs(await running.client.get(kind, running.namespace, name), edit), f"{kind} {name}"
+        for (kind, name), edit in edits.items():
+            assert differs(await site.client.get(kind, site.namespace, name), edit), f"{kind} {name}"
         return True
 
     await eventually(restored, within=SLOW, every=0.5)
+
+
+async def test_what_is_edited_is_put_back(running: Site):
+    # Scaling restarts the pods, so it comes last: a Valkey that starts on the damaged Secret keeps that configuration.
+    await edit_until_restored(running, {key: edit for key, edit in EDITS.items() if key[0] != "StatefulSet"})
+    await edit_until_restored(running, {key: edit for key, edit in EDITS.items() if key[0] == "StatefulSet"})
     await running.until_ready()
 
 
