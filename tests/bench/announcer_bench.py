@@ -21,8 +21,8 @@ from bench import forwardingcost, httpload, trackersides, udpload
 from bench.common import MIB, cost, in_turns, ratio_line, scratch_folder
 from bench.crowds import Crowd, announces
 from bench.trackersides import Place, Side
+from support.common.environment import SCALE
 
-SCALE = int(os.environ.get("SCALE", "1"))
 SIDES: dict[str, Side] = {
     "announcer": trackersides.ours,
     "opentracker": trackersides.open_tracker,

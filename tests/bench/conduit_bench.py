@@ -18,9 +18,9 @@ from typing import Any
 
 from bench.common import MIB, cost, in_turns, ratio_line
 from bench.programs import Program, program
+from support.common.environment import SCALE
 from support.common.ports import free_port
 
-SCALE = int(os.environ.get("SCALE", "1"))
 SIDES = ("ours", "rival")
 LOSS = 0.1
 """Of the datagrams in each direction."""

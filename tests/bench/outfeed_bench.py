@@ -21,6 +21,7 @@ from bench.common import MIB, in_turns, ratio_line
 from bench.receivers import MakeReceiver, discarding, innd
 from bench.rivals import LARGE, SMALL, innfeed_rate, innfeed_spool, sendall_rate
 from bench.sendings import Spent, backlog_memory, drain_rate, fan_out_rate, live_rate, offer_rate, queue_rate
+from support.common.environment import SCALE
 from support.outfeed import corpus
 from support.outfeed.articles import Article
 
@@ -32,7 +33,6 @@ DELIVERIES = 40_000
 """Goal a second, to the most peers."""
 PIECE = 10_000
 Rate = Callable[[list[Article], MakeReceiver, int, Spent], Awaitable[float]]
-SCALE = int(os.environ.get("SCALE", "1"))
 
 
 class Bench:

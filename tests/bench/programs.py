@@ -5,11 +5,11 @@ import json
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
-from pathlib import Path
 from time import perf_counter
 from typing import Any
 
-TESTS = Path(__file__).parents[1]
+from support.common.environment import TESTS
+
 LONGEST = 300.0
 """Seconds until a program says something; else the bench fails."""
 

@@ -9,7 +9,6 @@ with flow control. SCALE=10 sends ten times as many.
 
 import argparse
 import asyncio
-import os
 import shutil
 import statistics
 import sys
@@ -21,10 +20,10 @@ from pathlib import Path
 from bench import programs
 from bench.common import in_turns, ratio_line
 from bench.programs import Program
+from support.common.environment import SCALE
 from support.common.ports import free_port
 from support.programs.routerprocess import router_process
 
-SCALE = int(os.environ.get("SCALE", "1"))
 OCTETS = 256
 ASKED = 200
 """Requests of one turn."""

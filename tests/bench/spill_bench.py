@@ -14,9 +14,9 @@ from redis.asyncio import Redis
 sys.path.insert(0, str(Path(__file__).parents[1]))
 
 from forebay.spill import Kind, Spill, SpillSettings, Spool
+from support.common.environment import SCALE
 from support.peers.valkey import run_valkey
 
-SCALE = int(os.environ.get("SCALE", "1"))
 ENTRIES = 100_000 * SCALE
 ROUNDS = 3
 READ = 1000

@@ -25,11 +25,11 @@ from typing import NamedTuple
 from bench import barestream, perftest, storeload
 from bench.common import MIB, cost, in_turns, ratio_line
 from bench.loads import Load, Second, steady_p99, steady_rate
+from support.common.environment import SCALE
 from support.peers import rabbitmq
 from support.peers.rabbitmq import RabbitMq, run_rabbitmq
 from support.store.server import run_store
 
-SCALE = int(os.environ.get("SCALE", "1"))
 MILLION = 100_000 * SCALE
 """As many as CI has the time for."""
 

@@ -12,9 +12,8 @@ import yaml
 from e2e.cluster import Cluster, until
 from e2e.news import News
 from e2e.release import Release
+from support.common.environment import CHECKOUT
 from support.kube.helmchart import CHART, helm
-
-CHECKOUT = CHART.parent.parent
 
 
 @pytest.fixture(scope="session")

@@ -4,12 +4,11 @@ import asyncio
 import os
 import shutil
 import signal
-import sys
 from contextlib import asynccontextmanager
-from pathlib import Path
 
 import pytest
 
+from support.common.environment import FOREBAY
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 from support.peers.inn import NEWS_BIN
@@ -17,7 +16,6 @@ from support.peers.process import as_news, run
 
 from .waiting import ids
 
-FOREBAY = Path(sys.executable).with_name("forebay")
 NEWSFEEDS = "ME:*,!junk::\nforebay!:*,!control,!control.*:{flags}:{script}\n"
 SCRIPT = """\
 #!/bin/sh

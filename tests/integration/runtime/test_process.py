@@ -5,7 +5,6 @@ import json
 import signal
 import sys
 from contextlib import asynccontextmanager
-from pathlib import Path
 
 import pytest
 from grpc.aio import AioRpcError
@@ -13,11 +12,10 @@ from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 from grpc_health.v1.health_pb2_grpc import HealthStub
 
 from forebay.runtime import from_rpc_error
+from support.common.environment import TESTS
 from support.common.eventually import eventually
 
 from .echo import Client
-
-TESTS = Path(__file__).parents[2]
 
 
 class Process:

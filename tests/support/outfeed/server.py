@@ -16,7 +16,6 @@ import grpc
 from forebay.outfeed import service
 from forebay.outfeed.configuration import Surroundings
 from forebay.outfeed.peering import custody
-from forebay.pb.config.v1.config_pb2_grpc import ConfigServiceStub
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceStub
 from forebay.spill import SpillSettings
@@ -137,7 +136,6 @@ class OutfeedServer(ServiceHarness):
         # A pool of its own: else the back-off of the calls to the process before it would go on.
         self.channel = grpc.aio.insecure_channel(self.address, [("grpc.use_local_subchannel_pool", 1)])
         self.stub = OutfeedServiceStub(self.channel)
-        self.config = ConfigServiceStub(self.channel)
         if self._watch and not self._accounting:
             self._accounting = Accounting(self.page_url("metrics"))
         await super().start()

@@ -10,9 +10,9 @@ from forebay.announcer.forwarding.failurepolicy import DISABLING
 from forebay.announcer.forwarding.outcome import Cause
 from forebay.store.servicemetrics import KINDS
 from forebay_operator.conditions.wording import word
+from support.common.environment import CHECKOUT
 from support.kube.helmchart import CHART
 
-CHECKOUT = CHART.parents[1]
 PAGE = (CHECKOUT / "docs" / "kubernetes.md").read_text()
 GIVEN = re.compile(
     r'(?:Verdict\(\w+,|Fault\(|Degradation\(|(?:Reconcile|Missing)Error\(|super\(\).__init__\()\s*"([A-Z][A-Za-z]+)"'

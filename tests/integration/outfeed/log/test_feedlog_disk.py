@@ -5,15 +5,13 @@ import random
 import sys
 from asyncio.subprocess import PIPE
 from contextlib import suppress
-from pathlib import Path
 
 import pytest
 
 from forebay.msgstore.disk import RealDisk
 from forebay.outfeed.log.feedlog import FeedLog
+from support.common.environment import TESTS
 from support.outfeed.feedlogs import key, opened, record, replayed
-
-TESTS = Path(__file__).parents[3]
 
 
 async def test_appending_releasing_reading_and_tidying_at_once_keep_every_bit(tmp_path, scale):
