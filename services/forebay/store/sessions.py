@@ -1,5 +1,6 @@
 """What the service needs of the queues: sessions of publishers and consumers, calls, figures, and an opener of all."""
 
+import builtins
 from collections.abc import Callable, Coroutine, Sequence, Set
 from pathlib import Path
 from typing import Any, Protocol
@@ -13,6 +14,7 @@ from forebay.store.mirroring.followers import Followers
 from forebay.store.queueing.figures import Figures
 from forebay.store.queueing.messages import Messages
 from forebay.store.queueing.spec import QueueSpec
+from forebay.store.queueing.storage import StoredQueue
 
 
 class PublisherSession(Protocol):
@@ -130,11 +132,23 @@ class QueueHub(Protocol):
     async def apply(
         self, spec: StoreSpec, queues: Sequence[QueueSpec], spared: Set[str] = frozenset()
     ) -> dict[str, FieldViolation]:
-        """Make these the settings and the queues; what is wrong with a queue, by its identity.
+        """Apply the settings and the list of queues; return the violations by uid.
 
-        A queue that is not among them is removed with its messages, at work or only on disk; but for those spared: what
-        is on disk of these identities stays.
+        A queue that is not listed is detached: it is closed and its durable messages stay on disk. Listing its uid
+        again, under any name, reopens it.
         """
+        ...
+
+    def stored(self) -> builtins.list[str]:
+        """Return the uids of all queues with a directory on disk, running or detached."""
+        ...
+
+    async def inspect(self, uid: str) -> StoredQueue:
+        """Return what a running or detached queue holds. Raises `NotFoundError` or `UnavailableError`."""
+        ...
+
+    async def erase(self, uid: str) -> None:
+        """Delete a detached queue. Raises `FailedPreconditionError` if the queue is configured."""
         ...
 
     async def close(self) -> None:

@@ -2,7 +2,8 @@
 
 import asyncio
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from pathlib import Path
 from typing import TypeVar
 
 from forebay.msgstore import Disk
@@ -25,6 +26,18 @@ def folder_of(uid: str) -> str:
 def levels_in(disk: Disk, folder: str) -> list[str]:
     """Names of the levels in the folder of a queue; none where it has no priorities."""
     return [name for name in disk.names(folder) if LEVEL.fullmatch(name)]
+
+
+def max_priority_of(names: Iterable[str]) -> int:
+    """Return the `maxPriority` of a queue whose directory has these entries."""
+    return max((int(name[1:]) for name in names if LEVEL.fullmatch(name)), default=0)
+
+
+def stored_queues(store_directory: Path) -> dict[str, int]:
+    """Return the `maxPriority` of each queue on disk, by uid. Blocks, but only lists directories."""
+    root = store_directory / DATA / FOLDER
+    queues = sorted(path for path in root.iterdir() if path.is_dir()) if root.is_dir() else []
+    return {queue.name: max_priority_of(entry.name for entry in queue.iterdir()) for queue in queues}
 
 
 def erase(disk: Disk, folder: str) -> None:

@@ -58,20 +58,33 @@ class Followers:
         self._links: dict[str, Link] = {}
         self._awaited: dict[str, Link] = {}
         """Links whose mirrors are in the set, or about to be."""
+        self._detached: dict[str, list[Link]] = {}
+        """For each queue that was detached here, the links whose mirrors have an exact copy of it."""
         self._changing = asyncio.Lock()
 
     def lead(self, queue: MirrorQueue) -> MirrorQueue:
         """A queue goes to work. One that was at work before may not have all that it told of: all copies begin anew."""
         if queue.uid in self.queues:
             self.restart(f"queue {queue.uid} was started again")
+        elif queue.uid in self._detached or len(queue) or queue.marks():
+            current = self._detached.pop(queue.uid, [])
+            for link in self._links.values():
+                if link not in current:
+                    link.fail(f"it has no copy of the reattached queue {queue.uid}")
         self.queues[queue.uid] = queue
         return queue
 
-    def forget(self, uid: str) -> None:
-        """A queue is gone for good."""
+    def detach(self, uid: str, *, clean: bool) -> None:
+        """Stop replicating a queue; mirrors keep their copies. clean: they have received all of its changes."""
         if (queue := self.queues.pop(uid, None)) is not None:
             queue.forget()
-            self.told.append(changes.removed(uid))
+            self._detached[uid] = list(self._awaited.values()) if clean else []
+
+    def forget(self, uid: str) -> None:
+        """Make the mirrors erase their copies of a queue."""
+        self.detach(uid, clean=False)
+        self._detached.pop(uid, None)
+        self.told.append(changes.removed(uid))
 
     def collect(self, puts: Sequence[Put]) -> Shipment | None:
         """What happened up to now, with contents that are put; None when nobody has to hear of it."""

@@ -5,6 +5,7 @@ from itertools import groupby
 from typing import NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import ServiceError
 from forebay.store.backing.run import Run, Span, total
 from forebay.store.queueing import deadletters
 from forebay.store.queueing.capacity import Capacity
@@ -142,6 +143,14 @@ class Delivering:
                 self.give_back(spans)
             self.serve()
             self._core.stir()
+
+    def dismiss_all(self, error: ServiceError) -> None:
+        """End every consumer with an error and requeue what they hold."""
+        for consumer in self.consumers.all():
+            consumer.turn = []
+            self.consumers.remove(consumer)
+            self._core.backing.requeue(consumer.outstanding.take_all())
+            consumer.fail(error)
 
 
 def parted(runs: Sequence[Run], most: int) -> tuple[list[Run], list[Run]]:

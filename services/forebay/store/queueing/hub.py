@@ -1,6 +1,7 @@
 """All queues of a store: publishing to them, consuming from them, and their configuration."""
 
 import asyncio
+import builtins
 from collections.abc import Callable, Sequence, Set
 from pathlib import Path
 
@@ -11,7 +12,14 @@ from forebay.api.v1alpha1 import StoreSpec
 from forebay.msgstore import MessageStoreError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
-from forebay.runtime.errors import FieldViolation, InvalidArgumentError
+from forebay.runtime.errors import (
+    FailedPreconditionError,
+    FieldViolation,
+    InvalidArgumentError,
+    NotFoundError,
+    Resource,
+    UnavailableError,
+)
 from forebay.runtime.tasks import Supervisor
 from forebay.store.alarms import PressureAlarms
 from forebay.store.mirroring.followers import Followers
@@ -24,10 +32,9 @@ from forebay.store.queueing.messages import Messages
 from forebay.store.queueing.pressure import Alarms, Unwatched
 from forebay.store.queueing.publishing import Publishing
 from forebay.store.queueing.queueprocess import QueueProcess, not_found
-from forebay.store.queueing.responses import deliveries
 from forebay.store.queueing.rounds import Rounds, Safety
 from forebay.store.queueing.spec import QueueSpec
-from forebay.store.queueing.storage import Storage
+from forebay.store.queueing.storage import Storage, StoredQueue
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -68,6 +75,10 @@ class QueueHub:
         self._exchange = Exchange(self._rounds)
         self._queues: dict[str, QueueProcess] = {}
         """By identity."""
+        self._detached: dict[str, StoredQueue] = {}
+        """Cache for `inspect`: a detached queue does not change."""
+        self._lifecycle = asyncio.Lock()
+        """Keeps `apply`, `inspect` and `erase` from opening the same directory at once."""
         self._publishers: set[Publishing] = set()
         self._running: list[asyncio.Task[None]] = []
         self._set(spec)
@@ -109,7 +120,10 @@ class QueueHub:
         if len(opened) < len(self._queues):
             log.error("not all queues could be read: no space is given back before the next start of the service")
             return
-        await self._storage.recount(opened, self._storage.strangers(self._queues))
+        try:
+            await self._storage.recount(opened, [uid for uid in self.stored() if uid not in self._queues])
+        except (MessageStoreError, OSError) as error:
+            log.error("a queue cannot be read: no disk space is reclaimed until the next start", problem=str(error))
 
     # Publishing
     @property
@@ -156,19 +170,11 @@ class QueueHub:
     # Calls
     async def get(self, queue: str, count: int) -> pb.GetResponse:
         """Take messages. Raises `NotFoundError` or `UnavailableError`, as the others."""
-        process = self._named(queue)
-        runs, left = await process.get(count)
-        answer = pb.GetResponse.FromString(deliveries(runs, 1, process.position))
-        answer.left = left
-        return answer
+        return await self._named(queue).get(count)
 
     async def browse(self, queue: str, position: int, count: int) -> pb.BrowseResponse:
         """Look at messages from a position on; 0: from the head."""
-        process = self._named(queue)
-        runs, following = await process.browse(position, count)
-        answer = pb.BrowseResponse.FromString(deliveries(runs, 0, process.position))
-        answer.next = following
-        return answer
+        return await self._named(queue).browse(position, count)
 
     async def purge(self, queue: str) -> int:
         """Remove what is ready; how many messages."""
@@ -208,29 +214,67 @@ class QueueHub:
     async def apply(
         self, spec: StoreSpec, queues: Sequence[QueueSpec], spared: Set[str] = frozenset()
     ) -> dict[str, FieldViolation]:
-        """Make these the settings and the queues; what is wrong with a queue, by its identity.
+        """Apply the settings and the list of queues; return the violations by uid.
 
-        A queue that is not among them is removed with its messages, at work or only on disk; but for those spared: what
-        is on disk of these identities stays.
+        A queue that is not listed is detached: it is closed and its durable messages stay on disk. Listing its uid
+        again, under any name, reopens it.
         """
-        self._set(spec)
-        wanted = {queue.uid: queue for queue in queues}
-        removed = [self._queues.pop(uid) for uid in list(self._queues) if uid not in wanted]
-        self._bind()
-        for process in removed:
-            log.info("queue is removed", queue=process.spec.name)
-            await process.remove()
-        for uid in self._storage.strangers(wanted.keys() | spared):
-            await self._storage.erase(uid)
-        violations: dict[str, FieldViolation] = {}
-        for uid, queue in wanted.items():
-            if known := self._queues.get(uid):
-                violations.update(_change(known, queue))
-            else:
-                self._start(queue)
-        await asyncio.gather(*(process.ready.wait() for process in self._queues.values()))
-        self._bind()
-        return violations
+        async with self._lifecycle:
+            self._set(spec)
+            wanted = {queue.uid: queue for queue in queues}
+            removed = [self._queues.pop(uid) for uid in list(self._queues) if uid not in wanted]
+            self._bind()
+            await asyncio.gather(*(process.detach() for process in removed))
+            violations: dict[str, FieldViolation] = {}
+            for uid, queue in wanted.items():
+                if known := self._queues.get(uid):
+                    violations.update(_change(known, queue))
+                else:
+                    self._detached.pop(uid, None)
+                    self._start(queue)
+            await asyncio.gather(*(process.ready.wait() for process in self._queues.values()))
+            self._bind()
+            return violations
+
+    def stored(self) -> builtins.list[str]:
+        """Return the uids of all queues with a directory on disk, running or detached."""
+        return self._storage.stored()
+
+    async def inspect(self, uid: str) -> StoredQueue:
+        """Return what a running or detached queue holds.
+
+        Raises `NotFoundError` for an unknown uid, and `UnavailableError` for a queue that is crashed or unreadable.
+        """
+        async with self._lifecycle:
+            if process := self._queues.get(uid):
+                return process.inspect()
+            if uid not in self._detached:
+                self._detached[uid] = await self._read_detached(uid)
+            return self._detached[uid]
+
+    async def _read_detached(self, uid: str) -> StoredQueue:
+        if uid not in self.stored():
+            raise NotFoundError(f"no queue is stored under the id {uid}", resource=Resource("StoreQueue", uid))
+        try:
+            return await self._storage.inspect(uid)
+        except (MessageStoreError, OSError) as error:
+            raise UnavailableError(f"detached queue {uid} cannot be read: {error}", reason="QUEUE_CRASHED") from error
+
+    async def erase(self, uid: str) -> None:
+        """Delete a detached queue, on the mirrors too. An unknown uid is ignored.
+
+        Raises `FailedPreconditionError` if the queue is configured.
+        """
+        async with self._lifecycle:
+            if process := self._queues.get(uid):
+                problem = f"queue {process.spec.name} is in use: remove it from the configuration first"
+                raise FailedPreconditionError(problem, reason="NOT_DETACHED")
+            self._detached.pop(uid, None)
+            if uid in self.stored():
+                await self._storage.erase(uid)
+            if self._followers:
+                self._followers.forget(uid)
+                await self._rounds.passed()
 
     def _start(self, queue: QueueSpec, go: asyncio.Event | None = None) -> None:
         process = QueueProcess(queue, self._storage.site, self._rounds, self._forward, self._followers)

@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Callable, Sequence
 from math import inf
-from typing import TYPE_CHECKING
 
 import structlog
 
@@ -24,9 +23,7 @@ from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.ticket import CONFIRMED, DUPLICATE, REFUSED, Share, Ticket
 from forebay.store.queueing.timer import Timer
 from forebay.store.queueing.trimming import Trimming
-
-if TYPE_CHECKING:
-    from forebay.store.queueing.waiting import Waiter
+from forebay.store.queueing.waiting import Call, Waiter
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -249,6 +246,15 @@ class LiveQueue:
     def use(self) -> None:
         """Somebody uses the queue."""
         self._used = self.core.clock.monotonic()
+
+    async def committed(self) -> None:
+        """Wait until everything so far is durable. Raises `UnavailableError` if the queue ends first."""
+        call = Call(asyncio.get_running_loop().create_future())
+        if self._ended:
+            call.failed(f"queue {self.core.spec.name} stopped: try again")
+        else:
+            self.core.wait(call)
+        await call.future
 
     async def get(self, count: int, octets: int) -> list[Run]:
         """Take messages from the head; they are acknowledged, which is safe after the next round."""

@@ -10,13 +10,12 @@ import structlog
 from forebay.msgstore import MessageStoreError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.backoff import BackoffSettings
-from forebay.runtime.errors import FieldError, NotFoundError, Resource, ServiceError, UnavailableError
+from forebay.runtime.errors import NotFoundError, Resource, ServiceError, UnavailableError
 from forebay.runtime.tasks import Supervisor
 from forebay.store.backing import queuefolder
 from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.queuefolder import in_thread
 from forebay.store.backing.registry import Site
-from forebay.store.backing.run import Run, Span
 from forebay.store.errors import UnknownDeliveryError
 from forebay.store.mirroring.followers import Followers
 from forebay.store.queueing import counting, prequeue
@@ -25,10 +24,11 @@ from forebay.store.queueing.consumers import Consumer
 from forebay.store.queueing.intake import Intake
 from forebay.store.queueing.letterbox import Forward
 from forebay.store.queueing.livequeue import LiveQueue
+from forebay.store.queueing.responses import deliveries
 from forebay.store.queueing.rounds import Rounds
 from forebay.store.queueing.spec import QueueSpec
+from forebay.store.queueing.storage import StoredQueue
 from forebay.store.queueing.ticket import REFUSED, Ticket
-from forebay.store.queueing.waiting import Call
 
 if TYPE_CHECKING:
     from forebay.store.backing.protocol import BackingQueue
@@ -66,6 +66,8 @@ class QueueProcess:
         self._forward = forward
         self._followers = followers
         self._task: asyncio.Task[None] | None = None
+        self._calls: set[asyncio.Future[None]] = set()
+        """One future for each Get, Browse or Purge in progress."""
         self.go: asyncio.Event | None = None
         """If there is one, it works only once this is set: the references of all queues are counted before."""
         self.backing: BackingQueue | None = None
@@ -122,7 +124,7 @@ class QueueProcess:
             await self._let_go(live)
 
     async def _let_go(self, live: LiveQueue) -> None:
-        """After a crash: keep what has happened so far, as far as that still goes, and close the files.
+        """After a crash or a detach: write what has happened so far, if possible, and close the files.
 
         Contents go first, as ever: an index never names what is not there.
         """
@@ -153,32 +155,27 @@ class QueueProcess:
             except (MessageStoreError, OSError, ValueError) as error:
                 log.warning("a queue could not be closed", queue=self.spec.name, problem=described(error))
 
-    async def remove(self) -> None:
-        """The StoreQueue is gone: its messages go with it."""
-        live = self.live
-        missing = not_found(self.spec.name)
-        if live:
-            for consumer in live.delivering.consumers.all():
-                consumer.fail(missing)
+    async def detach(self) -> None:
+        """Stop serving and close the files, which stay on disk. The hub routes nothing here any more."""
+        self._dismiss_consumers()
+        if self._calls:
+            await asyncio.wait(self._calls)
+        # Pending publishers get their outcomes from this commit.
+        with suppress(UnavailableError), self._guard() as live:
+            await live.committed()
+        running = self.live
         await self._end()
-        if live:
-            await self._rounds.free(live)
-        await self._rounds.passed()
-        await self._erase()
-
-    async def _erase(self) -> None:
-        """Delete what is on disk, and take the references of its messages back."""
-        try:
-            role = prequeue.Role.RECOVERING
-            backing = self.backing
-            if backing is None:
-                backing = await prequeue.become(role, self.spec, self._site, self._followers)
-            await in_thread(backing.erase)
-        except (MessageStoreError, FieldError) as error:
-            log.warning("a queue cannot be read; it is deleted", queue=self.spec.name, problem=described(error))
+        if running:
+            await self._let_go(running)
+        await self._close()
         if self._followers:
-            self._followers.forget(self.spec.uid)
-        await in_thread(lambda: queuefolder.erase(self._site.disk, queuefolder.folder_of(self.spec.uid)))
+            self._followers.detach(self.spec.uid, clean=running is not None)
+        log.info("queue detached", queue=self.spec.name)
+
+    def _dismiss_consumers(self) -> None:
+        """End all consumers because the queue's name is gone; their unacknowledged messages return."""
+        with suppress(UnavailableError), self._guard() as live:
+            live.delivering.dismiss_all(not_found(self.spec.name))
 
     async def _end(self) -> None:
         if self._task:
@@ -187,6 +184,8 @@ class QueueProcess:
 
     def change(self, spec: QueueSpec) -> None:
         """It is to be another from now on."""
+        if spec.name != self.spec.name:
+            self._dismiss_consumers()
         self.spec = spec
         if self.live:
             with self._guard() as live:
@@ -232,35 +231,47 @@ class QueueProcess:
             yield live
 
     # Calls
-    async def get(self, count: int) -> tuple[list[Run], int]:
-        """Take messages, safely on return; with how many are left."""
-        with self._guard() as live:
+    async def get(self, count: int) -> pb.GetResponse:
+        """Remove and return messages; the removal is durable on return."""
+        with self._call() as live:
             live.delivering.consumers.check(exclusive=False)
             runs = await live.get(count, GET_OCTETS)
-            left = len(live.core.backing)
-            future = asyncio.get_running_loop().create_future()
-            live.core.wait(Call(future))
-        await future
-        return runs, left
+            response = pb.GetResponse.FromString(deliveries(runs, 1, live.core.backing.position))
+            response.left = len(live.core.backing)
+            await live.committed()
+            return response
 
-    async def browse(self, position: int, count: int) -> tuple[list[Run], int]:
-        """Look at messages; with the position from which to look on."""
-        with self._guard() as live:
-            return await live.core.backing.browse(position, count, GET_OCTETS)
-
-    def position(self, span: Span) -> int:
-        """Place of the first message of a span in the order of the queue."""
-        with self._guard() as live:
-            return live.core.backing.position(span)
+    async def browse(self, position: int, count: int) -> pb.BrowseResponse:
+        """Return messages without removing them."""
+        with self._call() as live:
+            runs, following = await live.core.backing.browse(position, count, GET_OCTETS)
+            response = pb.BrowseResponse.FromString(deliveries(runs, 0, live.core.backing.position))
+            response.next = following
+            return response
 
     async def purge(self) -> int:
         """Remove what is ready, safely on return."""
-        with self._guard() as live:
+        with self._call() as live:
             removed = await live.purge()
-            future = asyncio.get_running_loop().create_future()
-            live.core.wait(Call(future))
-        await future
-        return removed
+            await live.committed()
+            return removed
+
+    def inspect(self) -> StoredQueue:
+        """Return what the queue holds."""
+        with self._guard() as live:
+            return StoredQueue.of([live.core.backing], self.spec.max_priority)
+
+    @contextmanager
+    def _call(self) -> Iterator[LiveQueue]:
+        """Guard a call that awaits, and make `detach` wait for it."""
+        finished = asyncio.get_running_loop().create_future()
+        self._calls.add(finished)
+        try:
+            with self._guard() as live:
+                yield live
+        finally:
+            self._calls.remove(finished)
+            finished.set_result(None)
 
     @contextmanager
     def _guard(self) -> Iterator[LiveQueue]:

@@ -2,9 +2,12 @@
 
 import asyncio
 import shutil
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
+from itertools import chain
 from pathlib import Path
+from typing import NamedTuple
 
 import structlog
 
@@ -28,6 +31,20 @@ log = structlog.stdlib.get_logger(__name__)
 
 INDEXES = "places"
 """Folder in that of the data for the indexes of the message stores, when they are on disk."""
+
+
+class StoredQueue(NamedTuple):
+    """The contents of a queue: ready and unacknowledged messages together."""
+
+    messages: int
+    bytes: int
+    max_priority: int
+
+    @classmethod
+    def of(cls, queues: Sequence[BackingQueue], max_priority: int) -> "StoredQueue":
+        """Add up the parts of one queue."""
+        messages = sum(len(queue) + queue.unacked for queue in queues)
+        return cls(messages, sum(queue.octets + queue.unacked_octets for queue in queues), max_priority)
 
 
 @dataclass(frozen=True)
@@ -70,18 +87,31 @@ class Storage:
         """The last stop was not clean: references have to be counted before anything is published."""
         return bool(self.persistent.report.files) and not self.persistent.report.clean
 
-    async def recount(self, queues: Sequence[BackingQueue], strangers: Sequence[str]) -> None:
-        """Count the references of all queues. strangers: identities of queues on disk that are not configured."""
-        others = [await open_queue("variable", site) for uid in strangers for site in self._levels(uid)]
+    async def recount(self, queues: Sequence[BackingQueue], detached: Sequence[str]) -> None:
+        """Count the references of the open queues and of the detached ones, which are given by uid.
 
-        def references() -> Iterator[tuple[bytes, int]]:
-            for queue in (*queues, *others):
-                yield from queue.references()
-
-        missing = await in_thread(lambda: self.persistent.recount(references()))
-        for queue in others:
-            await in_thread(queue.close)
+        Raises `MessageStoreError` or `OSError` if a queue cannot be read.
+        """
+        async with self._opened(detached) as others:
+            references = chain.from_iterable(queue.references() for queue in (*queues, *others))
+            missing = await in_thread(lambda: self.persistent.recount(references))
         log.info("references are counted", queues=len(queues), missing=len(missing))
+
+    async def inspect(self, uid: str) -> StoredQueue:
+        """Read the index of a detached queue. Raises `MessageStoreError` or `OSError`."""
+        max_priority = queuefolder.max_priority_of(self.disk.names(queuefolder.folder_of(uid)))
+        async with self._opened([uid]) as levels:
+            return StoredQueue.of(levels, max_priority)
+
+    @asynccontextmanager
+    async def _opened(self, uids: Sequence[str]) -> AsyncIterator[list[BackingQueue]]:
+        """Open every priority level of these detached queues."""
+        async with AsyncExitStack() as stack:
+            levels = []
+            for site in chain.from_iterable(map(self._levels, uids)):
+                levels.append(await open_queue("variable", site))
+                stack.push_async_callback(in_thread, levels[-1].close)
+            yield levels
 
     async def erase(self, uid: str) -> None:
         """Delete a queue that is not at work, and take the references of its messages back."""
@@ -92,11 +122,11 @@ class Storage:
         except MessageStoreError as error:
             log.warning("a queue cannot be read; it is deleted", uid=uid, problem=str(error))
         await in_thread(lambda: queuefolder.erase(self.disk, queuefolder.folder_of(uid)))
-        log.info("queue is deleted that no StoreQueue describes", uid=uid)
+        log.info("detached queue erased", uid=uid)
 
-    def strangers(self, known: Iterable[str]) -> list[str]:
-        """Identities of queues that are on disk and not among those known."""
-        return sorted(set(self.disk.names(queuefolder.FOLDER)) - set(known))
+    def stored(self) -> list[str]:
+        """Return the uids of the queues that have a directory."""
+        return sorted(self.disk.names(queuefolder.FOLDER))
 
     def _levels(self, uid: str) -> Iterator[Site]:
         """Where the levels of a queue are that is not at work."""

@@ -188,7 +188,7 @@ async def test_a_disk_that_fails_is_the_end_of_all(queues):
     del backing.write
 
 
-async def test_a_removed_queue_takes_nothing_along(queues):
+async def test_an_erased_queue_takes_nothing_along(queues):
     await queues.open(queue("a", bindings=("x",)), queue("b", bindings=("x",)))
     for _ in range(3):
         await queues.publish("x", bytes(10_000), b"small")
@@ -196,7 +196,8 @@ async def test_a_removed_queue_takes_nothing_along(queues):
     await tap.deliveries(2)
     await queues.apply(queue("b", bindings=("x",)))
     assert tap.session.failure is not None
-    assert queues.disk.names("queues") == ["uid-b"]
+    await queues.hub.erase("uid-a")
+    assert queues.hub.stored() == ["uid-b"]
     assert len(await queues.contents("b")) == 6
     await queues.hub.purge("b")
     await queues.until(lambda: queues.hub.figures().persistent.messages == 0)
@@ -214,6 +215,7 @@ async def test_a_crashed_queue_can_be_removed(queues, monkeypatch):
     process.live.crash(Fault("the test says so"))
     await queues.until(lambda: "no start" in process.reason)
     await queues.apply(queue("b", bindings=("x",)))
-    assert queues.disk.names("queues") == ["uid-b"]
+    await queues.hub.erase("uid-q")
+    assert queues.hub.stored() == ["uid-b"]
     await queues.hub.purge("b")
     await queues.until(lambda: queues.hub.figures().persistent.messages == 0)

@@ -37,25 +37,6 @@ async def test_a_restart_keeps_order_counts_and_marks(queues):
     assert outcomes[1] == CONFIRMED
 
 
-async def test_what_is_on_disk_of_no_queue_is_deleted_unless_it_is_spared(queues):
-    await queues.open(queue("a", bindings=("x",)), queue("b", bindings=("x",)), queue("p", max_priority=2))
-    await queues.publish("x", bytes(10_000), b"1")
-    await queues.publish("p", bytes(10_000))
-    await queues.close()
-    await queues.open(queue("a", bindings=("x",)))
-    await queues.hub.apply(queues.store, queues.specs, spared={"uid-b", "uid-p"})
-    assert queues.disk.names("queues") == ["uid-a", "uid-b", "uid-p"]
-    await queues.apply(queue("a", bindings=("x",)), queue("b", bindings=("x",)))
-    assert queues.disk.names("queues") == ["uid-a", "uid-b"]
-    assert len(await queues.contents("b")) == 2
-    await queues.close()
-    await queues.open(queue("a", bindings=("x",)))
-    await queues.apply(queue("a", bindings=("x",)))
-    assert queues.disk.names("queues") == ["uid-a"]
-    await queues.hub.purge("a")
-    await queues.until(lambda: queues.hub.figures().persistent.messages == 0)
-
-
 async def test_references_are_right_after_a_dirty_stop():
     disk = PowerLossDisk()
     queues = Queues(disk)
@@ -66,6 +47,7 @@ async def test_references_are_right_after_a_dirty_stop():
     await tap.settle_safely(1, 10)
     await queues.lose_power(disk.after_power_loss())
     await queues.apply(queue("a", bindings=("x",)), queue("b", bindings=("x",)))
+    await queues.hub.erase("uid-gone")
     assert queues.hub.figures().persistent.messages == 20
     assert await queues.hub.purge("a") == 10
     assert await queues.hub.purge("b") == 20

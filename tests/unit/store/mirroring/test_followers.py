@@ -234,6 +234,21 @@ async def test_a_queue_that_is_gone_is_told(followers, follow, record, queue):
     assert mirror.changes[-1] == "removed"
 
 
+async def test_only_a_mirror_that_missed_a_detached_queue_is_copied_again(followers, follow, record, queue):
+    early = Mirror()
+    follow("main-1", early)
+    await joined(record, "main-1")
+    detached = followers.queues["uid"]
+    followers.detach("uid", clean=True)
+    late = follow("main-2", Mirror())
+    await joined(record, "main-1", "main-2")
+    followers.lead(detached)
+    await late
+    await followers.ship(followers.collect([]))
+    assert followers.members == ("main-0", "main-1")
+    assert "removed" not in early.changes
+
+
 async def test_an_empty_queue_is_copied_too(followers, follow, record, queue):
     followers.collect([])
     mirror = Mirror()

@@ -1,0 +1,87 @@
+"""A queue that leaves the configuration keeps its data until it is erased."""
+
+import asyncio
+from dataclasses import replace
+
+import pytest
+
+from forebay.msgstore import RealDisk
+from forebay.runtime.errors import FailedPreconditionError, NotFoundError
+from forebay.store.backing.queuefolder import DATA, stored_queues
+from support.common.powerloss import PowerLossDisk
+from support.store.hub import CONFIRMED, UNROUTED, Queues, Source, Tap, message, queue
+
+BODIES = [b"a" * 10_000, b"b", b"c" * 10_000]
+
+
+@pytest.mark.parametrize("max_priority", [0, 2])
+async def test_a_detached_queue_reopens_whole_under_another_name(queues, max_priority):
+    spec = queue("q", max_priority=max_priority)
+    await queues.open(spec)
+    await queues.publish("q", *BODIES)
+    tap = Tap(queues.hub, "q", credit=2)
+    running = await queues.hub.inspect("uid-q")
+    await queues.apply()
+    assert isinstance(tap.session.failure, NotFoundError)
+    assert await queues.publish("q", b"late") == [UNROUTED]
+    assert await queues.hub.inspect("uid-q") == running
+    assert (running.messages, running.max_priority) == (3, max_priority)
+    await queues.apply(replace(spec, name="renamed"))
+    assert await queues.contents("renamed") == BODIES
+
+
+async def test_a_rename_ends_the_consumers_of_the_old_name(queues):
+    await queues.open(queue("q"))
+    await queues.publish("q", *BODIES)
+    tap = Tap(queues.hub, "q")
+    await queues.apply(replace(queue("q"), name="renamed"))
+    assert isinstance(tap.session.failure, NotFoundError)
+    assert await Tap(queues.hub, "renamed").bodies(3) == BODIES
+
+
+async def test_calls_in_progress_finish_before_the_queue_is_detached(queues):
+    await queues.open(queue("q"))
+    await queues.publish("q", *BODIES)
+    await queues.reopen()
+    source = Source(queues.hub)
+    source.send([message("q", b"pending")])
+    got, _ = await asyncio.gather(queues.hub.get("q", 3), queues.apply())
+    assert [delivery.message.body for delivery in got.deliveries] == BODIES
+    assert await source.outcomes(1) == [CONFIRMED]
+    await queues.apply(queue("q"))
+    assert await queues.contents("q") == [b"pending"]
+
+
+@pytest.mark.parametrize("clean", [True, False])
+async def test_shared_bodies_stay_until_the_detached_queue_is_erased(clean):
+    queues = Queues(PowerLossDisk())
+    a, b = queue("a", bindings=("x",)), queue("b", bindings=("x",))
+    await queues.open(a, b)
+    await queues.publish("x", *BODIES)
+    await queues.apply(a)
+    await (queues.reopen() if clean else queues.lose_power(queues.disk.after_power_loss()))
+    await queues.hub.purge("a")
+    await queues.apply(a, b)
+    assert await queues.contents("b") == BODIES
+    await queues.apply(a)
+    await queues.hub.erase("uid-b")
+    assert queues.hub.stored() == ["uid-a"]
+    assert queues.hub.figures().persistent.messages == 0
+    with pytest.raises(NotFoundError):
+        await queues.hub.inspect("uid-b")
+    await queues.close()
+
+
+async def test_a_configured_queue_cannot_be_erased(queues):
+    await queues.open(queue("q"))
+    with pytest.raises(FailedPreconditionError):
+        await queues.hub.erase("uid-q")
+
+
+async def test_stored_queues_are_listed_without_a_hub(tmp_path):
+    assert stored_queues(tmp_path) == {}
+    (tmp_path / DATA).mkdir()
+    queues = Queues(RealDisk(tmp_path / DATA))
+    await queues.open(queue("q"), queue("p", max_priority=10))
+    await queues.close()
+    assert stored_queues(tmp_path) == {"uid-p": 10, "uid-q": 0}
