@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Protocol
 
+from forebay.msgstore.diskobservers import OBSERVERS
 from forebay.osfeatures import UNSUPPORTED, read_into, sync_data, write_vector
 
 Buffer = bytes | bytearray | memoryview
@@ -127,6 +128,7 @@ class RealFile:
 
     def __init__(self, path: Path, name: str, flags: int) -> None:
         self._name = name
+        self._path = path
         self._fd = os.open(path, os.O_RDWR | os.O_CLOEXEC | flags, 0o600)
         self._end = os.fstat(self._fd).st_size
         self._nowait = hasattr(os, "RWF_NOWAIT") and hasattr(os, "preadv")
@@ -138,6 +140,7 @@ class RealFile:
 
     def append(self, buffers: Sequence[Buffer]) -> int:
         """`pwritev` in pieces the kernel takes; what an error left behind is cut off again."""
+        OBSERVERS.before_write(self._path)
         start = self._end
         try:
             for first in range(0, len(buffers), PIECES):
@@ -161,6 +164,7 @@ class RealFile:
 
     def copy_from(self, source: File, size: int, offset: int) -> int:
         """`copy_file_range`, or through memory where the file system has none."""
+        OBSERVERS.before_write(self._path)
         start = self._end
         try:
             if not (isinstance(source, RealFile) and self._copy_range(source, size, offset)):
@@ -231,7 +235,8 @@ class RealFile:
 
     def truncate(self, size: int) -> None:
         """Cut the file; the next append goes to the new end."""
-        os.ftruncate(self._fd, size)
+        with OBSERVERS.truncating(self._path, size):
+            os.ftruncate(self._fd, size)
         self._end = size
 
     def close(self) -> None:
@@ -250,7 +255,9 @@ class RealDisk:
 
     def create(self, name: str) -> File:
         """Open with O_EXCL, for the owner alone."""
-        return RealFile(self.path / name, name, os.O_CREAT | os.O_EXCL)
+        path = self.path / name
+        OBSERVERS.before_write(path)
+        return RealFile(path, name, os.O_CREAT | os.O_EXCL)
 
     def open(self, name: str) -> File:
         """Open to read and append."""
@@ -271,21 +278,26 @@ class RealDisk:
         """Make it and its parents, and sync the folder above each."""
         path = self.path / name
         missing = [folder for folder in (path, *path.parents) if not folder.exists()]
+        for folder in missing:
+            OBSERVERS.before_write(folder)
         path.mkdir(parents=True, exist_ok=True)
         for folder in reversed(missing):
             _sync(folder.parent)
 
     def remove_folder(self, name: str) -> None:
         """`rmdir`."""
-        (self.path / name).rmdir()
+        with OBSERVERS.removing(path := self.path / name):
+            path.rmdir()
 
     def rename(self, old: str, new: str) -> None:
         """`rename`, atomic within one file system."""
-        os.replace(self.path / old, self.path / new)
+        with OBSERVERS.removing(source := self.path / old, target := self.path / new):
+            os.replace(source, target)
 
     def unlink(self, name: str) -> None:
         """`unlink`; who has the file open goes on reading it."""
-        os.unlink(self.path / name)
+        with OBSERVERS.removing(path := self.path / name):
+            os.unlink(path)
 
     def sync_folder(self, folder: str = "") -> None:
         """`fsync` of the folder."""

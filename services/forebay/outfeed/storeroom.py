@@ -8,16 +8,20 @@ from pathlib import Path
 
 import structlog
 
+from forebay.api.v1alpha1 import Outfeed
+from forebay.backup.export import BackupSource
 from forebay.msgstore import DiskFullError, MessageStore, RealDisk, StoreSettings
 from forebay.outfeed.bodies import Bodies
 from forebay.outfeed.incoming.history import History
 from forebay.outfeed.log.feedlog import FeedLog, FeedLogSettings
+from forebay.outfeed.log.outcomefiles import FOLDER as OUTCOMES
 from forebay.outfeed.log.outcomefiles import OutcomeLogSettings
 from forebay.outfeed.log.outcomelog import OutcomeLog
 from forebay.runtime.clock import Clock
 
 log = structlog.stdlib.get_logger(__name__)
 
+HISTORY = "history"
 UNAUDITED = "backlogs not audited"
 """Why bodies are kept: some peer's entries on Redis may be gone, and must be put back first."""
 PIECE = 500
@@ -46,7 +50,7 @@ class Storeroom:
         store = MessageStore.open(RealDisk(folder / "messages"))
         store.hold(UNAUDITED)
         missing = store.recount(feedlog.references())
-        history = History.open(folder / "history", remember)
+        history = History.open(folder / HISTORY, remember)
         if history.dirty:
             history.rebuild(feedlog.articles())
         feedlog.history_mark = feedlog.head - 1
@@ -63,6 +67,15 @@ class Storeroom:
     def disk_full(self) -> bool:
         """Only what frees space may still be written."""
         return self.disk_free < StoreSettings().reserve
+
+    def backup_source(self, outfeed: Outfeed) -> BackupSource:
+        """Select what a backup contains.
+
+        The history is copied first: were it newer than the feed log, the restored service would refuse articles that it
+        lacks as duplicates. An older one is completed from the log at start. Outcomes are left out because a Spark job
+        moves them, and would count restored ones twice.
+        """
+        return BackupSource(outfeed, (HISTORY, OUTCOMES), StoreSettings().reserve, self.history.files())
 
     async def flush(self, checkpoints: Mapping[int, int]) -> None:
         """Make releases and the peers' checkpoints durable, then let go of the bodies that nobody needs any more.

@@ -5,6 +5,7 @@ from fnmatch import fnmatchcase
 from typing import NamedTuple
 
 from forebay.api.v1alpha1 import AccessRule, Service
+from forebay.backup.archive import BACKUP_KINDS
 from forebay.cli.errors import InputError, UndoneError
 from forebay.cli.kubectl.cluster import likely, the_service
 from forebay.cli.kubectl.credentials import clients_of, principal_of
@@ -12,6 +13,7 @@ from forebay.cli.kubectl.program import Kubectl
 from forebay.cli.options import Output
 from forebay.cli.printing import print_json, print_table
 from forebay.pb.announcer.v1 import announcer_pb2
+from forebay.pb.backup.v1 import backup_pb2
 from forebay.pb.conduit.v1 import conduit_pb2
 from forebay.pb.config.v1 import config_pb2
 from forebay.pb.outfeed.v1 import outfeed_pb2
@@ -106,7 +108,8 @@ def full_method(kind: str, text: str) -> str:
 
 def methods(kind: str) -> Iterator[str]:
     """All methods of services of a kind, in full."""
-    for file in (FILES[kind], config_pb2.DESCRIPTOR):
+    backup = [backup_pb2.DESCRIPTOR] if kind in BACKUP_KINDS else []
+    for file in (FILES[kind], config_pb2.DESCRIPTOR, *backup):
         for service in file.services_by_name.values():
             yield from (f"{service.full_name}/{method.name}" for method in service.methods)
 

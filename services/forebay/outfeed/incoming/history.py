@@ -58,6 +58,10 @@ class History:
     def __len__(self) -> int:
         return sum(table.count for tables in self._days.values() for table in tables)
 
+    def files(self) -> list[Path]:
+        """Return the paths of the tables in use."""
+        return [table.path for tables in self._days.values() for table in tables]
+
     def seen(self, key: bytes) -> bool:
         """Whether a key is remembered."""
         first, second = halves(key)

@@ -1,0 +1,1 @@
+"""Online backup and verified restore of a service's data directory."""

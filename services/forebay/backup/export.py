@@ -1,0 +1,94 @@
+"""Turns the data directory of a running service into an archive."""
+
+import os
+import shutil
+from collections.abc import Generator, Iterator, Sequence
+from contextlib import closing, suppress
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from importlib.metadata import version
+from pathlib import Path
+
+from forebay.api.v1alpha1 import Outfeed, Store
+from forebay.backup.archive import BLOCK, CHUNK_BYTES, ArchiveWriter, BackupInfo
+from forebay.backup.errors import BackupError
+from forebay.backup.image import DirectoryImage
+
+EXCLUDED = ("lock", "holder", "revision", "lost+found", "*.new")
+"""State of one process or installation, and files that are still being written."""
+NEGLIGIBLE_BYTES = 8 << 20
+"""Retaining this little never aborts a backup, so that a full volume can still be backed up."""
+
+
+@dataclass(frozen=True)
+class BackupSource:
+    """What a service wants backed up."""
+
+    resource: Store | Outfeed
+    excluded: Sequence[str]
+    """Relative paths to leave out of the point-in-time image."""
+    min_free_bytes: int
+    """Free space below which the service stops accepting messages."""
+    copied_first: Sequence[Path] = ()
+    """Excluded files of fixed size that change in place. Their copies are older than the image, never newer."""
+
+
+class Export:
+    """One backup. Iterating over `chunks` blocks on the disk."""
+
+    def __init__(self, directory: Path, source: BackupSource) -> None:
+        self.estimated_bytes = 0
+        """Approximate size of the archive; 0 until the image has been scanned."""
+        self.exported_bytes = 0
+        self._directory = directory
+        self._source = source
+        self._image = DirectoryImage(directory, (*EXCLUDED, *source.excluded))
+        self._writer = ArchiveWriter(_describe(source.resource))
+
+    def chunks(self) -> Generator[bytes, None, None]:
+        """Yield the archive in non-empty parts of at most `CHUNK_BYTES`. Raises `BackupError`, `OSError`."""
+        pending = bytearray()
+        with closing(self._pieces()) as pieces:
+            for piece in pieces:
+                if len(pending) + len(piece) > CHUNK_BYTES:
+                    yield bytes(pending)
+                    pending.clear()
+                    self._check_space()
+                pending += piece
+                self.exported_bytes += len(piece)
+        yield bytes(pending)
+
+    def _pieces(self) -> Generator[bytes, None, None]:
+        yield from self._writer.begin()
+        for path in self._source.copied_first:
+            yield from self._live_file(path)
+        with self._image as image:
+            sizes = image.scan()
+            self.estimated_bytes = self.exported_bytes + sum((size or 0) + 2 * BLOCK for size in sizes.values())
+            for name, size in sizes.items():
+                if size is None:
+                    yield from self._writer.directory(name)
+                else:
+                    with image.open(name) as file:
+                        yield from self._writer.file(name, file, size)
+        yield from self._writer.end()
+
+    def _live_file(self, path: Path) -> Iterator[bytes]:
+        with suppress(FileNotFoundError), path.open("rb") as file:  # it may have expired
+            yield from self._writer.file(str(path.relative_to(self._directory)), file, os.fstat(file.fileno()).st_size)
+
+    def _check_space(self) -> None:
+        retained = self._image.retained_bytes
+        if retained > NEGLIGIBLE_BYTES and shutil.disk_usage(self._directory).free < self._source.min_free_bytes:
+            raise BackupError(f"the volume is nearly full, and the backup was holding {retained} deleted bytes")
+
+
+def _describe(resource: Store | Outfeed) -> BackupInfo:
+    return BackupInfo(
+        kind=resource.kind,
+        namespace=resource.metadata.namespace,
+        name=resource.metadata.name,
+        created=datetime.now(UTC).replace(microsecond=0),
+        release=version("forebay"),
+        storage_size=resource.spec.storage.size,
+    )

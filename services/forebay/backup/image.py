@@ -1,0 +1,156 @@
+"""A point-in-time image of a data directory that is being written to.
+
+Files written through `RealDisk` only grow, so a file's state is its length. The image records that length before the
+first change, and hard-links a file before it is deleted. The result is what SIGKILL would have left at the moment the
+image was opened, which the services recover from. Writers never wait for the copy.
+"""
+
+import os
+import shutil
+import stat
+import threading
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from itertools import count
+from pathlib import Path
+from typing import BinaryIO, Self
+
+from forebay.backup.errors import BackupError
+from forebay.msgstore.diskobservers import OBSERVERS
+
+RETAINED = ".backup"
+"""Subdirectory with links to deleted files that a backup has yet to read."""
+
+
+@dataclass(slots=True)
+class _Entry:
+    size: int | None
+    """None for a directory."""
+    inode: int
+    link: Path | None = None
+
+
+def release_retained(directory: Path) -> None:
+    """Delete the links of an image, including those that a killed process left."""
+    shutil.rmtree(directory / RETAINED, ignore_errors=True)
+
+
+class DirectoryImage:
+    """A directory tree as it was on entering the `with` block. Only one may be open per directory."""
+
+    def __init__(self, directory: Path, excluded: Collection[str] = ()) -> None:
+        """`excluded` holds globs of relative paths to leave out, with everything below them."""
+        self.retained_bytes = 0
+        """Disk space in use only because of this image."""
+        self._directory = directory
+        self._prefix = os.path.join(os.path.abspath(directory), "")
+        self._excluded = [glob for name in (RETAINED, *excluded) for glob in (name, f"{name}/*")]
+        self._entries: dict[str, _Entry | None] = {}
+        """None marks a path that did not exist, is excluded, or has been read."""
+        self._complete = False
+        self._failure = ""
+        self._link_numbers = count()
+        self._lock = threading.Lock()
+
+    def __enter__(self) -> Self:
+        OBSERVERS.add(self)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        OBSERVERS.discard(self)
+        release_retained(self._directory)
+
+    def scan(self) -> dict[str, int | None]:
+        """Return file sizes by relative path, sorted, with None for directories. Raises `BackupError`, `OSError`."""
+        self._walk(self._directory)
+        with self._lock:
+            self._complete = True
+        self._check()
+        return {name: entry.size for name in sorted(self._entries) if (entry := self._entries[name])}
+
+    @contextmanager
+    def open(self, name: str) -> Iterator[BinaryIO]:
+        """Open a scanned file, once. Only the scanned size belongs to the image. Raises `BackupError`, `OSError`."""
+        with self._lock:
+            self._check()
+            entry = self._entries[name]
+            assert entry  # noqa: S101 - `scan` returned it
+            file = (entry.link or self._directory / name).open("rb")
+        with file:
+            if os.fstat(file.fileno()).st_ino != entry.inode:
+                raise BackupError(f"{name} was replaced during the backup")
+            yield file
+        with self._lock:
+            self._check()
+            self._entries[name] = None
+            if entry.link:
+                self.retained_bytes -= entry.size or 0
+        if entry.link:
+            entry.link.unlink()
+
+    def before_write(self, path: Path) -> None:
+        """Record the current length."""
+        with self._observing():
+            self._record(path)
+
+    def before_remove(self, path: Path) -> None:
+        """Keep the file's contents reachable."""
+        with self._observing():
+            entry = self._record(path)
+            if entry and entry.size is not None and not entry.link:
+                link = self._directory / RETAINED / str(next(self._link_numbers))
+                link.parent.mkdir(exist_ok=True)
+                os.link(path, link)
+                entry.link = link
+                self.retained_bytes += entry.size
+
+    def before_truncate(self, path: Path, size: int) -> None:
+        """Invalidate the image if it loses bytes, which only the rollback of an incomplete write causes."""
+        with self._observing():
+            entry = self._record(path)
+            if entry and not entry.link and size < (entry.size or 0):
+                self._failure = f"an incomplete write to {path.name} was rolled back"
+
+    @contextmanager
+    def _observing(self) -> Iterator[None]:
+        """An error fails the backup, never the write."""
+        with self._lock:
+            try:
+                yield
+            except OSError as error:
+                self._failure = f"cannot retain {error.filename}: {error.strerror}"
+
+    def _record(self, path: Path) -> _Entry | None:
+        absolute = os.path.abspath(path)
+        if not absolute.startswith(self._prefix):
+            return None
+        name = absolute.removeprefix(self._prefix)
+        if not self._complete and name not in self._entries:
+            excluded = any(fnmatchcase(name, glob) for glob in self._excluded)
+            self._entries[name] = None if excluded else _examine(path)
+        return self._entries.get(name)
+
+    def _walk(self, directory: Path) -> None:
+        # Whatever is deleted meanwhile has been recorded by `before_remove`.
+        with suppress(FileNotFoundError):
+            for path in directory.iterdir():
+                with self._lock:
+                    entry = self._record(path)
+                if entry and entry.size is None:
+                    self._walk(path)
+
+    def _check(self) -> None:
+        if self._failure:
+            raise BackupError(self._failure)
+
+
+def _examine(path: Path) -> _Entry | None:
+    try:
+        status = path.stat()
+    except FileNotFoundError:
+        return None
+    if stat.S_ISDIR(status.st_mode):
+        return _Entry(None, status.st_ino)
+    return _Entry(status.st_size, status.st_ino) if stat.S_ISREG(status.st_mode) else None

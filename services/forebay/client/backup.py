@@ -1,0 +1,30 @@
+"""A client of BackupService, which Stores and Outfeeds have."""
+
+from collections.abc import Awaitable, Callable
+
+from forebay.client.channels import service_errors
+from forebay.client.serviceclient import ServiceClient
+from forebay.pb.backup.v1 import backup_pb2 as pb
+from forebay.pb.backup.v1.backup_pb2_grpc import BackupServiceStub
+
+
+class BackupClient(ServiceClient):
+    """Takes backups of a running service."""
+
+    async def backup(self, receive: Callable[[pb.BackupResponse], Awaitable[None]], kind: str = "") -> None:
+        """Stream one archive, which is complete when this returns.
+
+        Args:
+            receive: called with each part, in order.
+            kind: `Store` or `Outfeed`, to refuse a service of the other kind.
+
+        Raises:
+            ServiceError: the backup was refused or interrupted; discard the parts received.
+        """
+        call = BackupServiceStub(self._channel.get()).Backup(pb.BackupRequest(kind=kind))
+        try:
+            with service_errors():
+                async for response in call:
+                    await receive(response)
+        finally:
+            call.cancel()

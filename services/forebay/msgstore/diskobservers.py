@@ -1,0 +1,66 @@
+"""Notifies observers before `RealDisk` changes a file, so that a backup can retain the previous state.
+
+The registry is process-wide because a service opens many `RealDisk` objects on one directory tree.
+"""
+
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Protocol
+
+
+class DiskObserver(Protocol):
+    """Called on the writing thread, for every path in the process. Its methods must not raise."""
+
+    def before_write(self, path: Path) -> None:
+        """A file or directory is about to be created, or a file appended to."""
+
+    def before_remove(self, path: Path) -> None:
+        """A path is about to be deleted, renamed or replaced."""
+
+    def before_truncate(self, path: Path, size: int) -> None:
+        """A file is about to be cut to `size` bytes."""
+
+
+class DiskObservers:
+    """The registered observers. Appends take no lock: a partly visible append is what a crash leaves, too."""
+
+    def __init__(self) -> None:
+        self._observers: tuple[DiskObserver, ...] = ()
+        self._lock = threading.Lock()
+
+    def add(self, observer: DiskObserver) -> None:
+        """Register an observer, once no removal or truncation is in progress."""
+        with self._lock:
+            self._observers = (*self._observers, observer)
+
+    def discard(self, observer: DiskObserver) -> None:
+        """Unregister an observer."""
+        with self._lock:
+            self._observers = tuple(each for each in self._observers if each is not observer)
+
+    def before_write(self, path: Path) -> None:
+        """Announce a creation or an append."""
+        for observer in self._observers:
+            observer.before_write(path)
+
+    @contextmanager
+    def removing(self, *paths: Path) -> Iterator[None]:
+        """Enclose a deletion or a rename."""
+        with self._lock:
+            for observer in self._observers:
+                for path in paths:
+                    observer.before_remove(path)
+            yield
+
+    @contextmanager
+    def truncating(self, path: Path, size: int) -> Iterator[None]:
+        """Enclose a truncation."""
+        with self._lock:
+            for observer in self._observers:
+                observer.before_truncate(path, size)
+            yield
+
+
+OBSERVERS = DiskObservers()
