@@ -9,11 +9,11 @@ from pathlib import Path
 
 import uvloop
 
-from forebay.api.v1alpha1 import Outfeed, Service
+from forebay.api.v1alpha1 import Outfeed, Service, Store
 from forebay.cli.errors import AwayError, CliError
-from forebay.cli.kubectl.cluster import service_of
+from forebay.cli.kubectl.cluster import PLURALS, service_of
 from forebay.cli.kubectl.credentials import certificate_files, private_folder
-from forebay.cli.kubectl.objects import Pod
+from forebay.cli.kubectl.objects import Pod, Resource
 from forebay.cli.kubectl.problems import pod_step
 from forebay.cli.kubectl.program import Kubectl
 from forebay.cli.kubectl.tunnel import tunnel
@@ -35,6 +35,8 @@ class Line:
     service: Service
     files: dict[str, bytes] = field(repr=False)
     """Of the client's certificate, by name."""
+    primary: str = ""
+    """The primary pod of a Store with mirrors."""
 
     @property
     def place(self) -> str:
@@ -44,7 +46,7 @@ class Line:
     @property
     def pod(self) -> str:
         """Name of the pod."""
-        return pod_name(self.service)
+        return self.primary or pod_name(self.service)
 
     @property
     def server(self) -> str:
@@ -60,13 +62,21 @@ class Line:
 def line_to(kubectl: Kubectl, name: str, client: str, kind: type[Service] = Outfeed) -> Line:
     """See that a service can be called. Raises `CliError` with what to do when not."""
     service = service_of(kubectl, kind, name)
-    check_pod(kubectl, service)
-    return Line(kubectl, service, certificate_files(kubectl, service, client))
+    primary = primary_of(kubectl, service)
+    check_pod(kubectl, service, primary)
+    return Line(kubectl, service, certificate_files(kubectl, service, client), primary)
 
 
-def check_pod(kubectl: Kubectl, service: Service) -> None:
+def primary_of(kubectl: Kubectl, service: Service) -> str:
+    """Return the primary pod of a Store with mirrors, as its status reports it; otherwise an empty string."""
+    if not (isinstance(service, Store) and service.spec.mirrors):
+        return ""
+    return str(Resource(kubectl.get(PLURALS[service.kind], service.metadata.name)).status.get("primary") or "")
+
+
+def check_pod(kubectl: Kubectl, service: Service, primary: str = "") -> None:
     """See that the pod of a service runs. Raises `AwayError`."""
-    name = pod_name(service)
+    name = primary or pod_name(service)
     found = kubectl.items("pods", name)
     if not found:
         raise AwayError(f"there is no pod {name}", f"See why: kubectl forebay status {place_of(service)}")

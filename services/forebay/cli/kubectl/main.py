@@ -3,14 +3,13 @@
 import os
 from typing import Any
 
-from forebay.cli.kubectl import commands, outfeedcalls
+from forebay.cli.kubectl import backupcommands, commands, outfeedcalls
 from forebay.cli.main import Application
 
 HELP = """Forebay on this cluster: how it fares, who may call it, and what its services say.
 
-Begin with `kubectl forebay status`. It and `clients`, `access` and `purges` ask the API server alone; `peers`, `top`,
-`explain`, `refusals`, `dead-letters`, `replay`, `forwarders`, `queue`, `swarms`, `threads` and `alarms` call a service,
-through a port-forward of their own and with a certificate that the operator issued.
+Begin with `kubectl forebay status`. It and `clients`, `access` and `purges` ask the API server alone, and `restore`
+runs a temporary pod. The other commands call a service through a port-forward, with a certificate from the operator.
 """
 NAME = "kubectl forebay"
 
@@ -46,6 +45,8 @@ app.command(epilog="Example: `kubectl forebay queue main`")(commands.queue)
 app.command(epilog="Example: `kubectl forebay swarms main --limit 20`")(commands.swarms)
 app.command(epilog="Example: `kubectl forebay threads chat --routers`")(commands.threads)
 app.command(epilog="Example: `kubectl forebay alarms chat`")(commands.alarms)
+app.command(epilog="Example: `kubectl forebay backup store/main main.tar`")(backupcommands.backup)
+app.command(epilog="Example: `kubectl forebay restore main.tar -n recovered`")(backupcommands.restore)
 app.command(epilog="Example: `kubectl forebay clients hub --save inn ./inn-certificate`")(commands.clients)
 app.command(epilog="Example: `kubectl forebay access hub --check inn Offer`")(commands.access)
 app.command(epilog="Example: `kubectl forebay purges --all-namespaces`")(commands.purges)

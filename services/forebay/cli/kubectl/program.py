@@ -4,7 +4,6 @@ import json
 import os
 import shutil
 import subprocess
-from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -32,7 +31,7 @@ class Kubectl:
     def get(self, *arguments: str) -> Body:
         """What `kubectl get` finds, as JSON. Raises `KubectlError`."""
         scope = ["--all-namespaces"] if self.everywhere else []
-        found: Body = json.loads(self._run(self.command("get", *arguments, *scope, PATIENCE, "--output=json")) or "{}")
+        found: Body = json.loads(self.run("get", *arguments, *scope, PATIENCE, "--output=json") or "{}")
         return found
 
     def items(self, *arguments: str) -> list[Body]:
@@ -46,9 +45,11 @@ class Kubectl:
         given = {"--namespace": self.namespace, "--context": self.context, "--kubeconfig": self.kubeconfig}
         return [program(), *arguments, *(f"{option}={value}" for option, value in given.items() if value)]
 
-    def _run(self, command: Sequence[str]) -> str:
+    def run(self, *arguments: str, stdin: str | None = None) -> str:
+        """Run kubectl and return its output. Raises `KubectlError`."""
+        command = self.command(*arguments)
         try:
-            done = subprocess.run(command, capture_output=True, text=True, check=False)
+            done = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False)
         except OSError as error:
             raise KubectlError(f"{command[0]}: {error.strerror}", f"See what {PROGRAM} names.") from error
         if done.returncode:
