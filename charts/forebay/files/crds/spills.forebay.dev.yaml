@@ -145,6 +145,18 @@ spec:
                 - everysec
                 - always
                 default: everysec
+              detachedRetention:
+                description: 'In a cluster: how long the keys of a deleted service are retained before a Job purges them.'
+                type: string
+                minLength: 2
+                maxLength: 40
+                x-kubernetes-validations:
+                - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                    + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                    >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                    + '0s').getMilliseconds()) <= 31536000000
+                  message: does not fit; give 0s to 365d, as a number with its unit, such as 500ms, 5m or 10d
+                default: 7d
             x-kubernetes-validations:
             - rule: (has(self.managed)) || (has(self.url)) || (has(self.urlFrom))
               message: is missing; give managed, url or urlFrom

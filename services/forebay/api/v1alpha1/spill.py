@@ -1,12 +1,13 @@
 """Spill: the Redis or Valkey that spill queues live on."""
 
+from datetime import timedelta
 from enum import StrEnum
 from typing import Annotated, ClassVar, Literal
 
 from forebay.api.model import Model
 from forebay.api.rules import ExactlyOne, OnlyGrows, Rule, Settled, Transition
 from forebay.api.v1alpha1.metadata import BLANKS, WORD, Resource, SecretReference, ServiceMetadata
-from forebay.api.values import Size, Text
+from forebay.api.values import Size, Span, Text
 
 MEBIBYTE = 1024**2
 GIBIBYTE = 1024**3
@@ -66,6 +67,8 @@ class SpillSpec(Model):
     durability: Durability = Durability.EVERYSEC
     """When an append counts as done: `everysec`, when Redis has it (a power loss may take the last second, which the
     service then queues again), or `always`, when Redis has it on its disk, which is slower."""
+    detached_retention: Annotated[timedelta, Span("0s", "365d")] = timedelta(days=7)
+    """In a cluster: how long the keys of a deleted service are retained before a Job purges them."""
 
 
 class Spill(Resource):
