@@ -68,6 +68,7 @@ def _spill(spill: Spill) -> Iterable[Metric]:
     yield _counter("forebay_spill_read", "Entries read to be sent again.", spill.metrics.read)
     yield _counter("forebay_spill_reconnects", "Connections to Redis made again.", spill.metrics.reconnects)
     yield _counter("forebay_spill_script_seconds", "Seconds that batches took.", spill.metrics.script_seconds)
+    yield from spill.losses.collect()
 
 
 def _listener(listener: Listener) -> Iterable[Metric]:

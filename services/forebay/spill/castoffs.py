@@ -21,7 +21,7 @@ class Castoffs:
     async def read(self, count: int) -> Dropped | None:
         """The next entries of one stream, at most `count`; None when all were read."""
         desk = self._desk
-        for castoff in desk.ledger.castoffs:
+        for castoff in list(desk.ledger.castoffs):
             if castoff.id in self._told:
                 continue
             if not self._rest:
@@ -30,6 +30,9 @@ class Castoffs:
                 told, self._rest = self._rest[:count], self._rest[count:]
                 return Dropped(castoff.reason, told, castoff.kind)
             self._told.add(castoff.id)
+            if self._place is None and desk.ledger.castoffs[:1] == [castoff]:
+                # The stream was deleted from outside, so the service has nothing to release first.
+                await self.forget()
             self._place = None
         return None
 

@@ -1,22 +1,26 @@
 """The spill client: one for a service and its Redis; hands out spools and timetables, and keeps their leases."""
 
+import asyncio
 from collections.abc import Iterable
+from contextlib import suppress
 
+from forebay.runtime import Supervisor
 from forebay.spill import scripts
 from forebay.spill.address import parse_url
 from forebay.spill.desk import Desk
-from forebay.spill.errors import SpillError, SpillFullError, SpillSettingsError
+from forebay.spill.errors import SpillAnswerError, SpillCheckError, SpillError, SpillFullError, SpillSettingsError
 from forebay.spill.events import Listener
 from forebay.spill.health import Health
 from forebay.spill.keys import OwnerKeys, owner_of, registry_key, registry_member, slot_of
 from forebay.spill.link import Reply
+from forebay.spill.losses import Losses
 from forebay.spill.metrics import SpillMetrics
 from forebay.spill.renewer import Renewer
 from forebay.spill.router import Router, checked
 from forebay.spill.scripts import Command
 from forebay.spill.server import Server
 from forebay.spill.session import Channel, Session
-from forebay.spill.settings import SpillSettings, SpoolSettings
+from forebay.spill.settings import RESTART, SpillSettings, SpoolSettings
 from forebay.spill.spool import Spool
 from forebay.spill.tenure import Tenure
 from forebay.spill.timetable import Timetable
@@ -35,6 +39,7 @@ class Spill:
         Raises `SpillSettingsError` when the URL cannot be used.
         """
         self.metrics = SpillMetrics()
+        self.losses = Losses()
         self.always_durable = settings.durability == "always"
         self._settings = settings
         self._service = service
@@ -48,6 +53,8 @@ class Spill:
         self._topology: Topology = new_topology(self._address, settings, self)
         self._router = Router(self._topology, self.metrics)
         self._renewer = Renewer(self._topology, self._router, self._tenures, settings.lease_ttl / 3)
+        self._supervisor = Supervisor()
+        self._supervisor.spawn("spill verification", self._keep_verifying, RESTART)
 
     @property
     def available(self) -> bool:
@@ -112,8 +119,29 @@ class Spill:
         members = await self._ask_registry(("SMEMBERS", self._registry))
         return sorted(map(owner_of, members))
 
+    async def verify(self) -> None:
+        """Check every loaded owner against Redis, and void the lease of those that lost data.
+
+        Runs periodically, so that idle owners are covered. Raises `SpillError` if the registry cannot be checked.
+        """
+        held = [each for each in self._owned() if not each.tenure.expired]
+        if not held:
+            return
+        await asyncio.gather(*map(_verify, held))
+        registered = set(await self.owners())
+        for each in held:
+            if each.owner not in registered and not each.tenure.expired:
+                await self.register(each.owner)
+
+    async def _keep_verifying(self) -> None:
+        while True:
+            await asyncio.sleep(self._settings.lease_ttl / 3)
+            with suppress(SpillError):
+                await self.verify()
+
     async def close(self) -> None:
         """Close all connections. Leases are not given back: `Spool.release` does that."""
+        await self._supervisor.close()
         await self._renewer.close()
         await self._health.close()
         await self._topology.close()
@@ -156,9 +184,11 @@ class Spill:
         except SpillError:
             return False
 
+    def _owned(self) -> list[Spool | Timetable]:
+        return [*self._spools.values(), *self._timetables.values()]
+
     def _tenures(self) -> Iterable[Tenure]:
-        owned: list[Spool | Timetable] = [*self._spools.values(), *self._timetables.values()]
-        return [each.tenure for each in owned]
+        return [each.tenure for each in self._owned()]
 
     def _tenure(self, owner: str) -> Tenure:
         return Tenure(OwnerKeys(self._service, self._uid, owner), self._router, self._settings, self.metrics)
@@ -166,6 +196,16 @@ class Spill:
     async def _ask_registry(self, command: Command) -> Reply:
         (reply,) = checked(await self._router.run(slot_of(self._registry), [command]))
         return reply
+
+
+async def _verify(owned: Spool | Timetable) -> None:
+    try:
+        await owned.verify()
+    except (SpillAnswerError, SpillCheckError):
+        # A key is unreadable. The service's next `load` fails in the same way, and the service reports that.
+        owned.tenure.invalidate()
+    except SpillError:
+        return
 
 
 async def _any_exists(session: Session, keys: list[str]) -> bool:

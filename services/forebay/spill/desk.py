@@ -4,11 +4,12 @@ from typing import Protocol
 
 from redis.exceptions import ResponseError
 
-from forebay.spill.errors import LeaseLostError, SpillAnswerError, SpillFullError
+from forebay.spill.errors import SpillAnswerError, SpillFullError
 from forebay.spill.fence import Durable
 from forebay.spill.keys import Kind, OwnerKeys
 from forebay.spill.ledger import Ledger, Segment
 from forebay.spill.link import Reply
+from forebay.spill.losses import Losses
 from forebay.spill.metrics import SpillMetrics
 from forebay.spill.resend import Entry, ResendWindow, entries_of
 from forebay.spill.router import Answered, checked, meaning
@@ -25,6 +26,7 @@ class Host(Protocol):
     """What a desk needs of the client it belongs to."""
 
     metrics: SpillMetrics
+    losses: Losses
     always_durable: bool
 
     async def register(self, owner: str) -> None:
@@ -100,9 +102,7 @@ class Desk:
     async def reload(self) -> None:
         """Read the ledger again: an answer was lost, or somebody else (a compaction) has changed the list."""
         (flat,) = await self.run(("HGETALL", self.keys.meta))
-        if dict(zip(flat[::2], flat[1::2], strict=True)).get(b"lease") != self.tenure.token:
-            self.tenure.void()
-            raise LeaseLostError(f"{self.keys.prefix} has another holder: load the spool again")
+        self.tenure.confirm(flat)
         before, self.ledger = self.ledger.resend, Ledger.parse(flat)
         now = self.ledger.resend
         if before and now and before.id == now.id:

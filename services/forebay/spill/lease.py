@@ -15,6 +15,18 @@ class Lease:
     renewed: float
     """When the request that renewed it last was sent, by the event loop's clock."""
     ttl: float
+    writes: int = 0
+    """Writes to the owner's keys that Redis has acknowledged. A lower count in Redis reveals a rollback."""
+
+    @property
+    def number(self) -> int:
+        """Position among all leases of the owner."""
+        return int(self.token.partition(b":")[0])
+
+    @property
+    def claim(self) -> bytes:
+        """The first argument of every script that needs the lease."""
+        return b"%s %d" % (self.token, self.writes)
 
     def expired(self, now: float) -> bool:
         """Whether Redis may have given it to somebody else by now."""

@@ -84,7 +84,7 @@ class Ledger:
     @classmethod
     def parse(cls, flat: Sequence[bytes]) -> "Ledger":
         """Read the reply to HGETALL. Raises `SpillAnswerError` when it is no ledger."""
-        fields = dict(zip(flat[::2], flat[1::2], strict=True))
+        fields = hash_fields(flat)
         try:
             return cls._of(fields)
         except (KeyError, ValueError) as error:
@@ -103,6 +103,27 @@ class Ledger:
         ledger.dead = Depth(int(fields.get(b"X:entries", 0)), int(fields.get(b"X:bytes", 0)))
         ledger.castoffs = [_castoff(fields, number) for number in fields.get(b"dropped", b"").split()]
         return ledger
+
+    def segment_fields(self) -> dict[str, str]:
+        """Return the fields of `meta` that describe the segments and the dead letters."""
+        fields: dict[str, object] = {"last": self.last, "X:entries": self.dead.entries, "X:bytes": self.dead.bytes}
+        for each in self.segments():
+            fields |= {f"{each.id}:{name}": getattr(each, name) for name in ("opened", "entries", "bytes")}
+        for kind, queue in self.queues.items():
+            if queue:
+                fields[kind] = " ".join(str(each.id) for each in queue)
+            if current := self.open_segment(kind):
+                fields[f"open:{kind}"] = current.id
+        if self.resend:
+            fields |= {"R": self.resend.id, "R:kind": self.resend.kind}
+            if self.checkpoint:
+                fields["checkpoint"] = self.checkpoint.decode()
+        return {name: str(value) for name, value in fields.items()}
+
+    @property
+    def entries(self) -> int:
+        """Number of entries in all segments and the dead letters."""
+        return _depth(self.segments()).entries + self.dead.entries
 
     def open_segment(self, kind: Kind) -> Segment | None:
         """The segment that takes entries of a kind."""
@@ -182,6 +203,11 @@ class Ledger:
         self.resend = replace(self.queues[kind].pop(0), closed=True)
         self.checkpoint = None
         self.generation += 1
+
+
+def hash_fields(flat: Sequence[bytes]) -> dict[bytes, bytes]:
+    """Convert a reply to HGETALL."""
+    return dict(zip(flat[::2], flat[1::2], strict=True))
 
 
 def _segment(fields: dict[bytes, bytes], number: bytes, kind: Kind, *, closed: bool) -> Segment:

@@ -45,9 +45,11 @@ PURGE = Script("purge", _COMMON)
 REGISTER = Script("register", "")
 RELEASE = Script("release", _COMMON)
 RENEW = Script("renew", _COMMON)
+REPAIR = Script("repair", _COMMON)
 STAGE = Script("stage", "")
 STAGE_DROPPED = Script("stage_dropped", "")
 TIMETABLE_PUT = Script("timetable_put", _COMMON)
+TIMETABLE_REPAIR = Script("timetable_repair", _COMMON)
 TIMETABLE_STRIKE = Script("timetable_strike", _COMMON)
 
 _ALL = (
@@ -65,9 +67,11 @@ _ALL = (
     REGISTER,
     RELEASE,
     RENEW,
+    REPAIR,
     STAGE,
     STAGE_DROPPED,
     TIMETABLE_PUT,
+    TIMETABLE_REPAIR,
     TIMETABLE_STRIKE,
 )
 _TEXTS: dict[Argument, str] = {script.digest: script.text for script in _ALL}

@@ -11,8 +11,9 @@ from forebay.spill.castoffs import Castoffs
 from forebay.spill.deadletter import DeadLetter
 from forebay.spill.desk import STALLS, Desk, stalled
 from forebay.spill.fence import Durable
+from forebay.spill.integrity import SpoolIntegrity
 from forebay.spill.keys import Kind
-from forebay.spill.ledger import Ledger, SpoolState
+from forebay.spill.ledger import Ledger, SpoolState, hash_fields
 from forebay.spill.limits import Dropped, Limits
 from forebay.spill.resend import Entry, ResendWindow
 from forebay.spill.resender import Promotion, Resender
@@ -52,6 +53,7 @@ class Spool:
         self._resender = Resender(desk)
         self._limits = Limits(desk)
         self._castoffs = Castoffs(desk)
+        self._integrity = SpoolIntegrity(owner, desk)
         self._lock = asyncio.Lock()
         self._doubt = False
 
@@ -80,21 +82,41 @@ class Spool:
         """The owner's lease."""
         return self._desk.tenure
 
+    @property
+    def epoch(self) -> int:
+        """Changes when the spool may differ from what this process wrote. Compare it after each `load`."""
+        return self._desk.tenure.epoch
+
+    @property
+    def held(self) -> bool:
+        """Whether the lease is valid. If not, `load` comes next."""
+        return not self._desk.tenure.expired
+
     async def load(self) -> Loaded:
         """Take the owner over, waiting for another holder's lease to run out, and read what it has.
 
-        Reading starts again behind the checkpoint.
+        Reading starts again behind the checkpoint. Metadata that does not match the streams is repaired.
         """
         desk = self._desk
         async with self._lock:
             await desk.host.register(self.owner)
+            remembered = desk.ledger if desk.tenure.unreleased else Ledger()
             meta = await desk.tenure.take()
-            desk.ledger = Ledger.parse(meta)
+            try:
+                desk.ledger = await self._integrity.reconcile(Ledger.parse(meta), remembered)
+            except BaseException:
+                desk.tenure.void()
+                raise
             desk.window = ResendWindow(desk.ledger.checkpoint)
             self._castoffs = Castoffs(desk)
             self._doubt = False
-            leases = dict(zip(meta[::2], meta[1::2], strict=True))[b"leases"]
+            leases = hash_fields(meta)[b"leases"]
             return Loaded(self.state, fresh=leases == b"1", run_id=desk.tenure.run_id or "")
+
+    async def verify(self) -> None:
+        """Void the lease if Redis has lost any of the spool. The client calls this periodically."""
+        async with self._in_order():
+            await self._integrity.verify()
 
     async def release(self) -> None:
         """Write the checkpoint and give the lease back, so that the next holder need not wait."""
@@ -234,9 +256,12 @@ class Spool:
         """Delete all that the owner has, then its name in the registry; the lease goes with it."""
         async with self._in_order():
             await self._purge()
-            self._desk.ledger, self._desk.window = Ledger(), ResendWindow()
-            self._desk.tenure.end()
             await self._desk.host.unregister(self.owner)
+
+    async def clear(self) -> None:
+        """Delete all that the owner has, including the lease, but keep the spool for another `load`."""
+        async with self._in_order():
+            await self._purge()
 
     async def _purge(self) -> None:
         desk = self._desk
@@ -248,6 +273,8 @@ class Spool:
             keys += [desk.keys.castoff(castoff.id) for castoff in desk.ledger.castoffs]
             (reply,) = await desk.run(scripts.PURGE.call(keys, [desk.tenure.token, desk.ledger.generation]))
             if reply[0] == b"OK":
+                desk.ledger, desk.window = Ledger(), ResendWindow()
+                desk.tenure.end()
                 return
             await desk.reload()
         raise stalled(desk.keys)

@@ -9,6 +9,7 @@ from forebay.spill import scripts
 from forebay.spill.errors import LeaseLostError
 from forebay.spill.keys import OwnerKeys
 from forebay.spill.lease import Lease, new_nonce
+from forebay.spill.ledger import hash_fields
 from forebay.spill.link import Reply
 from forebay.spill.metrics import SpillMetrics
 from forebay.spill.router import Answered, Router, checked
@@ -33,7 +34,15 @@ class Tenure:
         self.generation = 0
         """Of the list of segments, as the last renewal found it; 0 before."""
         self._nonce = settings.holder or new_nonce()
+        self.epoch = 0
+        """Raised whenever the owner's keys may differ from what this process wrote: a loss, or another holder."""
         self._lease: Lease | None = None
+        self._latest: Lease | None = None
+
+    @property
+    def unreleased(self) -> bool:
+        """Whether a lease was taken and not given back, even if it was lost since."""
+        return self._latest is not None
 
     @property
     def run_id(self) -> str | None:
@@ -48,7 +57,7 @@ class Tenure:
     @property
     def token(self) -> bytes:
         """What scripts compare. Raises `LeaseLostError` when there is no lease, or it may have run out."""
-        return self.require().token
+        return self.require().claim
 
     async def take(self) -> Sequence[bytes]:
         """Take the lease, waiting for a holder's to run out. Returns the fields of `meta`.
@@ -61,11 +70,31 @@ class Tenure:
             run_id = self._router.run_id(self.keys.slot)
             reply = await self._acquire(run_id)
             if reply[0] == b"OK":
-                self._lease = Lease(reply[1], run_id, sent, self._ttl)
-                self.generation = 0
                 meta: Sequence[bytes] = reply[2]
+                self._begin(Lease(reply[1], run_id, sent, self._ttl, int(hash_fields(meta).get(b"writes", 0))))
                 return meta
             await asyncio.sleep(min(TAKE_PAUSE, reply[1] / 1000))
+
+    def _begin(self, lease: Lease) -> None:
+        latest = self._latest
+        if latest and (lease.number != latest.number + 1 or lease.writes < latest.writes):
+            self.epoch += 1
+        self._lease = self._latest = lease
+        self.generation = 0
+
+    def confirm(self, meta: Sequence[bytes]) -> None:
+        """Check the fields of `meta` as the scripts do. Raises `LeaseLostError`."""
+        lease, fields = self.require(), hash_fields(meta)
+        writes = int(fields.get(b"writes", 0))
+        if fields.get(b"lease") != lease.token or writes < lease.writes:
+            self.void()
+            raise LeaseLostError(f"{self.keys.prefix} has another holder, or Redis lost data: load the spool again")
+        lease.writes = writes
+
+    def invalidate(self) -> None:
+        """Void the lease because data is missing, so that the service loads the owner again."""
+        self.epoch += 1
+        self.void()
 
     async def run(self, commands: Sequence[Command], channel: Channel = Channel.WORK) -> Answered:
         """Run commands in the run of Redis that gave the lease.
@@ -79,12 +108,14 @@ class Tenure:
             self.void()
             raise
         self.answered = answered
-        for reply in answered.replies:
+        for command, reply in zip(commands, answered.replies, strict=True):
             if isinstance(reply, list) and reply and reply[0] == b"LOST":
                 self.void()
                 raise LeaseLostError(
-                    f"{self.keys.prefix} has another holder, or its lease ran out: load the spool again"
+                    f"{self.keys.prefix} has another holder, its lease ran out, or Redis lost data: load the spool again"
                 )
+            if command[0] == "EVALSHA" and not isinstance(reply, ResponseError):
+                lease.writes += 1
         return answered
 
     async def release(self) -> None:
@@ -96,7 +127,7 @@ class Tenure:
 
     def end(self) -> None:
         """The lease was given back, or went with all else of the owner."""
-        self._lease = None
+        self._lease = self._latest = None
 
     def void(self) -> None:
         """The lease was lost."""
@@ -106,7 +137,7 @@ class Tenure:
 
     def renewal(self, lease: Lease) -> Command:
         """The command that renews a lease."""
-        return scripts.RENEW.call([self.keys.meta], [lease.token, _milliseconds(self._ttl)])
+        return scripts.RENEW.call([self.keys.meta], [lease.claim, _milliseconds(self._ttl)])
 
     def renewed(self, lease: Lease, reply: Reply, sent: float) -> None:
         """The answer to a renewal that was sent at that time of the loop's clock."""

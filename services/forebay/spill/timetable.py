@@ -11,6 +11,7 @@ from forebay.spill import scripts
 from forebay.spill.batches import BATCH_ENTRIES
 from forebay.spill.desk import Host
 from forebay.spill.errors import SpillFullError
+from forebay.spill.ledger import hash_fields
 from forebay.spill.link import Reply
 from forebay.spill.router import Answered, checked, meaning
 from forebay.spill.scripts import Argument, Command, Script
@@ -40,6 +41,8 @@ class Timetable:
     def __init__(self, owner: str, tenure: Tenure, host: Host) -> None:
         self.owner = owner
         self.tenure = tenure
+        self.missing = 0
+        """Rows that the last `load` found deleted from outside."""
         self._host = host
         self._lock = asyncio.Lock()
 
@@ -48,6 +51,17 @@ class Timetable:
         async with self._lock:
             await self._host.register(self.owner)
             await self.tenure.take()
+            ((_, self.missing),) = checked(await self.tenure.run([self._call(scripts.TIMETABLE_REPAIR, ())]))
+
+    async def verify(self) -> None:
+        """Void the lease if Redis has lost any of the timetable. The client calls this periodically."""
+        keys = self.tenure.keys
+        async with self._lock:
+            commands = [("ZCARD", keys.times), ("HLEN", keys.values), ("HGETALL", keys.meta)]
+            times, values, meta = checked(await self.tenure.run(commands))
+            self.tenure.confirm(meta)
+            if not times == values == int(hash_fields(meta).get(b"rows", 0)):
+                self.tenure.invalidate()
 
     async def rows(self, count: int = BATCH_ENTRIES) -> AsyncIterator[list[Row]]:
         """All rows, the earliest first, at most `count` at once. The timetable must not be changed meanwhile."""

@@ -18,7 +18,7 @@ from forebay.outfeed.peering.peerqueue import PeerQueue
 from forebay.outfeed.peering.poison import GivingUp, PoisonTest
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.token import decode
-from forebay.spill import Entry, Kind, SpillFullError, SpoolSettings
+from forebay.spill import Entry, Kind, SpillFullError, Spool, SpoolSettings
 from forebay.spill.deadletter import decode as decode_letter
 from support.common.fakeclock import FakeClock, settle
 from support.common.powerloss import PowerLossDisk
@@ -89,7 +89,7 @@ class OnePeer:
         self.message_ids: dict[int, bytes] = {}
         """Of every article that was ever offered, by seq."""
 
-    async def start(self, *, tasks: bool = True) -> None:
+    async def start(self, *, tasks: bool = True, spool: Spool | None = None) -> None:
         self.log = FeedLog.open(self.disk, SETTINGS)
         self.number = await self.log.add_peer(self.uid)
         self.front = Front(self.log.head)
@@ -98,7 +98,7 @@ class OnePeer:
         poison = PoisonTest(self.limits)
         self.feed = Peerfeed(self.name, self.uid, self.number, PeerQueue(self.size, 0.5), poison, shared, self.flow)
         self.lines = self.feed.lines = PlayedLines()
-        self.spool = MemorySpool(self.uid, self.redis, SMALL)
+        self.spool = spool or MemorySpool(self.uid, self.redis, SMALL)
         self.backlog = self.feed.backlog = Backlog(self.feed, self.spool, self.deferral, self.now)
         self.custodian = Custodian(self.feed, self.backlog, self.log)
         self.options = SimpleNamespace(name=self.name, uid=self.uid)

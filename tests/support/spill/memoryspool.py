@@ -31,6 +31,7 @@ from forebay.spill import (
 )
 from forebay.spill.deadletter import decode
 from forebay.spill.fence import Round
+from forebay.spill.losses import Losses
 from forebay.spill.resend import ResendWindow
 from support.spill.compacting import Choose
 
@@ -200,6 +201,7 @@ class MemorySpool:
         self.commands: list[str] = []
         """Names of all commands that were tried."""
         self.purged = False
+        self.epoch = 0
         self._lease: object = object()
         self._window = ResendWindow()
         self._told = 0
@@ -213,6 +215,10 @@ class MemorySpool:
     @property
     def state(self) -> SpoolState:
         return self.streams.state()
+
+    @property
+    def held(self) -> bool:
+        return self.streams.lease is self._lease
 
     def lose_lease(self) -> None:
         """Somebody else has taken the owner over."""
@@ -325,6 +331,8 @@ class MemorySpool:
             self.purged = True
 
         await self._run("purge", purge)
+
+    clear = purge
 
     async def _run(self, name: str, command: Callable[[], T]) -> T:
         async with self._lock:
@@ -486,6 +494,7 @@ class MemorySpill:
     def __init__(self, redis: MemoryRedis) -> None:
         self.redis = redis
         self.metrics = SpillMetrics()
+        self.losses = Losses()
         self._spools: dict[str, MemorySpool] = {}
         self._listeners: list[Callable[[StateEvent], None]] = []
 

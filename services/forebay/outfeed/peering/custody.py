@@ -13,8 +13,9 @@ from forebay.outfeed.log.feedlog import FeedLog
 from forebay.outfeed.peering.backlog import Backlog
 from forebay.outfeed.peering.entries import read_token
 from forebay.outfeed.peering.ledger import Ledger
+from forebay.outfeed.peering.provenance import foreign_seqs
 from forebay.outfeed.token import Token
-from forebay.spill import Entry, Kind, LeaseLostError, Loaded, SpillAnswerError, SpillError, Spool, SpoolState
+from forebay.spill import Entry, Kind, LeaseLostError, SpillAnswerError, SpillError, Spool
 from forebay.spill.deadletter import decode as decode_letter
 
 log = structlog.stdlib.get_logger(__name__)
@@ -86,13 +87,13 @@ class Inventory:
         self._deferred = array("Q")
         self._ward = ward
 
-    def add(self, kind: Kind, entries: Sequence[Entry]) -> None:
-        """Take note of entries of one kind of stream."""
+    def add(self, kind: Kind, entries: Sequence[Entry]) -> list[Token]:
+        """Take note of entries of one kind of stream, and return their tokens."""
         ward = self._ward
         cursor = ward.cursor
-        for entry in entries:
-            token = _token(kind, entry)
-            if token is None or not ward.needs(token.seq) or not self.found.add(token.seq):
+        tokens = [token for entry in entries if (token := _token(kind, entry))]
+        for token in tokens:
+            if not ward.needs(token.seq) or not self.found.add(token.seq):
                 continue
             if token.seq >= cursor:
                 self._ahead.add(token.seq)
@@ -100,6 +101,7 @@ class Inventory:
                 self._dead.append(token.seq)
             elif kind is Kind.DEFERRED:
                 self._deferred.append(token.seq)
+        return tokens
 
     @property
     def ahead(self) -> set[int]:
@@ -127,10 +129,6 @@ def _token(kind: Kind, entry: Entry) -> Token | None:
         return None
 
 
-def _has_anything(state: SpoolState) -> bool:
-    return bool(state.segments or state.castoffs or state.dead.entries)
-
-
 class Custodian:
     """Keeps a spool for as long as its peer exists."""
 
@@ -140,7 +138,8 @@ class Custodian:
         self._ward = ward
         self._backlog = backlog
         self._log = feedlog
-        self._run_id = ""
+        self._history: tuple[str, int] | None = None
+        """The Redis run and the spool's epoch at the last take-over; while both stay, the last audit holds."""
         self._back = asyncio.Event()
 
     def come_back(self) -> None:
@@ -173,22 +172,19 @@ class Custodian:
 
     async def _take_over(self) -> None:
         spool = self._backlog.spool
-        loaded = await spool.load()
-        if self._log.was_new and not self._run_id and _has_anything(spool.state):
-            # Their places would be taken for those of other articles.
-            log.warning("the data folder is new: what a former one left on Redis is deleted", peer=self._ward.name)
-            await spool.purge()
-            loaded = await spool.load()
-        restarted = bool(self._run_id) and self._run_id != loaded.run_id
-        self._backlog.lose_resend(restarted=restarted)
-        await self._release_dropped()
-        self.audited = self.audited and not restarted and not self._backlog.unsure.in_doubt
-        if not self.audited:
-            if self._run_id or not self._is_whole(loaded):
-                await self._audit(spool)
-            else:
-                self._ward.ledger.recover(loaded.state.deferred.entries, loaded.state.dead.entries)
-        self._run_id = loaded.run_id
+        while True:
+            history = ((await spool.load()).run_id, spool.epoch)
+            changed = history != self._history
+            self._backlog.lose_resend(restarted=changed)
+            self.audited = self.audited and not changed and not self._backlog.unsure.in_doubt
+            await self._release_dropped()
+            if self.audited or await self._audit(spool):
+                break
+            # Tokens only point into a feed log. If the other directory returns, its own audit restores them.
+            log.warning("Redis does not match the data directory: rebuilding the backlog", peer=self._ward.name)
+            self._history = None
+            await spool.clear()
+        self._history = history
         self.audited = True
         self._backlog.trouble = None
         self._backlog.wake()
@@ -197,19 +193,16 @@ class Custodian:
         while await self._backlog.discards.release():
             pass
 
-    def _is_whole(self, loaded: Loaded) -> bool:
-        """At start: the log was closed in order, and Redis has as many entries as it has to have."""
-        number, state = self._ward.number, loaded.state
-        entries = state.backlog.entries + state.deferred.entries + state.resend.entries + state.dead.entries
-        owed = self._log.count_owed(number) - self._log.count_owed(number, self._ward.cursor)
-        return self._log.was_clean and owed == entries
+    async def _audit(self, spool: Spool) -> bool:
+        """Compare what the peer needs with what Redis holds, and put back what is missing.
 
-    async def _audit(self, spool: Spool) -> None:
-        """Compare what the peer needs with what Redis holds, and put back what is missing."""
+        Returns False, without a repair, if the spool was written from another history of the data directory.
+        """
         ward = self._ward
         inventory = Inventory(ward, self._backlog.lacks)
         async for held in spool.iterate():
-            inventory.add(held.kind, held.entries)
+            if foreign_seqs(self._log, ward.number, inventory.add(held.kind, held.entries)):
+                return False
         # What a compaction has dropped before it was seen would be taken for lost.
         await self._release_dropped()
         doubtful = self._backlog.unsure.forget()
@@ -220,6 +213,10 @@ class Custodian:
         ward.disown(doubtful.intersection(orphans))
         ward.ledger.recover(inventory.deferred + self._backlog.put_off, inventory.dead + self._backlog.burying)
         log.info("backlog audited", peer=ward.name, put_back=len(orphans), deferred=inventory.deferred)
+        if orphans:
+            ward.ledger.restored += len(orphans)
+            log.warning("articles missing in Redis were requeued from the feed log", peer=ward.name, count=len(orphans))
+        return True
 
     def _orphans(self, found: SeqSet, doubtful: set[int]) -> list[int]:
         """What the peer needs and neither Redis, nor memory, nor the unread part of the feed log has."""

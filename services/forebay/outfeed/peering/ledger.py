@@ -49,6 +49,8 @@ class Ledger:
     """Articles that went towards the backlog, by why: `SPOOLED`."""
     unspooled: int = 0
     """Articles that were read back from it."""
+    restored: int = 0
+    """Articles that Redis lacked and that were queued again from the feed log."""
     answers: Counter[str] = field(default_factory=Counter)
     """Articles by the code of the peer's answer that settled them or put them off."""
 

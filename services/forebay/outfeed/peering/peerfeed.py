@@ -14,6 +14,7 @@ from forebay.outfeed.peering.fullness import Fullness
 from forebay.outfeed.peering.ledger import Ledger
 from forebay.outfeed.peering.peerqueue import PeerQueue
 from forebay.outfeed.peering.poison import PoisonTest
+from forebay.outfeed.peering.provenance import foreign_seqs
 from forebay.outfeed.peering.rate import Rate
 from forebay.outfeed.peering.replytexts import ReplyTexts
 from forebay.outfeed.peering.settler import Settler
@@ -221,7 +222,8 @@ class Peerfeed:
 
     def dropped(self, dropped: Dropped, tokens: list[Token]) -> None:
         """A limit or a compaction removed these, of which nothing else is on its way."""
-        self._settler.dropped(dropped, tokens)
+        foreign = foreign_seqs(self._log, self.number, tokens)
+        self._settler.dropped(dropped, [token for token in tokens if token.seq not in foreign])
 
     @property
     def next_flush(self) -> int:

@@ -116,13 +116,17 @@ def _spooling(peers: list[Peer]) -> Iterable[Metric]:
     unspooled = CounterMetricFamily(
         "forebay_outfeed_unspooled", "Articles that were read back from the backlog.", labels=["peer"]
     )
+    restored = CounterMetricFamily(
+        "forebay_outfeed_restored", "Articles missing in Redis that were requeued from the feed log.", labels=["peer"]
+    )
     for peer in peers:
         name, ledger = [peer.options.name], peer.feed.ledger
+        restored.add_metric(name, ledger.restored)
         put_offs.add_metric(name, ledger.put_offs)
         unspooled.add_metric(name, ledger.unspooled)
         for reason in SPOOLED:
             spooled.add_metric([*name, reason], ledger.spooled[reason])
-    yield from (put_offs, spooled, unspooled)
+    yield from (put_offs, spooled, unspooled, restored)
 
 
 def _ages(peers: list[Peer], now: float) -> Metric:

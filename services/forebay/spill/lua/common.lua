@@ -7,10 +7,19 @@ local function now()
   return time[1] * 1000 + math.floor(time[2] / 1000)
 end
 
--- Whether the lease is no longer the caller's, or has run out.
+-- Whether the lease has another holder or has expired, or Redis lacks writes that it acknowledged (a rollback).
+-- ARGV[1] is the lease and the number of acknowledged writes.
+local function invalid(time)
+  local lease, writes = string.match(ARGV[1], '^(.*) (%d+)$')
+  local held = redis.call('HMGET', meta, 'lease', 'expires', 'writes')
+  return held[1] ~= lease or tonumber(held[2] or 0) <= time or tonumber(held[3] or 0) < tonumber(writes)
+end
+
+-- The same check for a script that writes; counts the write if the lease is valid.
 local function lost(time)
-  local held = redis.call('HMGET', meta, 'lease', 'expires')
-  return held[1] ~= ARGV[1] or tonumber(held[2]) <= time
+  if invalid(time) then return true end
+  redis.call('HINCRBY', meta, 'writes', 1)
+  return false
 end
 
 -- Each change of the list of segments raises its generation, so that a plan made from an older list is noticed.
@@ -25,6 +34,19 @@ end
 
 local function forget(segment)
   redis.call('HDEL', meta, segment .. ':opened', segment .. ':entries', segment .. ':bytes')
+end
+
+-- Forget an empty segment. Entries still counted were deleted from outside: record that for the next verification.
+local function retire(segment)
+  local left = tonumber(redis.call('HGET', meta, segment .. ':entries') or 0)
+  if left ~= 0 then redis.call('HINCRBY', meta, 'missing', math.max(left, 0)) end
+  forget(segment)
+end
+
+-- Trim exactly, so that the length of R can be compared with its count.
+local function trim(stream, checkpoint)
+  redis.call('XTRIM', stream, 'MINID', checkpoint)
+  redis.call('XDEL', stream, checkpoint)
 end
 
 local function head(list)
@@ -72,7 +94,7 @@ local function finish(stream, segment)
   if #redis.call('XRANGE', stream, start, '+', 'COUNT', 1) > 0 then return false end
   redis.call('UNLINK', stream)
   redis.call('HDEL', meta, 'R', 'R:kind', 'checkpoint')
-  forget(segment)
+  retire(segment)
   changed()
   return true
 end

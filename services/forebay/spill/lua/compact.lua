@@ -30,6 +30,7 @@ local function unchanged(input, stream)
     input.segment .. ':opened', 'open:' .. input.kind)
   return state[1] == input.entries and state[2] == input.bytes and state[3] == input.opened
     and state[4] ~= input.segment and last_id(stream) == input.last
+    and redis.call('XLEN', stream) == tonumber(input.entries)
 end
 
 local function complete(output, stream)
@@ -60,7 +61,7 @@ for i, output in ipairs(change.outputs) do
   redis.call('PERSIST', temporary)
   redis.call('RENAME', temporary, stream)
   if output.reason then
-    redis.call('HSET', meta, id .. ':kind', output.kind, id .. ':reason', output.reason)
+    redis.call('HSET', meta, id .. ':kind', output.kind, id .. ':reason', output.reason, id .. ':entries', output.entries)
     table.insert(lists.dropped, id)
   else
     redis.call('HSET', meta, id .. ':opened', output.opened)

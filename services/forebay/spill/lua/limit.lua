@@ -25,7 +25,7 @@ if kind == 'R' then
 elseif redis.call('XLEN', KEYS[2]) == 0 then
   redis.call('UNLINK', KEYS[2])
   unlist(kind, segment, redis.call('HGET', meta, kind))
-  forget(segment)
+  retire(segment)
   gone = true
 end
 return {'OK', gone and 1 or 0, bytes, unpack(dropped)}

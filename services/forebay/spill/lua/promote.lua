@@ -14,7 +14,7 @@ if kind == 'D' then
 end
 unlist(kind, segment, state[2])
 if redis.call('EXISTS', KEYS[3]) == 0 then
-  forget(segment)
+  retire(segment)
   return {'GONE'}
 end
 redis.call('RENAME', KEYS[3], KEYS[2])

@@ -4,8 +4,10 @@
 -- KEYS: meta, times, values
 -- ARGV: lease, then of each row: its time, its key, its value
 if lost(now()) then return {'LOST'} end
+local added = 0
 for i = 2, #ARGV, 3 do
-  redis.call('ZADD', KEYS[2], ARGV[i], ARGV[i + 1])
+  added = added + redis.call('ZADD', KEYS[2], ARGV[i], ARGV[i + 1])
   redis.call('HSET', KEYS[3], ARGV[i + 1], ARGV[i + 2])
 end
+redis.call('HINCRBY', meta, 'rows', added)
 return {'OK'}

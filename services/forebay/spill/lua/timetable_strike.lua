@@ -3,8 +3,10 @@
 -- KEYS: meta, times, values
 -- ARGV: lease, keys...
 if lost(now()) then return {'LOST'} end
+local removed = 0
 for i = 2, #ARGV do
-  redis.call('ZREM', KEYS[2], ARGV[i])
+  removed = removed + redis.call('ZREM', KEYS[2], ARGV[i])
   redis.call('HDEL', KEYS[3], ARGV[i])
 end
+redis.call('HINCRBY', meta, 'rows', 0 - removed)
 return {'OK'}

@@ -190,7 +190,7 @@ async def test_what_was_dropped_while_the_service_was_away_is_not_put_back(peer)
     peer.redis.compact(peer.uid, OLD)
     await peer.start()
     await peer.rest()
-    assert "iterate" not in peer.spool.commands
+    assert peer.feed.ledger.restored == 0
     assert peer.feed.ledger.expired == SIZE
     assert await peer.send_all() == REST
 

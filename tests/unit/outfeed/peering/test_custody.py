@@ -10,7 +10,8 @@ from forebay.outfeed.peering.custody import Inventory, SeqSet
 from forebay.outfeed.peering.ledger import Ledger
 from forebay.outfeed.peering.poison import GivingUp
 from forebay.outfeed.sending.feed import Outcome
-from forebay.spill import DeadLetter, Entry, Kind, LeaseLostError
+from forebay.outfeed.token import decode
+from forebay.spill import DeadLetter, Dropped, Entry, Kind, LeaseLostError
 from support.common.powerloss import PowerLossDisk
 from support.outfeed.onepeer import OnePeer
 from support.outfeed.recordingfeed import tokens
@@ -93,11 +94,11 @@ async def restarted(peer, *, crash=False):
     await peer.rest()
 
 
-async def test_after_a_stop_in_order_nothing_is_audited(peer):
+async def test_after_a_stop_in_order_the_audit_requeues_nothing(peer):
     await peer.offer(4)
     await peer.rest()
     await restarted(peer)
-    assert "iterate" not in peer.spool.commands
+    assert (peer.spilled(), peer.feed.ledger.restored) == ([0, 1, 2, 3], 0)
     assert peer.custodian.audited
     assert (peer.feed.ledger.queued, peer.feed.checkpoint) == (4, 3)
 
@@ -222,6 +223,48 @@ async def test_what_is_sent_while_the_audit_goes_on_is_counted_once():
         ledger = peer.feed.ledger
         assert min(ledger.queued, ledger.deferred, ledger.in_flight) >= 0, ledger
     await peer.close()
+
+
+async def restore_older_directory(peer):
+    """Leave a directory that owes articles 0 to 3, and a Redis that holds four later ones instead."""
+    await peer.offer(4)
+    await peer.rest()
+    await peer.stop()
+    older, peer.disk = peer.disk.after_power_loss(), peer.disk.after_power_loss()
+    await peer.start()
+    await peer.send_all()
+    peer.down()
+    await peer.offer(4)
+    await peer.rest()
+    await peer.stop()
+    peer.disk = older
+
+
+async def test_an_older_directory_gets_its_backlog_although_redis_has_as_many_entries(peer):
+    await restore_older_directory(peer)
+    await peer.start()
+    await peer.rest()
+    assert peer.spilled() == [0, 1, 2, 3]
+
+
+@pytest.mark.parametrize("compacted", [False, True])
+async def test_tokens_of_a_newer_redis_are_not_taken_for_articles_that_reuse_their_numbers(peer, compacted):
+    await restore_older_directory(peer)
+    stale = peer.spilled()
+    if compacted:
+        streams = peer.spool.streams
+        dropped = [entry.data for stream in streams.queues[Kind.BACKLOG] for entry in stream.entries]
+        streams.queues[Kind.BACKLOG].clear()
+        streams.castoffs.append(Dropped("limit-age", dropped, Kind.BACKLOG))
+    peer.redis.away = True
+    await peer.start()
+    assert await peer.offer(4) == stale
+    peer.come_back()
+    await peer.rest()
+    peer.feed.poll()
+    await peer.rest()
+    queued = [decode(entry.data) for _, entries in peer.spool.streams.seen() for entry in entries]
+    assert {token.seq: token.message_id for token in queued} == peer.message_ids
 
 
 # While it runs

@@ -220,7 +220,7 @@ class OwnershipMachine(RuleBasedStateMachine):
         waiting += [token.seq for token in backlog._put_off] + [buried.token.seq for buried in backlog._buried]
         memory = Counter([*waiting, *peer.in_flight])
         assert not [seq for seq, times in memory.items() if times > 1], memory
-        if peer.custodian.audited and peer.custodian._run_id == peer.redis.run_id:
+        if peer.custodian.audited and peer.custodian._history == (peer.redis.run_id, peer.spool.epoch):
             spilled = {*peer.spilled(), *peer.castoffs()}
             lost = [
                 seq

@@ -1,0 +1,51 @@
+"""Reporting of data that Redis lost: a warning, metrics and a degradation."""
+
+import time
+from collections.abc import Callable, Iterator
+
+import structlog
+from prometheus_client.metrics_core import CounterMetricFamily, Metric
+
+REPORT_SECONDS = 900.0
+"""How long a loss stays in the service's status."""
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+class Losses:
+    """The losses that one client has detected since it started."""
+
+    def __init__(self, now: Callable[[], float] = time.monotonic) -> None:
+        self.events = 0
+        self.entries = 0
+        """A lower bound: a rollback can hide missing entries behind those that it brings back."""
+        self._now = now
+        self._until = float("-inf")
+
+    def record(self, owner: str, entries: int) -> None:
+        """Count and log a loss in the keys of one owner."""
+        self.events += 1
+        self.entries += entries
+        self._until = self._now() + REPORT_SECONDS
+        log.warning("Redis lost data", owner=owner, missing_entries=entries)
+
+    @property
+    def problem(self) -> str:
+        """The message for a degradation; empty without a recent loss."""
+        if self._now() >= self._until:
+            return ""
+        return (
+            f"Redis lost data (at least {self.entries} entries since the service started): "
+            "check it for a flush, a restore or a failover"
+        )
+
+    def collect(self) -> Iterator[Metric]:
+        """Yield the counters."""
+        yield CounterMetricFamily(
+            "forebay_spill_losses", "Times that a spill queue was found to have lost data in Redis.", value=self.events
+        )
+        yield CounterMetricFamily(
+            "forebay_spill_lost_entries",
+            "Entries found missing in Redis, including those that the service then recovered.",
+            value=self.entries,
+        )
