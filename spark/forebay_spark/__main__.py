@@ -10,11 +10,11 @@ import sys
 import time
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
 from forebay.extras import install_hint
 from forebay.runtime import ForebayError
+from forebay_spark.arguments import local_path
 from forebay_spark.errors import OptionError
 from forebay_spark.figures import Figures, line, publish
 from forebay_spark.session import spark_session
@@ -63,7 +63,7 @@ def parser_of(names: Iterable[str]) -> argparse.ArgumentParser:
         command.add_argument(
             "--cores", type=int, metavar="NUMBER", help="cores of a local run (default: all there are)"
         )
-        command.add_argument("--figures", type=Path, metavar="FILE", help="write the line of figures there too")
+        command.add_argument("--figures", type=local_path, metavar="FILE", help="write the line of figures there too")
     return parser
 
 

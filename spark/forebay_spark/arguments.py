@@ -1,9 +1,19 @@
-"""Types of arguments: durations and sizes, written as in resources."""
+"""Types of arguments: local paths, and durations and sizes as in resources."""
 
 from argparse import ArgumentTypeError
 from datetime import timedelta
+from pathlib import Path
 
 from forebay.api.quantities import parse_duration, parse_size
+from forebay_spark.localpaths import parse_local_path
+
+
+def local_path(text: str) -> Path:
+    """A path that is not a URI. Raises `ArgumentTypeError`."""
+    try:
+        return parse_local_path(text)
+    except ValueError as error:
+        raise ArgumentTypeError(str(error)) from None
 
 
 def duration(text: str) -> timedelta:

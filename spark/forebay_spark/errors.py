@@ -5,10 +5,13 @@ JobError                  a job cannot be run as asked
 ├── AbortedError          what was to be replaced has changed meanwhile
 ├── JavaMissingError      there is no Java to run Spark on
 ├── SparkFailedError      Spark could not do what it was told
+├── UnsharedPathError     the driver and the executors see different files
 └── OptionError           an argument, or an option of a data source, cannot be used
 """
 
 from forebay.runtime import ForebayError
+
+SHARING_REMEDY = "mount the same volume at the same path on the driver and on every executor"
 
 
 class JobError(ForebayError):
@@ -29,6 +32,13 @@ class JavaMissingError(JobError):
 
 class SparkFailedError(JobError):
     """Spark could not do what it was told; the message has the cause, Spark's log the rest."""
+
+
+class UnsharedPathError(JobError):
+    """The driver and the executors see different files at the same path."""
+
+    def __str__(self) -> str:
+        return f"{super().__str__()}: {SHARING_REMEDY}"
 
 
 class OptionError(JobError, ValueError):

@@ -15,6 +15,7 @@ from pyspark.sql import SparkSession
 from forebay.msgstore.errors import SnapshotError
 from forebay.runtime.collection import collection_paused
 from forebay_spark.datafolder import DataFolder
+from forebay_spark.driverview import DriverView
 from forebay_spark.errors import JobError, OptionError
 from forebay_spark.findings import Findings
 from forebay_spark.messagejudge import Judge
@@ -68,6 +69,7 @@ class Inspection:
         self._context = spark.sparkContext
         self._folder = folder
         self._sizes = folder.sizes()
+        self._view = DriverView.of(folder.path)
         self._parts = self._context.defaultParallelism * PARTS
         self._buckets = max(self._parts, sum(self._sizes.values()) // BUCKET)
         self._kept: list[Shares] = []
@@ -144,7 +146,8 @@ class Inspection:
     def _shares(self, work: list[Work]) -> tuple[Shares, Accumulator[int]]:
         """What tasks will find, and how many of them are done."""
         done = self._context.accumulator(0)
-        return self._context.parallelize(work, len(work) or 1).flatMap(partial(_do, self._buckets, done)), done
+        task = partial(_do, self._view, self._buckets, done)
+        return self._context.parallelize(work, len(work) or 1).flatMap(task), done
 
     def _judged(self, judge: Judge, shares: Shares) -> Findings:
         return reduce(
@@ -152,7 +155,8 @@ class Inspection:
         )
 
 
-def _do(buckets: int, done: Accumulator[int], work: Work) -> Iterator[tuple[int, Packed | Findings]]:
+def _do(view: DriverView, buckets: int, done: Accumulator[int], work: Work) -> Iterator[tuple[int, Packed | Findings]]:
+    view.check()
     yield from work.do(buckets)
     done.add(1)
 

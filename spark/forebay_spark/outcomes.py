@@ -12,6 +12,8 @@ from pathlib import Path
 from pyspark.sql import Column, DataFrame, SparkSession
 from pyspark.sql import functions as sf
 
+from forebay_spark.localpaths import spark_pattern
+
 WHOLE = "*.jsonl"
 """Names of files that the service is done with; the one it writes ends otherwise."""
 DAY_MS = 86_400_000
@@ -54,9 +56,12 @@ BACKLOGS = Table("backlogs", ("time timestamp", "queued long", "deferred long", 
 def read_lines(session: SparkSession, folder: Path) -> DataFrame:
     """The lines of all whole files of a folder, parsed, each with the name of its file.
 
-    Files that their service deletes meanwhile are passed over.
+    Files that their service deletes meanwhile are skipped, and so are files that an executor cannot see:
+    compare the result with the files before deleting any.
     """
-    text = session.read.option("ignoreMissingFiles", "true").text(str(folder), pathGlobFilter=WHOLE)
+    text = session.read.option("ignoreMissingFiles", "true").text(
+        spark_pattern(folder), lineSep="\n", pathGlobFilter=WHOLE
+    )
     return text.select(sf.from_json("value", _LINE).alias("line"), sf.col("_metadata.file_name").alias("file"))
 
 

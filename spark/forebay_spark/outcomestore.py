@@ -14,9 +14,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pyarrow.parquet import read_metadata  # type: ignore[import-untyped]
-from pyspark.sql import DataFrame, SparkSession
+from pyspark.sql import DataFrame, Observation, SparkSession
+from pyspark.sql import functions as sf
 
-from forebay_spark.errors import BusyError
+from forebay_spark.errors import BusyError, UnsharedPathError
+from forebay_spark.localpaths import spark_path, spark_pattern
 from forebay_spark.outcomes import Table, tidied
 
 FILE = "rows.parquet"
@@ -65,7 +67,7 @@ class OutcomeStore:
         folder = self._folder / table.name
         if not folder.exists():
             return session.createDataFrame([], table.schema)
-        return session.read.schema(table.schema).parquet(str(folder))
+        return session.read.schema(table.schema).parquet(spark_pattern(folder))
 
     def merge(self, session: SparkSession, table: Table, rows: DataFrame) -> Merge:
         """Stage rows, gathered as by `tidied`, together with those that are kept for the same days and peers."""
@@ -99,14 +101,23 @@ class OutcomeStore:
 
 
 def _write(rows: DataFrame, folder: Path) -> dict[Path, Path]:
-    """Write rows that are gathered by day and peer; the file of each, by the partition's folder."""
-    rows.write.option("maxRecordsPerFile", 0).partitionBy("day", "peer").parquet(str(folder))
-    return {file.parent.relative_to(folder): file for file in folder.glob("day=*/peer=*/*.parquet")}
+    """Write rows that are gathered by day and peer; the file of each, by the partition's folder.
+
+    Raises `UnsharedPathError` unless the driver finds every row: Spark reports success when executors write elsewhere.
+    """
+    written = Observation()
+    rows = rows.observe(written, sf.count("*").alias("rows"))
+    rows.write.option("maxRecordsPerFile", 0).partitionBy("day", "peer").parquet(spark_path(folder))
+    files = {file.parent.relative_to(folder): file for file in folder.glob("day=*/peer=*/*.parquet")}
+    found, expected = _count(list(files.values())), written.get["rows"]
+    if found != expected:
+        raise UnsharedPathError(f"the executors wrote {expected} rows to {folder}, but the driver finds {found}")
+    return files
 
 
 def _read(session: SparkSession, table: Table, folder: Path, files: Sequence[Path]) -> DataFrame:
-    paths = [str(file) for file in files]
-    return session.read.schema(table.schema).option("basePath", str(folder)).parquet(*paths)
+    paths = [spark_pattern(file) for file in files]
+    return session.read.schema(table.schema).option("basePath", spark_path(folder)).parquet(*paths)
 
 
 def _count(files: Sequence[Path]) -> int:

@@ -19,6 +19,11 @@ COMMON: Settings = {
     "spark.sql.execution.arrow.pyspark.enabled": "true",
     "spark.python.daemon.module": "forebay_spark.daemon",
     "spark.sql.session.timeZone": "UTC",
+    # List files on the driver: an executor reports a directory that it cannot see as empty.
+    "spark.sql.sources.parallelPartitionDiscovery.threshold": 2**31 - 1,
+    # A cluster's defaults must not turn unreadable files into missing rows.
+    "spark.sql.files.ignoreMissingFiles": "false",
+    "spark.sql.files.ignoreCorruptFiles": "false",
 }
 LOCAL: Settings = {
     # Nobody else is to reach what has no password.

@@ -1,11 +1,13 @@
 """Compact an outcome log: its files become Parquet by day and peer, sorted, without repeats.
 
-The files that the service has closed are read, and removed when all they hold is in place. A run that is killed leaves
-every outcome in the files, in the Parquet or in both; the next one makes it one again.
+The files that the service has closed are read, and removed once the driver has verified that every line was read and
+every row is in place. A killed run leaves each outcome in the files, in the Parquet or in both; the next run
+deduplicates them.
 """
 
 import argparse
-from collections.abc import Collection, Sequence
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
@@ -13,7 +15,8 @@ from urllib.parse import unquote, urlsplit
 from pyspark import StorageLevel
 from pyspark.sql import DataFrame, SparkSession
 
-from forebay_spark.errors import OptionError
+from forebay_spark.arguments import local_path
+from forebay_spark.errors import OptionError, UnsharedPathError
 from forebay_spark.figures import Figures
 from forebay_spark.outcomes import BACKLOGS, OUTCOMES, is_damaged, read_lines, rows_of
 from forebay_spark.outcomestore import OutcomeStore
@@ -24,14 +27,14 @@ DAMAGED = ".damaged"
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     """Add the arguments."""
-    parser.add_argument("--outcomes", type=Path, required=True, metavar="DIR", help="folder of the outcome log")
+    parser.add_argument("--outcomes", type=local_path, required=True, metavar="DIR", help="folder of the outcome log")
     parser.add_argument(
-        "--to", type=Path, required=True, metavar="DIR", help="folder of the Parquet; made when missing"
+        "--to", type=local_path, required=True, metavar="DIR", help="folder of the Parquet; made when missing"
     )
 
 
 def run(options: argparse.Namespace, spark: SparkSession) -> Figures:
-    """Compact. Raises `OptionError`, `BusyError` and `OSError`."""
+    """Compact. Raises `OptionError`, `BusyError`, `UnsharedPathError` and `OSError`."""
     if not options.outcomes.is_dir():
         raise OptionError(
             f"--outcomes {options.outcomes} is no folder: name the folder `outcomes` of an outfeed's data"
@@ -52,8 +55,9 @@ def run(options: argparse.Namespace, spark: SparkSession) -> Figures:
 def _compact(
     spark: SparkSession, store: OutcomeStore, lines: DataFrame, inputs: Sequence[Path], octets: int
 ) -> Figures:
-    entries = lines.count()
-    damaged = {row["file"]: row["count"] for row in lines.filter(is_damaged()).groupBy("file").count().collect()}
+    read, damaged = _line_counts(lines)
+    _check_read(inputs, read)
+    entries = read.total()
     merges = [store.merge(spark, table, rows_of(table, lines)) for table in (OUTCOMES, BACKLOGS)]
     for merge in merges:
         store.put(merge)
@@ -72,6 +76,25 @@ def _compact(
         },
         [f"{name} has damaged lines and is kept as {name}{DAMAGED}" for name in sorted(damaged)],
     )
+
+
+def _line_counts(lines: DataFrame) -> tuple[Counter[str], Counter[str]]:
+    """Count all lines, and the damaged ones, by file name."""
+    read, damaged = Counter[str](), Counter[str]()
+    for name, invalid, count in lines.groupBy("file", is_damaged()).count().collect():
+        read[unquote(name)] += count
+        if invalid:
+            damaged[unquote(name)] += count
+    return read, damaged
+
+
+def _check_read(inputs: Sequence[Path], read: Mapping[str, int]) -> None:
+    """Raise `UnsharedPathError` unless the executors read every line of the files that still exist."""
+    for file in inputs:
+        with suppress(FileNotFoundError), file.open("rb") as opened:
+            found, expected = read.get(file.name, 0), sum(1 for _ in opened)
+            if found != expected:
+                raise UnsharedPathError(f"the executors read {found} of the {expected} lines of {file}")
 
 
 def _remove(inputs: Sequence[Path], damaged: Collection[str]) -> None:

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from pyspark.sql import SparkSession
 
+from forebay_spark.arguments import local_path
 from forebay_spark.errors import OptionError
 from forebay_spark.figures import Figures
 from forebay_spark.outcomes import BACKLOGS, OUTCOMES
@@ -19,10 +20,10 @@ from forebay_spark.report.summary import last_days, summarise
 def arguments(parser: argparse.ArgumentParser) -> None:
     """Add the arguments."""
     parser.add_argument(
-        "--outcomes", type=Path, required=True, metavar="DIR", help="folder that compact-outcomes fills"
+        "--outcomes", type=local_path, required=True, metavar="DIR", help="folder that compact-outcomes fills"
     )
     parser.add_argument(
-        "--to", type=Path, required=True, metavar="FILE", help="where the page goes, replaced when there"
+        "--to", type=local_path, required=True, metavar="FILE", help="where the page goes, replaced when there"
     )
     parser.add_argument("--days", type=int, default=7, help="days told of, up to the newest there is (default: 7)")
 

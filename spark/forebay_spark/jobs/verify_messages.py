@@ -6,11 +6,11 @@ store keeps messages that nobody needs can be told after a clean stop alone.
 
 import argparse
 import sys
-from pathlib import Path
 
 from pyspark.sql import SparkSession
 
 from forebay.msgstore import MessageStoreError
+from forebay_spark.arguments import local_path
 from forebay_spark.datafolder import DataFolder
 from forebay_spark.errors import JobError
 from forebay_spark.figures import Figure, Figures
@@ -20,7 +20,9 @@ from forebay_spark.verdict import Verdict
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     """Add the arguments of the job."""
-    parser.add_argument("--data", type=Path, required=True, metavar="DIR", help="data folder of a service, or its copy")
+    parser.add_argument(
+        "--data", type=local_path, required=True, metavar="DIR", help="data folder of a service, or its copy"
+    )
 
 
 def run(options: argparse.Namespace, spark: SparkSession) -> Figures:

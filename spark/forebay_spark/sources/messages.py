@@ -7,7 +7,6 @@ The option `table` is one of `TABLES`, and `parts` says into how many partitions
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any, Protocol
 
 import pyarrow as pa  # type: ignore[import-untyped]
@@ -15,7 +14,9 @@ from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
 from pyspark.sql.types import StructType
 
 from forebay_spark.datafolder import DataFolder
+from forebay_spark.driverview import DriverView
 from forebay_spark.errors import OptionError
+from forebay_spark.localpaths import parse_local_path
 from forebay_spark.sources.facts import Facts
 from forebay_spark.sources.messagefiles import MessageFiles
 from forebay_spark.sources.messagequeues import QueueEntries
@@ -62,8 +63,8 @@ class MessagesSource(DataSource):
 
     def reader(self, schema: StructType) -> DataSourceReader:
         """Raises `OptionError`."""
-        folder = DataFolder(Path(self._option("path")))
-        return MessagesReader(self._table()(folder), int(self.options.get("parts", "1")))
+        folder = DataFolder(parse_local_path(self._option("path")).absolute())
+        return MessagesReader(self._table()(folder), int(self.options.get("parts", "1")), DriverView.of(folder.path))
 
     def _table(self) -> type[MessageFiles | MessageSnapshot | FeedReferences | QueueEntries]:
         name = self.options.get("table", RECORDS)
@@ -87,7 +88,8 @@ class Part(InputPartition):
 class MessagesReader(DataSourceReader):
     """Reads one table."""
 
-    def __init__(self, table: Table, count: int) -> None:
+    def __init__(self, table: Table, count: int, view: DriverView | None = None) -> None:
+        self._view = view
         self._table = table
         self._count = count
 
@@ -97,5 +99,7 @@ class MessagesReader(DataSourceReader):
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
         """The rows of a part; of a table without parts Spark asks for one of its own making."""
+        if self._view:
+            self._view.check()
         if isinstance(partition, Part):
             yield from self._table.read(partition.content)

@@ -11,7 +11,8 @@ from pyarrow.parquet import read_table
 from forebay.msgstore.disk import RealDisk
 from forebay.outfeed.log.outcomefiles import OutcomeFiles, OutcomeLogSettings
 from forebay.runtime.clock import SystemClock
-from forebay_spark.errors import BusyError, OptionError
+from forebay_spark import outcomestore
+from forebay_spark.errors import BusyError, OptionError, UnsharedPathError
 from forebay_spark.jobs import compact_outcomes
 from forebay_spark.outcomes import OUTCOMES, read_lines, rows_of
 from forebay_spark.outcomestore import OutcomeStore
@@ -225,3 +226,36 @@ def test_log_must_be_a_folder(compact, log):
     log.rmdir()
     with pytest.raises(OptionError, match="--outcomes"):
         compact()
+
+
+def test_input_that_the_executors_cannot_see_is_kept(compact, log, kept, monkeypatch):
+    files = [write(log, f"{number}.jsonl", outcome(number)) for number in (1, 2)]
+
+    def read_with_fake_missing_mount(spark, folder):
+        lines = read_lines(spark, folder)
+        return lines.filter("file != '2.jsonl'")
+
+    monkeypatch.setattr(compact_outcomes, "read_lines", read_with_fake_missing_mount)
+    with pytest.raises(UnsharedPathError, match=r"read 0 of the 1 lines of .*2\.jsonl"):
+        compact()
+    assert (sorted(log.iterdir()), all_ids(kept)) == (files, [])
+
+
+def test_input_is_kept_when_the_executors_write_to_another_disk(compact, log, tmp_path, monkeypatch):
+    file = write(log, "1.jsonl", outcome(1))
+    monkeypatch.setattr(outcomestore, "spark_path", lambda path: f"{tmp_path}/fake-executor-disk{path}")
+    with pytest.raises(UnsharedPathError, match=r"wrote 1 rows .* finds 0"):
+        compact()
+    assert file.exists()
+
+
+def test_paths_are_literal_and_local_whatever_the_default_file_system(spark, tmp_path):
+    log, kept = tmp_path / "log [1]", tmp_path / "kept {a} 100%"
+    bystander = write(tmp_path / "log 1", "1.jsonl", outcome(9))
+    session = spark.newSession()
+    session.conf.set("fs.defaultFS", "unknown:///")
+    for number in (1, 2):
+        write(log, "a b%20.jsonl", outcome(number))
+        compact_outcomes.run(argparse.Namespace(outcomes=log, to=kept), session)
+    assert OutcomeStore(kept).read(session, OUTCOMES).count() == 2
+    assert (list(log.iterdir()), bystander.exists()) == ([], True)

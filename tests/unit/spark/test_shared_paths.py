@@ -1,0 +1,49 @@
+"""Jobs refuse URIs, and readers refuse a directory that is not the driver's."""
+
+import shutil
+
+import pytest
+
+from forebay_spark.__main__ import MISUSED, main
+from forebay_spark.errors import OptionError, UnsharedPathError
+from forebay_spark.sources.messages import MessagesSource
+from support.spark.datafolders import message_files, opened
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "compact-outcomes --outcomes log --to s3a://bucket/lake",
+        "compact-outcomes --to lake --outcomes hdfs:/log",
+        "feed-report --outcomes lake --to file:///report.html",
+        "feed-report --to report.html --outcomes gs://bucket",
+        "verify-messages --data s3a://bucket",
+        "verify-messages --data data --figures s3a://bucket/figures",
+    ],
+)
+def test_a_uri_is_refused_before_spark_starts(command, capsys):
+    with pytest.raises(SystemExit) as raised:
+        main(command.split())
+    *_, option, uri = command.split()
+    assert raised.value.code == MISUSED
+    assert f"{option}: {uri.partition(':')[0]}:// URIs are not supported" in capsys.readouterr().err
+
+
+def test_the_data_source_refuses_a_uri():
+    with pytest.raises(OptionError, match="URIs are not supported"):
+        MessagesSource({"path": "s3a://bucket"}).reader(None)
+
+
+@pytest.mark.parametrize("table", ["records", "references"])
+async def test_a_task_accepts_an_equal_copy_but_not_a_different_or_missing_one(tmp_path, table):
+    path = tmp_path / "data"
+    async with opened(path) as data:
+        await data.accept(0, 3)
+    reader = MessagesSource({"path": str(path), "table": table}).reader(None)
+    [part] = reader.partitions()
+    shutil.copytree(path.rename(tmp_path / "driver"), path)
+    assert sum(map(len, reader.read(part))) == 3
+    for lose in (message_files(path)[0].unlink, lambda: shutil.rmtree(path)):
+        lose()
+        with pytest.raises(UnsharedPathError, match="mount the same volume"):
+            list(reader.read(part))
