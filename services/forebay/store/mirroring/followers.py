@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import NamedTuple, Protocol
 
@@ -55,6 +56,7 @@ class Followers:
         self._lease = lease
         self._clock = clock
         self._step = 0
+        self._catalog = b""
         self._links: dict[str, Link] = {}
         self._awaited: dict[str, Link] = {}
         """Links whose mirrors are in the set, or about to be."""
@@ -103,14 +105,32 @@ class Followers:
             self._step += 1
             for link in self._links.values():
                 link.send(steps.requests(self._step, shipment.contents, shipment.told))
+        await self._await_members()
+        if not self._lease.held:
+            raise DeposedError(f"{self._name} is no longer sure to be primary: nothing is confirmed any more")
+
+    async def replicate_catalog(self, content: bytes) -> None:
+        """Send the catalog to all mirrors, present and future, and return when every member has it."""
+        self._catalog = content
+        for link in self._links.values():
+            self._send_catalog(link)
+        # A deposed primary ends by its lease, and `ship` confirms nothing meanwhile.
+        with suppress(DeposedError):
+            await self._await_members()
+
+    def _send_catalog(self, link: Link) -> None:
+        if self._catalog:
+            self._step += 1
+            link.send([pb.FollowRequest(catalog=self._catalog, step=self._step)])
+
+    async def _await_members(self) -> None:
+        """Wait until each member has all that was sent to it, or is expelled."""
         for link, step in [(link, link.sent) for link in self._awaited.values()]:
             try:
                 await link.until(step)
                 await link.room()
             except LinkError as error:
                 await self._expel(link, str(error))
-        if not self._lease.held:
-            raise DeposedError(f"{self._name} is no longer sure to be primary: nothing is confirmed any more")
 
     async def follow(self, link: Link) -> None:
         """Have a mirror follow, from nothing, until it is gone. Its stream has begun, and it is in no set.
@@ -120,6 +140,7 @@ class Followers:
         self._links[link.name] = link
         work = asyncio.ensure_future(link.run())
         try:
+            self._send_catalog(link)
             await self._copy(link)
             await self._join(link)
             await work

@@ -308,7 +308,11 @@ class QueueProcess:
         """How it is."""
         spec = self.spec
         status = pb.QueueStatus(
-            name=spec.name, uid=spec.uid, state=self.state, reason=self.reason, durable=spec.durable
+            name=spec.name,
+            uid=spec.resource_uid or spec.uid,
+            state=self.state,
+            reason=self.reason,
+            durable=spec.durable,
         )
         status.counters.CopyFrom(self.counters.shown())
         if live := self.live:

@@ -13,6 +13,8 @@ class QueueSpec:
     name: str
     uid: str
     """Identity, which a namesake does not share."""
+    resource_uid: str = ""
+    """UID of the StoreQueue, if it differs from `uid`, which names the data."""
     durable: bool = True
     bindings: tuple[str, ...] = ()
     """Patterns of addresses: `*` for one word, `#` for any number."""

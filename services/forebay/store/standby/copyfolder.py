@@ -4,11 +4,13 @@ import shutil
 from pathlib import Path
 
 from forebay.api.v1alpha1 import IndexPlace
+from forebay.msgstore import RealDisk, replace
 from forebay.runtime.clock import Clock
 from forebay.store.backing.queuefolder import DATA, in_thread
 from forebay.store.mirroring.replica import Replica
 from forebay.store.queueing.storage import Storage
 
+CATALOG = "catalog.json"
 UNFINISHED = "copying"
 """Name of the file that says that the folder has not everything: no store may be started on it."""
 
@@ -37,6 +39,10 @@ class CopyFolder:
         self._replica = Replica(self._storage.disk, self._storage.persistent, sync=sync)
         return self._replica
 
+    async def write_catalog(self, content: bytes) -> None:
+        """Store the primary's catalog durably."""
+        await in_thread(lambda: replace(RealDisk(self._folder), CATALOG, content))
+
     def finish(self) -> None:
         """Everything is there."""
         self._unfinished.unlink(missing_ok=True)
@@ -53,5 +59,6 @@ class CopyFolder:
     def _empty(self) -> None:
         self._folder.mkdir(parents=True, exist_ok=True)
         self._unfinished.touch()
+        (self._folder / CATALOG).unlink(missing_ok=True)
         if (self._folder / DATA).exists():
             shutil.rmtree(self._folder / DATA)

@@ -84,6 +84,8 @@ class MirrorServicer(MirrorServiceServicer):
         replica = await self._folder.begin(sync=not begin.relaxed)
         log.info("following", primary=begin.primary, epoch=begin.epoch)
         async for request in requests:
+            if request.catalog:
+                await self._folder.write_catalog(request.catalog)
             if await replica.apply(request):
                 if request.complete:
                     self._folder.finish()

@@ -249,6 +249,15 @@ async def test_only_a_mirror_that_missed_a_detached_queue_is_copied_again(follow
     assert "removed" not in early.changes
 
 
+async def test_a_mirror_gets_the_catalog_when_it_joins_and_when_it_changes(followers, follow, record):
+    await followers.replicate_catalog(b"first")
+    mirror = Mirror()
+    follow("main-1", mirror)
+    await joined(record, "main-1")
+    await followers.replicate_catalog(b"second")
+    assert [request.catalog for request in mirror.requests if request.catalog] == [b"first", b"second"]
+
+
 async def test_an_empty_queue_is_copied_too(followers, follow, record, queue):
     followers.collect([])
     mirror = Mirror()

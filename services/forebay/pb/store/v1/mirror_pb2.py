@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1d\x66orebay/store/v1/mirror.proto\x12\x10\x66orebay.store.v1\"\xc0\x01\n\rFollowRequest\x12,\n\x05\x62\x65gin\x18\x01 \x01(\x0b\x32\x1d.forebay.store.v1.FollowBegin\x12\x31\n\x08\x63ontents\x18\x02 \x03(\x0b\x32\x1f.forebay.store.v1.MirrorContent\x12.\n\x07\x63hanges\x18\x03 \x03(\x0b\x32\x1d.forebay.store.v1.QueueChange\x12\x0c\n\x04step\x18\x04 \x01(\x04\x12\x10\n\x08\x63omplete\x18\x05 \x01(\x08\">\n\x0b\x46ollowBegin\x12\r\n\x05\x65poch\x18\x01 \x01(\x04\x12\x0f\n\x07primary\x18\x02 \x01(\t\x12\x0f\n\x07relaxed\x18\x03 \x01(\x08\"\x1e\n\x0e\x46ollowResponse\x12\x0c\n\x04step\x18\x01 \x01(\x04\")\n\rMirrorContent\x12\n\n\x02id\x18\x01 \x01(\x0c\x12\x0c\n\x04\x64\x61ta\x18\x02 \x01(\x0c\"\xf5\x02\n\x0bQueueChange\x12\x0b\n\x03uid\x18\x01 \x01(\t\x12\r\n\x05level\x18\x02 \x01(\r\x12\x34\n\tpublished\x18\x03 \x01(\x0b\x32\x1f.forebay.store.v1.MirrorEntriesH\x00\x12<\n\x0c\x61\x63knowledged\x18\x04 \x01(\x0b\x32$.forebay.store.v1.MirrorAcknowledgedH\x00\x12\x36\n\tdelivered\x18\x05 \x01(\x0b\x32!.forebay.store.v1.MirrorDeliveredH\x00\x12.\n\x06marked\x18\x06 \x01(\x0b\x32\x1c.forebay.store.v1.MirrorMarkH\x00\x12\x32\n\x07removed\x18\x07 \x01(\x0b\x32\x1f.forebay.store.v1.MirrorRemovedH\x00\x12\x30\n\x06opened\x18\x08 \x01(\x0b\x32\x1e.forebay.store.v1.MirrorOpenedH\x00\x42\x08\n\x06\x63hange\"\x1c\n\x0cMirrorOpened\x12\x0c\n\x04next\x18\x01 \x03(\x04\"p\n\rMirrorEntries\x12\r\n\x05\x66irst\x18\x01 \x01(\x04\x12\x0b\n\x03ids\x18\x02 \x01(\x0c\x12\r\n\x05sizes\x18\x03 \x03(\r\x12\x10\n\x08\x65xpiries\x18\x04 \x03(\x04\x12\x0e\n\x06\x62odies\x18\x05 \x03(\x0c\x12\x12\n\ndeliveries\x18\x06 \x03(\r\"B\n\x12MirrorAcknowledged\x12\r\n\x05\x66irst\x18\x01 \x01(\x04\x12\r\n\x05\x63ount\x18\x02 \x01(\x04\x12\x0e\n\x06stored\x18\x03 \x01(\x0c\"C\n\x0fMirrorDelivered\x12\r\n\x05\x66irst\x18\x01 \x01(\x04\x12\r\n\x05\x63ount\x18\x02 \x01(\x04\x12\x12\n\ndeliveries\x18\x03 \x01(\r\")\n\nMirrorMark\x12\x0c\n\x04name\x18\x01 \x01(\x0c\x12\r\n\x05value\x18\x02 \x01(\x04\"\x0f\n\rMirrorRemoved2`\n\rMirrorService\x12O\n\x06\x46ollow\x12\x1f.forebay.store.v1.FollowRequest\x1a .forebay.store.v1.FollowResponse(\x01\x30\x01\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1d\x66orebay/store/v1/mirror.proto\x12\x10\x66orebay.store.v1\"\xd1\x01\n\rFollowRequest\x12,\n\x05\x62\x65gin\x18\x01 \x01(\x0b\x32\x1d.forebay.store.v1.FollowBegin\x12\x31\n\x08\x63ontents\x18\x02 \x03(\x0b\x32\x1f.forebay.store.v1.MirrorContent\x12.\n\x07\x63hanges\x18\x03 \x03(\x0b\x32\x1d.forebay.store.v1.QueueChange\x12\x0c\n\x04step\x18\x04 \x01(\x04\x12\x10\n\x08\x63omplete\x18\x05 \x01(\x08\x12\x0f\n\x07\x63\x61talog\x18\x06 \x01(\x0c\">\n\x0b\x46ollowBegin\x12\r\n\x05\x65poch\x18\x01 \x01(\x04\x12\x0f\n\x07primary\x18\x02 \x01(\t\x12\x0f\n\x07relaxed\x18\x03 \x01(\x08\"\x1e\n\x0e\x46ollowResponse\x12\x0c\n\x04step\x18\x01 \x01(\x04\")\n\rMirrorContent\x12\n\n\x02id\x18\x01 \x01(\x0c\x12\x0c\n\x04\x64\x61ta\x18\x02 \x01(\x0c\"\xf5\x02\n\x0bQueueChange\x12\x0b\n\x03uid\x18\x01 \x01(\t\x12\r\n\x05level\x18\x02 \x01(\r\x12\x34\n\tpublished\x18\x03 \x01(\x0b\x32\x1f.forebay.store.v1.MirrorEntriesH\x00\x12<\n\x0c\x61\x63knowledged\x18\x04 \x01(\x0b\x32$.forebay.store.v1.MirrorAcknowledgedH\x00\x12\x36\n\tdelivered\x18\x05 \x01(\x0b\x32!.forebay.store.v1.MirrorDeliveredH\x00\x12.\n\x06marked\x18\x06 \x01(\x0b\x32\x1c.forebay.store.v1.MirrorMarkH\x00\x12\x32\n\x07removed\x18\x07 \x01(\x0b\x32\x1f.forebay.store.v1.MirrorRemovedH\x00\x12\x30\n\x06opened\x18\x08 \x01(\x0b\x32\x1e.forebay.store.v1.MirrorOpenedH\x00\x42\x08\n\x06\x63hange\"\x1c\n\x0cMirrorOpened\x12\x0c\n\x04next\x18\x01 \x03(\x04\"p\n\rMirrorEntries\x12\r\n\x05\x66irst\x18\x01 \x01(\x04\x12\x0b\n\x03ids\x18\x02 \x01(\x0c\x12\r\n\x05sizes\x18\x03 \x03(\r\x12\x10\n\x08\x65xpiries\x18\x04 \x03(\x04\x12\x0e\n\x06\x62odies\x18\x05 \x03(\x0c\x12\x12\n\ndeliveries\x18\x06 \x03(\r\"B\n\x12MirrorAcknowledged\x12\r\n\x05\x66irst\x18\x01 \x01(\x04\x12\r\n\x05\x63ount\x18\x02 \x01(\x04\x12\x0e\n\x06stored\x18\x03 \x01(\x0c\"C\n\x0fMirrorDelivered\x12\r\n\x05\x66irst\x18\x01 \x01(\x04\x12\r\n\x05\x63ount\x18\x02 \x01(\x04\x12\x12\n\ndeliveries\x18\x03 \x01(\r\")\n\nMirrorMark\x12\x0c\n\x04name\x18\x01 \x01(\x0c\x12\r\n\x05value\x18\x02 \x01(\x04\"\x0f\n\rMirrorRemoved2`\n\rMirrorService\x12O\n\x06\x46ollow\x12\x1f.forebay.store.v1.FollowRequest\x1a .forebay.store.v1.FollowResponse(\x01\x30\x01\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -32,27 +32,27 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'forebay.pb.store.v1.mirror_
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
   _globals['_FOLLOWREQUEST']._serialized_start=52
-  _globals['_FOLLOWREQUEST']._serialized_end=244
-  _globals['_FOLLOWBEGIN']._serialized_start=246
-  _globals['_FOLLOWBEGIN']._serialized_end=308
-  _globals['_FOLLOWRESPONSE']._serialized_start=310
-  _globals['_FOLLOWRESPONSE']._serialized_end=340
-  _globals['_MIRRORCONTENT']._serialized_start=342
-  _globals['_MIRRORCONTENT']._serialized_end=383
-  _globals['_QUEUECHANGE']._serialized_start=386
-  _globals['_QUEUECHANGE']._serialized_end=759
-  _globals['_MIRROROPENED']._serialized_start=761
-  _globals['_MIRROROPENED']._serialized_end=789
-  _globals['_MIRRORENTRIES']._serialized_start=791
-  _globals['_MIRRORENTRIES']._serialized_end=903
-  _globals['_MIRRORACKNOWLEDGED']._serialized_start=905
-  _globals['_MIRRORACKNOWLEDGED']._serialized_end=971
-  _globals['_MIRRORDELIVERED']._serialized_start=973
-  _globals['_MIRRORDELIVERED']._serialized_end=1040
-  _globals['_MIRRORMARK']._serialized_start=1042
-  _globals['_MIRRORMARK']._serialized_end=1083
-  _globals['_MIRRORREMOVED']._serialized_start=1085
-  _globals['_MIRRORREMOVED']._serialized_end=1100
-  _globals['_MIRRORSERVICE']._serialized_start=1102
-  _globals['_MIRRORSERVICE']._serialized_end=1198
+  _globals['_FOLLOWREQUEST']._serialized_end=261
+  _globals['_FOLLOWBEGIN']._serialized_start=263
+  _globals['_FOLLOWBEGIN']._serialized_end=325
+  _globals['_FOLLOWRESPONSE']._serialized_start=327
+  _globals['_FOLLOWRESPONSE']._serialized_end=357
+  _globals['_MIRRORCONTENT']._serialized_start=359
+  _globals['_MIRRORCONTENT']._serialized_end=400
+  _globals['_QUEUECHANGE']._serialized_start=403
+  _globals['_QUEUECHANGE']._serialized_end=776
+  _globals['_MIRROROPENED']._serialized_start=778
+  _globals['_MIRROROPENED']._serialized_end=806
+  _globals['_MIRRORENTRIES']._serialized_start=808
+  _globals['_MIRRORENTRIES']._serialized_end=920
+  _globals['_MIRRORACKNOWLEDGED']._serialized_start=922
+  _globals['_MIRRORACKNOWLEDGED']._serialized_end=988
+  _globals['_MIRRORDELIVERED']._serialized_start=990
+  _globals['_MIRRORDELIVERED']._serialized_end=1057
+  _globals['_MIRRORMARK']._serialized_start=1059
+  _globals['_MIRRORMARK']._serialized_end=1100
+  _globals['_MIRRORREMOVED']._serialized_start=1102
+  _globals['_MIRRORREMOVED']._serialized_end=1117
+  _globals['_MIRRORSERVICE']._serialized_start=1119
+  _globals['_MIRRORSERVICE']._serialized_end=1215
 # @@protoc_insertion_point(module_scope)
