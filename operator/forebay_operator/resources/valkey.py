@@ -1,6 +1,7 @@
 """The Valkey that is run for a managed Spill: one server that keeps all it has on its volume."""
 
 from forebay.api.v1alpha1 import ManagedSpill, Spill
+from forebay.runtime.aofrepair import STRICT_LOADING, with_repair
 from forebay_operator.body import Body
 from forebay_operator.resources.body import with_memory
 from forebay_operator.resources.names import VALKEY_PORT, SpillNames
@@ -80,9 +81,10 @@ def command(spill: Spill, managed: ManagedSpill) -> tuple[str, ...]:
         "save": "",
         "maxmemory": str(managed.memory),
         "maxmemory-policy": "noeviction",
+        **STRICT_LOADING,
     }
     texts = (text for option, value in options.items() for text in (f"--{option}", value))
-    return "valkey-server", f"{CONFIG}/{VALKEY_CONF}", *texts
+    return with_repair(("valkey-server", f"{CONFIG}/{VALKEY_CONF}", *texts), DATA)
 
 
 def resources(managed: ManagedSpill, wanted: Body) -> Body:

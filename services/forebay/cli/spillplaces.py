@@ -10,7 +10,7 @@ from forebay.api.uids import NAME, read_uids, title
 from forebay.api.v1alpha1 import Outfeed, Spill
 from forebay.cli.choices import fed_one, one_of
 from forebay.cli.errors import InputError
-from forebay.cli.valkey import LOCK
+from forebay.cli.valkey import LOCK, owns_sockets
 
 Arguments = Sequence[str]
 """Of a Spark job; valid as long as the context is entered."""
@@ -56,6 +56,6 @@ def embedded_url(folder: Path) -> str:
     """The URL of the embedded Valkey of a folder. Raises `InputError` when it does not run."""
     lock = folder / LOCK
     _, _, sockets = lock.read_text().strip().partition(" ") if lock.exists() else ("", "", "")
-    if not sockets:
+    if not sockets or owns_sockets(folder, sockets) is False:
         raise InputError(f"no Valkey runs in {folder}", "Start `forebay up`, or name another folder by --data.")
     return f"unix://{sockets}/valkey"

@@ -112,7 +112,7 @@ class Tenure:
             if isinstance(reply, list) and reply and reply[0] == b"LOST":
                 self.void()
                 raise LeaseLostError(
-                    f"{self.keys.prefix} has another holder, its lease ran out, or Redis lost data: load the spool again"
+                    f"{self.keys.prefix} has another holder, its lease expired or Redis lost data: load the spool again"
                 )
             if command[0] == "EVALSHA" and not isinstance(reply, ResponseError):
                 lease.writes += 1

@@ -1,11 +1,15 @@
 import os
+import shutil
 import signal
+from contextlib import nullcontext
 
 import pytest
 from redis.asyncio import Redis
+from structlog.testing import capture_logs
 
 from forebay.api.v1alpha1 import API_VERSION, Spill
-from forebay.cli.errors import ValkeyError
+from forebay.cli.errors import InputError, ValkeyError
+from forebay.cli.spillplaces import embedded_url
 from forebay.cli.valkey import Valkey, Valkeys
 from support.common.eventually import eventually
 
@@ -92,3 +96,83 @@ async def test_nothing_is_left_of_a_stopped_one(tmp_path):
     assert not valkey.socket.parent.exists()
     with pytest.raises(ProcessLookupError):
         os.kill(process, 0)
+
+
+def contents(directory):
+    return {file.name: file.read_bytes() for file in directory.iterdir()}
+
+
+async def damaged(valkey, pattern, change):
+    """Write two keys, stop the server, and change or delete one of its files. Returns all files as they are then."""
+    await valkey.answers()
+    async with Redis(unix_socket_path=str(valkey.socket), protocol=2) as client:
+        await client.set("first", "1")
+        await client.set("second", "2")
+    await valkey.stop()
+    (file,) = valkey.folder.glob(f"appendonlydir/{pattern}")
+    if change:
+        file.write_bytes(change(file.read_bytes()))
+    else:
+        file.unlink()
+    return contents(file.parent)
+
+
+DAMAGE = {
+    "zeros at the end": ("*.aof", lambda data: data + bytes(4096), 2),
+    "cut short": ("*.aof", lambda data: data[:-3], 1),
+    "wrong length": ("*.aof", lambda data: data.replace(b"$6\r\nsecond", b"$999\r\nsecond"), 1),
+    "unknown command": ("*.aof", lambda data: data.replace(b"SET", b"SXT"), 0),
+    "missing file": ("*.aof", None, 0),
+    "base cut short": ("*.rdb", lambda data: data[:30], 0),
+    "base checksum": ("*.rdb", lambda data: data[:-8] + b"12345678", 0),
+    "manifest": ("*.manifest", lambda data: bytes(len(data)), 0),
+}
+
+
+@pytest.mark.parametrize(("pattern", "change", "keys"), DAMAGE.values(), ids=DAMAGE)
+async def test_damaged_files_are_repaired_or_set_aside_and_the_original_is_kept(valkey, pattern, change, keys):
+    original = await damaged(valkey, pattern, change)
+    again = Valkey(valkey.folder, LIMITS)
+    try:
+        with capture_logs() as logs:
+            await again.answers()
+        async with Redis(unix_socket_path=str(again.socket), protocol=2) as client:
+            assert await client.dbsize() == keys
+    finally:
+        await again.stop()
+    (kept,) = valkey.folder.glob("appendonlydir.damaged-*")
+    assert contents(kept) == original
+    assert any(kept.name in line.get("repair", "") for line in logs)
+
+
+@pytest.mark.parametrize(
+    ("change", "limits"),
+    [(lambda data: b"VALKEY999" + data[9:], LIMITS), (bytes, {"maxmemory": "much"})],
+    ids=["newer format", "wrong option"],
+)
+async def test_a_failure_that_is_not_damage_changes_no_file(valkey, change, limits):
+    original = await damaged(valkey, "*.rdb", change)
+    again = Valkey(valkey.folder, limits)
+    try:
+        with pytest.raises(ValkeyError):
+            await again.answers()
+    finally:
+        await again.stop()
+    assert [contents(each) for each in valkey.folder.glob("appendonlydir*")] == [original]
+
+
+@pytest.mark.parametrize("copy", [shutil.copy, os.link])
+async def test_a_copied_directory_leaves_the_running_original_alone(valkey, tmp_path_factory, copy):
+    await valkey.answers()
+    running = (valkey.folder / "lock").read_text()
+    directory = shutil.copytree(valkey.folder, tmp_path_factory.mktemp("copy") / "data", copy_function=copy)
+    with pytest.raises(InputError):
+        embedded_url(directory)
+    other = Valkey(directory, LIMITS)
+    try:
+        with pytest.raises(ValkeyError, match="shares its files") if copy is os.link else nullcontext():
+            await other.answers()
+    finally:
+        await other.stop()
+    assert await setting(valkey.socket, "port") == "0"
+    assert (valkey.folder / "lock").read_text() == running

@@ -28,14 +28,20 @@ def secret():
 @pytest.fixture
 async def port(secret, tmp_path):
     """A running server, with its Secret and its volume in a folder."""
-    (tmp_path / "valkey.conf").write_bytes(secret["valkey.conf"])
-    (tmp_path / "data").mkdir()
+    async with running(secret, tmp_path) as port:
+        yield port
+
+
+@asynccontextmanager
+async def running(secret, directory):
+    (directory / "valkey.conf").write_bytes(secret["valkey.conf"])
+    (directory / "data").mkdir(exist_ok=True)
     port = free_port()
-    server = await asyncio.create_subprocess_exec(
-        get_binary_path(), *arguments(tmp_path, port), stdout=asyncio.subprocess.DEVNULL
-    )
-    yield port
-    server.terminate()
+    server = await asyncio.create_subprocess_exec(*arguments(directory, port), "--bind", "127.0.0.1")
+    try:
+        yield port
+    finally:
+        server.terminate()
     assert await server.wait() == 0
 
 
@@ -43,7 +49,8 @@ def arguments(folder, port) -> list[str]:
     """The container's, for paths and a port of this machine."""
     objects = objects_of_valkey(managed_spill(durability="always", memory="100MiB"))
     here = {"/etc/forebay/valkey/valkey.conf": f"{folder}/valkey.conf", "/data": f"{folder}/data", "6379": str(port)}
-    return [here.get(argument, argument) for argument in container(objects)["command"][1:]]
+    here["valkey-server"] = str(get_binary_path())
+    return [here.get(argument, argument) for argument in container(objects)["command"]]
 
 
 @asynccontextmanager
@@ -86,3 +93,18 @@ async def test_it_runs_with_the_settings_of_the_spill(port):
     }
     async with client(port) as valkey:
         assert wanted.items() <= (await valkey.config_get("*")).items()
+
+
+async def test_it_starts_from_a_damaged_append_only_file_with_a_warning(secret, tmp_path, capfd):
+    async with running(secret, tmp_path) as port:
+        await eventually(lambda: up(port))
+        async with client(port) as valkey:
+            await valkey.set("key", "value")
+    with next(tmp_path.rglob("*.incr.aof")).open("ab") as file:
+        file.write(bytes(4096))
+    async with running(secret, tmp_path) as port:
+        await eventually(lambda: up(port))
+        async with client(port) as valkey:
+            assert await valkey.get("key") == "value"
+    (kept,) = tmp_path.glob("data/appendonlydir.damaged-*")
+    assert f"the original is in {kept}" in capfd.readouterr().out

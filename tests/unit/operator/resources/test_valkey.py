@@ -16,7 +16,7 @@ OURS = {"app.kubernetes.io/part-of": "forebay", "app.kubernetes.io/managed-by": 
 
 def options(objects):
     command = container(objects)["command"]
-    return dict(zip(command[2::2], command[3::2], strict=True))
+    return dict(zip(command[7::2], command[8::2], strict=True))
 
 
 def test_it_has_a_service_a_network_policy_and_a_stateful_set():
@@ -34,7 +34,7 @@ def test_a_spill_that_is_given_has_none():
 
 def test_the_server_reads_its_password_from_a_file():
     objects = objects_of_valkey()
-    assert container(objects)["command"][:2] == ["valkey-server", "/etc/forebay/valkey/valkey.conf"]
+    assert container(objects)["command"][5:7] == ["valkey-server", "/etc/forebay/valkey/valkey.conf"]
     volume = next(each for each in pod_spec(objects)["volumes"] if each["name"] == "config")
     assert volume["secret"]["secretName"] == "main-valkey"
     assert volume["secret"]["items"] == [{"key": "valkey.conf", "path": "valkey.conf"}]
