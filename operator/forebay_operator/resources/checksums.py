@@ -22,4 +22,5 @@ def server_digest(url: str) -> str:
     The text may come from a Secret and be no URL at all, so all that could be a password is left out.
     """
     scheme, separator, rest = url.partition("://")
+    rest = rest.partition("?")[0]
     return digest([scheme, rest.rpartition("@")[2]] if separator else [])

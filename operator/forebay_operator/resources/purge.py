@@ -1,8 +1,10 @@
 """The Job that deletes what a service that is gone has left on a Spill."""
 
+from collections.abc import Iterator
 from typing import Any
 
 from forebay.api.v1alpha1 import Spill
+from forebay.api.v1alpha1.spill import PemSource, Persistence
 from forebay_operator.body import Body
 from forebay_operator.resources.names import SpillNames
 from forebay_operator.resources.ownership import owned
@@ -50,7 +52,28 @@ def process(spill: Spill, kind: str, uid: str, settings: Settings) -> Process:
     )
 
 
-def server(spill: Spill) -> tuple[tuple[str, str], tuple[Volume, ...]]:
+def server(spill: Spill) -> tuple[tuple[str, ...], tuple[Volume, ...]]:
+    """Return the arguments and volumes with which a job connects to the Spill."""
+    arguments, volumes = _url(spill)
+    options = ["persistence=optional"] if spill.spec.persistence is Persistence.OPTIONAL else []
+    for option, name, source in _certificates(spill):
+        directory, reference = f"{SECRET}-{name}", source.secret_ref
+        volumes += (secret_volume(f"spill-{name}", directory, reference.name, {reference.key: f"{name}.pem"}),)
+        options.append(f"{option}={directory}/{name}.pem")
+    return (*arguments, "--url-options", "&".join(options)) if options else arguments, volumes
+
+
+def _certificates(spill: Spill) -> Iterator[tuple[str, str, PemSource]]:
+    """Yield the URL option, a short name and the source of each PEM file."""
+    tls = spill.spec.tls
+    if tls and tls.authorities_from:
+        yield "ssl_ca_certs", "ca", tls.authorities_from
+    if tls and tls.client:
+        yield "ssl_certfile", "certificate", tls.client.certificate_from
+        yield "ssl_keyfile", "key", tls.client.key_from
+
+
+def _url(spill: Spill) -> tuple[tuple[str, str], tuple[Volume, ...]]:
     """The option that tells where the Spill is, and the volume that it needs: no password is on a command line."""
     if spill.spec.url:
         return ("--url", spill.spec.url), ()

@@ -11,16 +11,17 @@ from forebay.cli.options import Output
 from forebay.cli.printing import print_json
 from forebay.runtime import Secret
 from forebay.spill import Depth, Spill, SpillSettings, purge
+from forebay.spill.urloptions import with_options
 
 TOLD = 100
 """Owners after which progress is told."""
 
 
-def url_of(url: str, file: Path | None) -> Secret:
+def url_of(url: str, file: Path | None, options: str = "") -> Secret:
     """The URL that is meant. Raises `InputError` unless it is given in exactly one way, `OSError` for the file."""
     if bool(url) is (file is not None):
         raise InputError("give the URL of the Redis by --url or by --url-file, one of them and not both")
-    return Secret(url if file is None else file.read_text().strip())
+    return Secret(with_options(url if file is None else file.read_text(), options))
 
 
 async def purge_service(service: str, uid: str, url: Secret, wait: float, output: Output) -> None:

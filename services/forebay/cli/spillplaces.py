@@ -11,6 +11,8 @@ from forebay.api.v1alpha1 import Outfeed, Spill
 from forebay.cli.choices import fed_one, one_of
 from forebay.cli.errors import InputError
 from forebay.cli.valkey import LOCK, owns_sockets
+from forebay.runtime.errors import FieldError
+from forebay.spill.resource import resolve_url
 
 Arguments = Sequence[str]
 """Of a Spark job; valid as long as the context is entered."""
@@ -45,11 +47,14 @@ def url_of(manifests: Manifests, outfeed: Outfeed, data: Path, redis: str) -> st
     """The URL of the Redis of an Outfeed. Raises `InputError` when an embedded Valkey does not run."""
     namespace, name = outfeed.metadata.namespace, outfeed.spec.spill_ref.name
     spill = next(spill for spill in manifests.of(Spill) if spill.identity == ("Spill", namespace, name))
-    if spill.spec.url_from:
-        return manifests.secret(namespace, spill.spec.url_from.secret_ref)
-    if spill.spec.url:
-        return spill.spec.url
-    return redis or embedded_url(data / "valkey" / f"{namespace}.{name}")
+    try:
+        return resolve_url(
+            spill,
+            lambda reference, _: manifests.secret(namespace, reference),
+            lambda _: redis or embedded_url(data / "valkey" / f"{namespace}.{name}"),
+        )
+    except FieldError as error:
+        raise InputError(f"Spill/{name}: {error.violation.field}: {error.violation.description}") from error
 
 
 def embedded_url(folder: Path) -> str:

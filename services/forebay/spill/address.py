@@ -3,9 +3,10 @@
 from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import NamedTuple
-from urllib.parse import parse_qs, unquote, urlsplit
+from urllib.parse import unquote, urlsplit
 
 from forebay.spill.errors import SpillSettingsError
+from forebay.spill.urloptions import UrlOptions, parse_options
 
 REDIS_PORT = 6379
 SENTINEL_PORT = 26379
@@ -42,14 +43,20 @@ class Address:
     tls: bool = False
     username: str | None = None
     password: str | None = field(default=None, repr=False)
+    options: UrlOptions = field(default=UrlOptions(), repr=False)
 
     def __str__(self) -> str:
         return self.path or ",".join(map(str, self.endpoints))
 
     @property
     def place(self) -> "Address":
-        """The same without user and password."""
-        return replace(self, username=None, password=None)
+        """The same without credentials and options."""
+        return replace(self, username=None, password=None, options=UrlOptions())
+
+    @property
+    def persistent(self) -> bool:
+        """Whether the server must keep an append-only file."""
+        return self.options.persistence != "optional"
 
 
 _FORMS = {
@@ -76,11 +83,16 @@ def parse_url(url: str) -> Address:
     if parts.scheme not in _FORMS:
         raise SpillSettingsError(f"url: its scheme is unknown, use one of {', '.join(_FORMS)}")
     form, tls = _FORMS[parts.scheme]
+    if parts.fragment:
+        raise SpillSettingsError("url: a fragment is not supported; escape a # in a password as %23")
+    options = parse_options(parts.scheme, parts.query)
+    socket_db = options.pop("db", "")
     userinfo, _, hosts = parts.netloc.rpartition("@")
     username, _, password = userinfo.partition(":")
     address = Address(form, tls=tls, username=unquote(username) or None, password=unquote(password) or None)
+    address = replace(address, options=UrlOptions(**options))
     if form is Form.UNIX:
-        return replace(address, path=_socket_path(hosts, parts.path), db=_query_db(parts.query))
+        return replace(address, path=_socket_path(hosts, parts.path), db=_database(socket_db))
     default = SENTINEL_PORT if form is Form.SENTINEL else REDIS_PORT
     endpoints = tuple(_endpoint(host, default) for host in hosts.split(","))
     service, db = _service_and_db(form, parts.path.strip("/"))
@@ -125,7 +137,3 @@ def _socket_path(host: str, path: str) -> str:
     if host or not path:
         raise SpillSettingsError("url: unix:// takes an absolute path: unix:///run/redis.sock")
     return unquote(path)
-
-
-def _query_db(query: str) -> int:
-    return _database(parse_qs(query).get("db", [""])[0])

@@ -5,13 +5,16 @@ from itertools import chain
 from typing import Any
 
 from redis import Redis
+from redis.backoff import NoBackoff
 from redis.cluster import ClusterNode, RedisCluster
 from redis.connection import ConnectionPool
 from redis.exceptions import RedisError, ResponseError
+from redis.retry import Retry
 from redis.sentinel import Sentinel
 
 from forebay.spill.address import Address, Form, parse_url
 from forebay.spill.answers import meaning_of
+from forebay.spill.credentials import sentinel_arguments, tls_arguments
 from forebay.spill.dialogue import Dialogue, Question, asked_alone
 from forebay.spill.errors import SpillUnavailableError
 from forebay.spill.link import Reply
@@ -100,8 +103,7 @@ def _new_client(address: Address, tls: TlsFiles) -> "Redis | RedisCluster":
         "protocol": 2,
     }
     if address.tls:
-        files = {"ssl_ca_certs": tls.ca_file, "ssl_certfile": tls.cert_file, "ssl_keyfile": tls.key_file}
-        common |= {"ssl": True, **files}
+        common |= {"ssl": True, **tls_arguments(address, tls)}
     endpoints = address.endpoints
     if address.form is Form.CLUSTER:
         nodes = [ClusterNode(host, port) for host, port in endpoints]  # type: ignore[no-untyped-call]
@@ -109,13 +111,14 @@ def _new_client(address: Address, tls: TlsFiles) -> "Redis | RedisCluster":
     if address.form is Form.UNIX:
         return Redis(unix_socket_path=address.path, db=address.db, **common)
     if address.form is Form.SENTINEL:
-        return _master(address, common)
+        return _master(address, tls, common)
     return Redis(endpoints[0].host, endpoints[0].port, db=address.db, **common)
 
 
-def _master(address: Address, common: dict[str, Any]) -> Redis:
-    waits = {"socket_timeout": CONNECT_TIMEOUT, "socket_connect_timeout": CONNECT_TIMEOUT}
-    sentinel = Sentinel(list(address.endpoints), sentinel_kwargs=waits)  # type: ignore[no-untyped-call]
+def _master(address: Address, tls: TlsFiles, common: dict[str, Any]) -> Redis:
+    sentinel = Sentinel([])  # type: ignore[no-untyped-call]
+    attempts = sentinel_arguments(address, tls, CONNECT_TIMEOUT)
+    sentinel.sentinels = [Redis(retry=Retry(NoBackoff(), 0), **arguments) for arguments in attempts]
     master: Redis = sentinel.master_for(address.service, db=address.db, **common)  # type: ignore[no-untyped-call]
     return master
 

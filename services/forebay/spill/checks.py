@@ -4,6 +4,9 @@ from forebay.spill.address import Form
 from forebay.spill.errors import SpillCheckError, SpillUnavailableError
 
 MINIMUM_VERSION = (7, 2)
+MINIMUM_WITHOUT_AOF = (7, 0)
+"""The scripts declare flags, which older servers do not know."""
+OPT_OUT = "or accept that with persistence: optional in the Spill"
 
 
 def parse_info(reply: bytes) -> dict[str, str]:
@@ -12,20 +15,22 @@ def parse_info(reply: bytes) -> dict[str, str]:
     return dict(line.split(":", 1) for line in lines if ":" in line and not line.startswith("#"))
 
 
-def check_server(info: dict[str, str], form: Form) -> None:
-    """See that the server keeps what it is given.
+def check_server(info: dict[str, str], form: Form, *, persistent: bool = True) -> None:
+    """See that the server keeps what it is given; across its restarts too, if `persistent`.
 
     Raises `SpillCheckError` when somebody must change its settings, `SpillUnavailableError` when waiting helps.
     """
     version = info.get("redis_version", "")
-    if _numbers(version) < MINIMUM_VERSION:
+    if persistent and _numbers(version) < MINIMUM_VERSION:
         raise SpillCheckError("redis_version", version, "use Redis or Valkey 7.2 or later, which have WAITAOF")
+    if _numbers(version) < MINIMUM_WITHOUT_AOF:
+        raise SpillCheckError("redis_version", version, "use Redis 7.0 or later, or Valkey")
     if info.get("loading", "0") != "0":
         raise SpillUnavailableError("Redis is still loading its data")
     if info.get("role") != "master":
         raise SpillUnavailableError(f"Redis has the role {info.get('role')!r}, not master")
-    if info.get("aof_enabled") != "1":
-        raise SpillCheckError("appendonly", "no", "set appendonly yes, else a restart loses the backlog")
+    if persistent and info.get("aof_enabled") != "1":
+        raise SpillCheckError("appendonly", "no", f"set appendonly yes, else a restart loses the backlog; {OPT_OUT}")
     policy = info.get("maxmemory_policy", "")
     if policy != "noeviction":
         raise SpillCheckError("maxmemory-policy", policy, "set it to noeviction, else a full Redis drops the backlog")

@@ -73,7 +73,7 @@ class Spill:
         return "" if self.available else self._health.problem
 
     def authenticate(self, url: str) -> None:
-        """Connect with the user and password of a URL from now on. Connections that are open stay: Redis asked them.
+        """Use the credentials and options of a URL for new connections. Open connections stay.
 
         Raises `SpillSettingsError` when the URL cannot be used, or names another place than that of the settings.
         """

@@ -11,6 +11,7 @@ from redis.exceptions import ConnectionError as RedisConnectionError
 from redis.exceptions import RedisError, ResponseError
 
 from forebay.spill.address import Address, Endpoint, Form
+from forebay.spill.credentials import tls_arguments
 from forebay.spill.errors import SpillUnavailableError
 from forebay.spill.scripts import Command
 from forebay.spill.settings import SpillSettings
@@ -36,8 +37,7 @@ def new_connection(address: Address, endpoint: Endpoint | None, settings: SpillS
     common |= {"host": endpoint.host, "port": endpoint.port}
     if not address.tls:
         return Connection(**common)
-    tls = settings.tls
-    return SSLConnection(ssl_ca_certs=tls.ca_file, ssl_certfile=tls.cert_file, ssl_keyfile=tls.key_file, **common)
+    return SSLConnection(**tls_arguments(address, settings.tls), **common)
 
 
 class Link:

@@ -1,35 +1,74 @@
 """Where the Redis of a Spill resource is."""
 
+import ssl
 from collections.abc import Callable
 from pathlib import Path
 
-from forebay.api.v1alpha1 import Announcer, ConduitNode, Durability, Outfeed, Router, Spill
+from forebay.api.v1alpha1 import Announcer, ConduitNode, Durability, Outfeed, Router, SecretReference, Spill
+from forebay.api.v1alpha1.spill import Persistence, SpillSpec
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldError
 from forebay.runtime.leaseholder import holder
-from forebay.spill.address import parse_url
+from forebay.spill.address import Address, parse_url
+from forebay.spill.credentials import check_authorities, check_key_pair
 from forebay.spill.errors import SpillSettingsError
 from forebay.spill.settings import SpillSettings
+from forebay.spill.urloptions import encode_options, with_options
 
 ManagedUrl = Callable[[Spill], str]
 """Where the server of a managed Spill listens."""
+ReadSecret = Callable[[SecretReference, str], str]
+"""Returns the value of a reference; the second argument names the field, for errors."""
 
 
 def url_of(spill: Spill, document: ConfigDocument, managed: ManagedUrl | None) -> str:
-    """The URL of a Spill; `managed` is None where no servers are run.
+    """The URL of a Spill, with its TLS and persistence settings as options; `managed` is None where no servers are run.
 
     Raises `FieldError` when there is none, or it is none of Redis.
     """
+
+    def read(reference: SecretReference, source: str) -> str:
+        return document.referenced(spill.metadata.namespace, reference.name, reference.key, source).reveal()
+
+    return resolve_url(spill, read, managed)
+
+
+def resolve_url(spill: Spill, read: ReadSecret, managed: ManagedUrl | None) -> str:
+    """Like `url_of`, with Secrets from any source."""
     spec = spill.spec
     if spec.managed:
         if managed is None:
             raise FieldError("spec.managed", "no server is run for it here: give url or urlFrom instead")
-        return managed(spill)
-    if spec.url_from:
-        source, reference = "spec.urlFrom.secretRef", spec.url_from.secret_ref
-        secret = document.referenced(spill.metadata.namespace, reference.name, reference.key, source)
-        return _usable(source, secret.reveal())
-    return _usable("spec.url", spec.url or "")
+        if spec.tls:
+            raise FieldError("spec.tls", "a managed server does not use TLS: remove it, or specify url or urlFrom")
+        return with_options(managed(spill), _options(spec, read))
+    source = "spec.urlFrom.secretRef" if spec.url_from else "spec.url"
+    url = with_options(read(spec.url_from.secret_ref, source) if spec.url_from else spec.url or "", "")
+    if spec.tls and not _parsed(source, url).tls:
+        raise FieldError("spec.tls", "the URL does not use TLS: change its scheme from redis to rediss, or remove tls")
+    url = with_options(url, _options(spec, read))
+    if not _parsed(source, url).persistent and spec.durability is Durability.ALWAYS:
+        raise FieldError("spec.durability", "always conflicts with persistence=optional in the URL: remove one")
+    return url
+
+
+def _options(spec: SpillSpec, read: ReadSecret) -> str:
+    options = {"persistence": "optional"} if spec.persistence is Persistence.OPTIONAL else {}
+    if spec.tls and spec.tls.authorities_from:
+        source = "spec.tls.authoritiesFrom.secretRef"
+        options["ssl_ca_data"] = read(spec.tls.authorities_from.secret_ref, source)
+        try:
+            check_authorities(options["ssl_ca_data"])
+        except ssl.SSLError as error:
+            raise FieldError(source, "must hold CA certificates in PEM format") from error
+    if spec.tls and (client := spec.tls.client):
+        options["ssl_cert_data"] = read(client.certificate_from.secret_ref, "spec.tls.client.certificateFrom.secretRef")
+        options["ssl_key_data"] = read(client.key_from.secret_ref, "spec.tls.client.keyFrom.secretRef")
+        try:
+            check_key_pair(options["ssl_cert_data"], options["ssl_key_data"])
+        except ssl.SSLError as error:
+            raise FieldError("spec.tls.client", "must be a PEM certificate and its unencrypted key") from error
+    return encode_options(options)
 
 
 def settings_of(url: str, durability: Durability | None, folder: Path) -> SpillSettings:
@@ -46,9 +85,8 @@ def is_used(spill: Spill, user: Announcer | ConduitNode | Outfeed | Router | Non
     return (spill.metadata.namespace, spill.metadata.name) == (user.metadata.namespace, user.spec.spill_ref.name)
 
 
-def _usable(source: str, url: str) -> str:
+def _parsed(source: str, url: str) -> Address:
     try:
-        parse_url(url)
+        return parse_url(url)
     except SpillSettingsError as error:
         raise FieldError(source, f"is no URL of Redis: {error}") from error
-    return url

@@ -41,7 +41,7 @@ class Session:
         self._address = address
         self._links = [Link(new_connection(address, endpoint, settings), self.fail) for _ in range(3)]
         self._append, self._work, self._fence = self._links
-        self._appender = Appender(self._append) if settings.durability == "always" else None
+        self._appender = Appender(self._append) if settings.durability == "always" and address.persistent else None
 
     async def open(self) -> None:
         """Connect all links and check the server.
@@ -64,6 +64,8 @@ class Session:
 
     async def run_fence(self, commands: Sequence[Command]) -> list[Reply]:
         """Run commands, then wait until all that was written before is on disk. Raises `SpillUnavailableError`."""
+        if not self._address.persistent:
+            return await self._fence.run(commands, self._settings.answer_timeout)
         return await run_durably(self._fence, commands)
 
     def fail(self, error: SpillUnavailableError) -> None:
@@ -96,12 +98,16 @@ class Session:
         return runs.pop()
 
     async def _check(self, link: Link) -> str:
-        questions: list[Command] = [("INFO",), ("CONFIG", "GET", "appendfsync"), ("WAITAOF", 0, 0, 0)]
-        reply, appendfsync, waited = await link.run(questions, self._settings.connect_timeout)
+        (reply,) = await link.run([("INFO",)], self._settings.connect_timeout)
         if isinstance(reply, ResponseError):
             raise SpillCheckError("acl", str(reply), ACL_REMEDY)
         info = parse_info(reply)
-        check_server(info, self._address.form)
+        check_server(info, self._address.form, persistent=self._address.persistent)
+        if not self._address.persistent:
+            # A hosted server may hide its run id. Verification finds a loss without it.
+            return info.get("run_id") or "0"
+        questions: list[Command] = [("CONFIG", "GET", "appendfsync"), ("WAITAOF", 0, 0, 0)]
+        appendfsync, waited = await link.run(questions, self._settings.connect_timeout)
         if isinstance(waited, ResponseError):
             raise SpillCheckError("acl", str(waited), ACL_REMEDY)
         # Many a hosted Redis forbids CONFIG or tells nothing; then its operator is trusted.

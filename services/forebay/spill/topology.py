@@ -5,11 +5,14 @@ from collections.abc import Collection
 from contextlib import suppress
 from typing import Protocol
 
-from redis.asyncio.sentinel import Sentinel
+from redis.asyncio import Redis
+from redis.asyncio.retry import Retry
+from redis.backoff import NoBackoff
 from redis.exceptions import RedisError, ResponseError
 
 from forebay.runtime import Supervisor
 from forebay.spill.address import Address, Endpoint, Form
+from forebay.spill.credentials import sentinel_arguments
 from forebay.spill.errors import SpillCheckError, SpillUnavailableError
 from forebay.spill.link import new_connection
 from forebay.spill.server import Server, Watcher
@@ -54,7 +57,7 @@ class SingleTopology:
 
     def __init__(self, address: Address, settings: SpillSettings, watcher: Watcher) -> None:
         self._address = address
-        self._sentinel = _sentinel(address, settings) if address.form is Form.SENTINEL else None
+        self._settings = settings
         self._server = Server(address, self._locate, settings, watcher)
 
     def server(self, slot: int) -> Server:
@@ -78,19 +81,13 @@ class SingleTopology:
         self._server.authenticate(address)
 
     async def close(self) -> None:
-        """Close the server and the connections to Sentinels."""
+        """Close the server."""
         await self._server.close()
-        if self._sentinel:
-            await self._sentinel.aclose()
 
     async def _locate(self) -> Endpoint | None:
-        if self._sentinel is None:
-            return self._address.endpoints[0] if self._address.endpoints else None
-        try:
-            host, port = await self._sentinel.discover_master(self._address.service)
-        except (RedisError, OSError) as error:
-            raise SpillUnavailableError(f"the Sentinels name no master: {error}") from error
-        return Endpoint(host, int(port))
+        if self._address.form is Form.SENTINEL:
+            return await _find_master(self._address, self._settings)
+        return self._address.endpoints[0] if self._address.endpoints else None
 
 
 class ClusterTopology:
@@ -211,6 +208,19 @@ def _parse_slots(reply: list[list[object]], asked: Endpoint) -> dict[range, Endp
     return slots
 
 
-def _sentinel(address: Address, settings: SpillSettings) -> Sentinel:
-    waits = {"socket_timeout": settings.connect_timeout, "socket_connect_timeout": settings.connect_timeout}
-    return Sentinel(list(address.endpoints), sentinel_kwargs=waits)  # type: ignore[no-untyped-call]
+async def _find_master(address: Address, settings: SpillSettings) -> Endpoint:
+    """Ask the Sentinels in turn, over new connections so that changed credentials apply."""
+    problems: dict[Endpoint, str] = {}
+    for arguments in sentinel_arguments(address, settings.tls, settings.connect_timeout):
+        asked = Endpoint(arguments["host"], arguments["port"])
+        try:
+            async with Redis(retry=Retry(NoBackoff(), 0), **arguments) as sentinel:
+                master = (await sentinel.sentinel_masters()).get(address.service)
+        except (RedisError, OSError) as error:
+            problems.setdefault(asked, str(error))
+            continue
+        if master and master["is_master"] and not (master["is_sdown"] or master["is_odown"]):
+            return Endpoint(master["ip"], int(master["port"]))
+        problems[asked] = f"{address.service} is {'down' if master else 'unknown'}"
+    details = "; ".join(f"{endpoint}: {problem}" for endpoint, problem in problems.items())
+    raise SpillUnavailableError(f"the Sentinels name no master: {details}")

@@ -2,9 +2,7 @@
 
 import asyncio
 import ipaddress
-import ssl
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
@@ -27,6 +25,7 @@ from integration.spill.conftest import QUICK, connect, contents, drain
 from support.common.authority import Authority
 from support.common.eventually import eventually
 from support.peers.valkey import Cluster, Valkey, run_cluster, run_sentinels, run_valkey
+from support.spill.tlsfront import tls_front
 
 pytestmark = pytest.mark.slow
 
@@ -198,34 +197,6 @@ async def test_a_master_that_hangs_is_left_for_its_successor() -> None:
         await eventually(lambda: spool_is_back(spool))
         sentinels.master.thaw()
         assert await drain(spool) == [b"a"]
-
-
-@asynccontextmanager
-async def tls_front(port: int, folder: Path) -> AsyncIterator[int]:
-    """Ends TLS, with certificates of both sides, in front of a server (the wheel's is built without); its port."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(folder / "tls.crt", folder / "tls.key")
-    context.load_verify_locations(folder / "ca.crt")
-    context.verify_mode = ssl.CERT_REQUIRED
-
-    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        inner_reader, inner_writer = await asyncio.open_connection("127.0.0.1", port)
-        await asyncio.gather(copy(reader, inner_writer), copy(inner_reader, writer))
-
-    server = await asyncio.start_server(serve, "127.0.0.1", 0, ssl=context)
-    async with server:
-        yield server.sockets[0].getsockname()[1]
-
-
-async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    try:
-        while data := await reader.read(65536):
-            writer.write(data)
-            await writer.drain()
-    except OSError:
-        pass
-    finally:
-        writer.close()
 
 
 async def test_tls_with_certificates_of_both_sides(tmp_path: Path) -> None:

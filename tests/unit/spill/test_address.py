@@ -69,3 +69,25 @@ def test_a_password_that_is_not_escaped_is_not_shown_either() -> None:
 def test_an_address_never_shows_its_password() -> None:
     address = parse_url("redis://user:hunter2@host")
     assert "hunter2" not in f"{address} {address!r}"
+
+
+@pytest.mark.parametrize(
+    ("url", "problem"),
+    [
+        ("rediss://h?ssl_cert_reqs=none", "ssl_cert_reqs is not supported"),
+        ("redis://h?db=2", "db is not supported"),
+        ("redis://h?ssl_ca_certs=ca.crt", "not supported with redis://"),
+        ("rediss://h?sentinel_password=hush", "sentinel_password is not supported"),
+        ("unix:///s?password=hush", "password is not supported"),
+        ("redis://:a?hush=b@h", "an option is not supported"),
+        ("redis://h#hush", "fragment"),
+        ("redis://h?persistence=hush", "required or optional"),
+        ("unix:///s?db=1&db=2", "exactly one value"),
+        ("rediss://h?ssl_keyfile=key", "needs ssl_certfile"),
+        ("rediss://h?ssl_certfile=a&ssl_cert_data=hush", "conflicts"),
+    ],
+)
+def test_an_option_without_effect_is_refused_without_its_value(url: str, problem: str) -> None:
+    with pytest.raises(SpillSettingsError, match=problem) as caught:
+        parse_url(url)
+    assert "hush" not in str(caught.value)

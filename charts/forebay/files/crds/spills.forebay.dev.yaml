@@ -145,6 +145,109 @@ spec:
                 - everysec
                 - always
                 default: everysec
+              persistence:
+                description: Set to `optional` to accept a server without an append-only file, such as a hosted Redis. If
+                  it restarts, an Outfeed rebuilds its backlogs from disk, but other services lose what was stored only there.
+                type: string
+                enum:
+                - required
+                - optional
+                default: required
+              tls:
+                description: A private CA and a client certificate. Requires a URL whose scheme starts with `rediss`.
+                type: object
+                properties:
+                  authoritiesFrom:
+                    description: CA bundle used to verify the servers, in addition to the system trust store.
+                    type: object
+                    properties:
+                      secretRef:
+                        description: The key of a Secret that holds the PEM text.
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                              message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit
+                                at both ends
+                          key:
+                            description: The key in its data.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                              message: does not fit; give letters, digits, '-', '_' and '.'
+                        required:
+                        - name
+                        - key
+                    required:
+                    - secretRef
+                  client:
+                    description: 'The certificate that services and jobs present. Default: none.'
+                    type: object
+                    properties:
+                      certificateFrom:
+                        description: The certificate, followed by any intermediate certificates.
+                        type: object
+                        properties:
+                          secretRef:
+                            description: The key of a Secret that holds the PEM text.
+                            type: object
+                            properties:
+                              name:
+                                description: Name of the Secret.
+                                type: string
+                                maxLength: 253
+                                x-kubernetes-validations:
+                                - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                                  message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit
+                                    at both ends
+                              key:
+                                description: The key in its data.
+                                type: string
+                                maxLength: 253
+                                x-kubernetes-validations:
+                                - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                                  message: does not fit; give letters, digits, '-', '_' and '.'
+                            required:
+                            - name
+                            - key
+                        required:
+                        - secretRef
+                      keyFrom:
+                        description: Its unencrypted private key.
+                        type: object
+                        properties:
+                          secretRef:
+                            description: The key of a Secret that holds the PEM text.
+                            type: object
+                            properties:
+                              name:
+                                description: Name of the Secret.
+                                type: string
+                                maxLength: 253
+                                x-kubernetes-validations:
+                                - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                                  message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit
+                                    at both ends
+                              key:
+                                description: The key in its data.
+                                type: string
+                                maxLength: 253
+                                x-kubernetes-validations:
+                                - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                                  message: does not fit; give letters, digits, '-', '_' and '.'
+                            required:
+                            - name
+                            - key
+                        required:
+                        - secretRef
+                    required:
+                    - certificateFrom
+                    - keyFrom
               detachedRetention:
                 description: 'In a cluster: how long the keys of a deleted service are retained before a Job purges them.'
                 type: string
@@ -174,6 +277,9 @@ spec:
               message: excludes url; remove one of them
               reason: FieldValueForbidden
               fieldPath: .urlFrom
+            - rule: self.persistence != "optional" || self.durability == "everysec"
+              message: does not go with persistence optional; give everysec, or another persistence
+              fieldPath: .durability
             - rule: has(self.managed) == has(oldSelf.managed)
               message: can't be added or removed, since the backlogs would stay where they are; leave it, or create another
                 resource
@@ -182,7 +288,7 @@ spec:
             - rule: '!has(self.url) || self.url.matches("^(rediss?://[^\\x00-\\x20\\x7f@,/?#]+(/[0-9]*)?|rediss?\\+sentinel://[^\\x00-\\x20\\x7f@,/?#]+(,[^\\x00-\\x20\\x7f@,/?#]+)*/[^\\x00-\\x20\\x7f@,/?#]+(/[0-9]*)?|rediss?\\+cluster://[^\\x00-\\x20\\x7f@,/?#]+(,[^\\x00-\\x20\\x7f@,/?#]+)*/?|unix:///[^\\x00-\\x20\\x7f@]+)$")'
               message: 'does not fit; give redis://HOST:PORT/DB, redis+sentinel://HOST:PORT,HOST:PORT/SERVICE/DB, redis+cluster://HOST:PORT,HOST:PORT,
                 each with rediss for TLS, or unix:///PATH, and no password: a URL with one belongs into a Secret that urlFrom
-                names'
+                names, as does one with options'
               fieldPath: .url
           status:
             description: How a Spill is.

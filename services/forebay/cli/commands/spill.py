@@ -35,6 +35,10 @@ def purge(
         ),
     ] = 60.0,
     output: OutputOption = Output.TABLE,
+    url_options: Annotated[
+        str,
+        typer.Option("--url-options", metavar="QUERY", help="Options to add to the URL, e.g. `ssl_ca_certs=ca.crt`."),
+    ] = "",
 ) -> None:
     """Delete all that a service that is no more has left on Redis; a service that runs is left alone.
 
@@ -47,4 +51,4 @@ def purge(
     from forebay.runtime import configure_logs
 
     configure_logs("warning")
-    uvloop.run(purge_service(service, uid, url_of(url, url_file), wait, output))
+    uvloop.run(purge_service(service, uid, url_of(url, url_file, url_options), wait, output))

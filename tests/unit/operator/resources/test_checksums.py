@@ -41,3 +41,7 @@ def test_host_port_database_and_scheme_make_another_server(other):
 
 def test_of_a_text_that_is_no_url_nothing_can_be_found_out():
     assert server_digest("hunter2") == server_digest("correct horse")
+
+
+def test_a_password_in_the_options_is_no_part_of_the_digest():
+    assert server_digest("redis+sentinel://s/main?sentinel_password=a@b") == server_digest("redis+sentinel://s/main")

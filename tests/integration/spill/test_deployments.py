@@ -1,0 +1,162 @@
+"""Sentinels with passwords and TLS, certificates from Secrets, and servers without an append-only file."""
+
+import asyncio
+import ipaddress
+import sys
+from argparse import ArgumentParser
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import pytest
+from cryptography import x509
+
+from forebay.runtime.errors import FieldError
+from forebay.spill import Kind, SpillCheckError, SpillUnavailableError
+from forebay.spill.resource import resolve_url
+from forebay_operator.resources.purge import server
+from forebay_spark.place import SpillPlace, add_places, places
+from integration.spill.conftest import connect, drain
+from support.common.authority import Authority
+from support.common.eventually import eventually
+from support.kube.operatorobjects import given_spill
+from support.peers.valkey import new_valkey, run_valkey
+from support.spill.tlsfront import tls_front
+
+
+def source(key):
+    return {"secretRef": {"name": "redis-tls", "key": key}}
+
+
+TLS = {
+    "authoritiesFrom": source("ca.crt"),
+    "client": {"certificateFrom": source("tls.crt"), "keyFrom": source("tls.key")},
+}
+
+
+@pytest.fixture
+def secret(tmp_path):
+    return Authority().write(tmp_path / "tls", "redis", x509.IPAddress(ipaddress.ip_address("127.0.0.1")))
+
+
+def service_url(spill, secret):
+    """Resolve a Spill whose Secret was saved by an editor that adds a byte order mark and CRLF."""
+    return resolve_url(spill, lambda ref, _: "\ufeff" + (secret / ref.key).read_text().replace("\n", "\r\n"), None)
+
+
+@asynccontextmanager
+async def sentinel_of(port, *acl):
+    """Yield the port of a Sentinel that never declares its master down, so it need not be able to reach it."""
+    async with new_valkey("--sentinel") as sentinel:
+        file = sentinel.folder / "sentinel.conf"
+        file.write_text(f"sentinel monitor main 127.0.0.1 {port} 1\nsentinel down-after-milliseconds main 600000\n")
+        sentinel.launch(file)
+        await eventually(sentinel.answers)
+        for rule in acl:
+            await sentinel.command("ACL", "SETUSER", *rule.split())
+        yield sentinel.port
+
+
+def job_owners(place):
+    """Connect as a Spark executor does, which receives the place as options."""
+    with SpillPlace.of(place.options()).connect() as compactor:
+        return compactor.owners()
+
+
+async def assert_usable(url):
+    """Both the services' client and the jobs' client can work with this URL."""
+    async with connect(url, ready=False) as spill:
+        await eventually(lambda: spill.available)
+        spool = spill.spool("peer")
+        await spool.load()
+        await spool.append(Kind.BACKLOG, [b"entry"])
+        await spool.release()
+    assert await asyncio.to_thread(job_owners, SpillPlace("outfeed", "uid", url)) == ["peer"]
+
+
+@pytest.mark.parametrize(
+    ("acl", "query"),
+    [
+        ([], ""),
+        (["default >hush"], ""),
+        (["watcher on >a+b +@all", "default off"], "?sentinel_username=watcher&sentinel_password=a+b"),
+    ],
+    ids=["no password", "the master's", "their own"],
+)
+async def test_sentinel_authentication(valkey, acl, query):
+    await valkey.command("CONFIG", "SET", "requirepass", "hush")
+    async with sentinel_of(valkey.port, *acl) as port:
+        await assert_usable(f"redis+sentinel://:hush@127.0.0.1:{port}/main{query}")
+
+
+async def test_a_wrong_sentinel_password_is_reported_without_it_and_can_be_corrected(valkey):
+    async with sentinel_of(valkey.port, "default >right") as port:
+        url = f"redis+sentinel://127.0.0.1:{port}/main?sentinel_password="
+        with pytest.raises(SpillUnavailableError) as caught:
+            await asyncio.to_thread(job_owners, SpillPlace("outfeed", "uid", url + "hush"))
+        async with connect(url + "hush", ready=False) as spill:
+            await eventually(lambda: "password" in spill.problem)
+            assert "hush" not in spill.problem + str(caught.value)
+            spill.authenticate(url + "right")
+            await eventually(lambda: spill.available)
+
+
+async def test_mutual_tls_with_sentinel_and_master(valkey, secret):
+    async with tls_front(valkey.port, secret) as master, sentinel_of(master) as plain, tls_front(plain, secret) as port:
+        url = service_url(given_spill(url=f"rediss+sentinel://127.0.0.1:{port}/main", tls=TLS), secret)
+        await assert_usable(url)
+        await assert_usable(url.replace(f":{port}/", f":{plain}/") + "&sentinel_tls=false")
+
+
+def mounted(spill, secret, root):
+    """Lay out a job's volumes under `root` as the kubelet would, and return its arguments."""
+    arguments, volumes = server(spill)
+    for volume in volumes:
+        directory = root / volume.path.lstrip("/")
+        directory.mkdir(parents=True)
+        for item in volume.source["secret"]["items"]:
+            (directory / item["path"]).symlink_to(secret / item["key"])
+    return [argument.replace("/etc/", f"{root}/etc/") for argument in arguments]
+
+
+@pytest.mark.slow
+async def test_the_operators_jobs_reach_a_hosted_server_with_certificates(secret, tmp_path):
+    async with run_valkey("--appendonly", "no") as valkey, tls_front(valkey.port, secret) as port:
+        spill = given_spill(url=f"rediss://127.0.0.1:{port}", tls=TLS, persistence="optional")
+        await assert_usable(service_url(spill, secret))
+        arguments, parser = mounted(spill, secret, tmp_path), ArgumentParser()
+        add_places(parser)
+        (place,) = places(parser.parse_args(["--uid", "uid", *arguments]))
+        assert await asyncio.to_thread(job_owners, place) == ["peer"]
+        program = Path(sys.executable).with_name("forebay")
+        purge = await asyncio.create_subprocess_exec(program, "spill", "purge", "outfeed", "uid", *arguments)
+        assert await purge.wait() == 0
+        assert await valkey.command("KEYS", "*") == []
+
+
+@pytest.mark.parametrize(
+    ("spec", "field"),
+    [
+        ({"url": "redis://r.example", "tls": TLS}, "spec.tls"),
+        ({"tls": {"authoritiesFrom": source("tls.key")}}, "spec.tls.authoritiesFrom.secretRef"),
+        ({"tls": {"client": TLS["client"] | {"certificateFrom": source("ca.crt")}}}, "spec.tls.client"),
+        ({"url": "unix:///r?persistence=optional", "durability": "always"}, "spec.durability"),
+    ],
+)
+def test_unusable_settings_name_their_field(secret, spec, field):
+    with pytest.raises(FieldError) as caught:
+        service_url(given_spill(**{"url": "rediss://r.example"} | spec), secret)
+    assert caught.value.violation.field == field
+
+
+async def test_a_server_without_aof_config_and_waitaof_needs_the_opt_in():
+    async with run_valkey("--appendonly", "no") as valkey:
+        await valkey.command("ACL", "SETUSER", "default", "-config", "-waitaof")
+        async with connect(valkey.url, ready=False) as spill:
+            with pytest.raises(SpillCheckError, match="persistence: optional"):
+                await spill.ready()
+            spill.authenticate(f"{valkey.url}?persistence=optional")
+            await eventually(lambda: spill.available)
+            spool = spill.spool("peer")
+            await spool.load()
+            await (await spool.append(Kind.BACKLOG, [b"entry"])).wait()
+            assert await drain(spool) == [b"entry"]
