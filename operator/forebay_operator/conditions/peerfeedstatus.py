@@ -25,8 +25,13 @@ def peerfeed_status(peerfeed: Body, views: Sequence["PodView"], now: datetime, f
     """
     before, peers = conditions_of(peerfeed), peers_of(peerfeed, views)
     parent = f"Outfeed {peerfeed['spec']['outfeedRef']['name']}"
+    misconfigured = any(
+        (each.reason, each.name) == ("PeerMisconfigured", peerfeed["metadata"]["name"])
+        for view in views
+        for each in view.degradations
+    )
     verdicts = {
-        "Ready": child_ready(peerfeed, parent, views, is_held=bool(peers), fault=fault),
+        "Ready": child_ready(peerfeed, parent, views, is_held=bool(peers) and not misconfigured, fault=fault),
         "Connected": connected(verdict_of(before, "Connected"), peers, bool(answering(views))),
         "Backlogged": backlogged(verdict_of(before, "Backlogged"), peers),
         "AuthFailed": authfailed(verdict_of(before, "AuthFailed"), peers),

@@ -29,7 +29,8 @@ def spill_status(
     `services` are the entries of `status.services` ({kind, name, uid}); `workload` runs a managed one, and is empty for
     a given one; `views` are the pods of all services that use it.
     """
-    verdicts = {"Ready": spill_ready(spill, bool(services), workload, views, fault)}
+    in_use = any("detachedAt" not in service for service in services)
+    verdicts = {"Ready": spill_ready(spill, in_use, workload, views, fault)}
     figures = {"services": list(services), "serviceCount": len(services)}
     if told := answering(views):
         figures["backlog"] = backlog([peer for view in told for peer in view.peers])

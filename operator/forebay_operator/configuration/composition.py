@@ -72,15 +72,14 @@ def compose(
     """The configuration of an Outfeed.
 
     `secrets` holds what `secrets_of` the same resources tells, as far as it is there. A resource with faults, or whose
-    Secret is missing, stays in: its service keeps what was in force of it, and would drop what is left out, backlog
-    and all.
+    Secret is missing, stays in: its service keeps what was in force of it, and would detach what is left out.
     """
     spills = [as_given(spill)] if spill else []
     return composed([*spills, outfeed, *sorted(targets, key=identity_of), *sorted(peerfeeds, key=identity_of)], secrets)
 
 
 def compose_store(store: Body, queues: Iterable[Body]) -> Composition:
-    """The configuration of a Store. A StoreQueue with faults stays in, as above: its messages would be dropped."""
+    """The configuration of a Store. A StoreQueue with faults stays in, as above: it would be detached."""
     return composed([store, *sorted(queues, key=identity_of)], {})
 
 

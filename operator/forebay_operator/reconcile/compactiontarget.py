@@ -8,6 +8,7 @@ from forebay_operator.errors import MissingError, ReconcileError
 from forebay_operator.kube import KubeClient
 from forebay_operator.kube.kinds import OUTFEED, SPILL
 from forebay_operator.reconcile.gate import modelled
+from forebay_operator.reconcile.purging import DETACHED_AT
 from forebay_operator.settings import Settings
 
 
@@ -31,7 +32,7 @@ async def find_target(kube: KubeClient, compaction: Compaction) -> Target:
         )
     if kind is OUTFEED:
         return Target(modelled(body, Outfeed))
-    services = body.get("status", {}).get("services", [])
+    services = [each for each in body.get("status", {}).get("services", []) if DETACHED_AT not in each]
     if not services:
         raise ReconcileError("TargetUnused", f"no service uses the Spill {wanted.name} yet; runs start when one does")
     return Target(modelled(body, Spill), services)

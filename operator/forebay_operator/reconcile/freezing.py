@@ -20,7 +20,7 @@ def frozen(resource: Body, stored: Manifests) -> Body:
 def frozen_children(children: Iterable[Body], stored: Manifests) -> list[Body]:
     """Peerfeeds or StoreQueues, without those that were paused before they were ever carried out.
 
-    All others stay in whatever happens: a service drops what it keeps for one that its configuration lacks.
+    All others stay in whatever happens: a service detaches the data of one that its configuration lacks.
     """
     kept = ((child, frozen(child, stored)) for child in children)
     return [former for child, former in kept if former is not child or not is_untouched(child)]

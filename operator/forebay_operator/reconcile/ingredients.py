@@ -59,7 +59,7 @@ def spill_url(composition: Composition) -> str:
 async def children_of(world: World, key: Key, kind: Kind, field: str) -> list[Body]:
     """The children of a service, which may be missing itself, by their kind and the field that names the service.
 
-    They come from one consistent list: a service drops what it keeps for a child that its configuration lacks. For the
+    They come from one consistent list: a service detaches the data of a child that its configuration lacks. For the
     same reason one that does not tell whose it is, as another version's may, raises `ReconcileError`.
     """
     children = await world.kube.list_all(kind, key.namespace)

@@ -1,11 +1,13 @@
-"""What services that are gone have left on a Spill: a Job deletes it."""
+"""What services that are gone have left on a Spill: it is retained for a time, then a Job deletes it."""
 
 from collections.abc import Collection, Sequence
+from datetime import datetime
 
 import structlog
 
 from forebay.api.v1alpha1 import Spill
 from forebay_operator.body import Body
+from forebay_operator.compactions.moments import written
 from forebay_operator.errors import ConflictError
 from forebay_operator.kube.kinds import JOB, POD
 from forebay_operator.queue import Depth, Key
@@ -14,6 +16,9 @@ from forebay_operator.reconcile.world import World
 from forebay_operator.resources import SpillNames, purge_job
 from forebay_operator.resources.labels import UID
 
+DETACHED_AT = "detachedAt"
+PURGE_ANNOTATION = "forebay.dev/purge"
+"""On a Spill: the UIDs of deleted services to purge now, separated by commas."""
 PODS_SECONDS = 5.0
 """Between two looks whether the pods of a service have ended."""
 
@@ -27,12 +32,20 @@ class Purging:
         self._world = world
 
     async def purge(self, spill: Spill, key: Key, services: Sequence[Body], alive: Collection[str]) -> list[Body]:
-        """Have purged what services that are not alive have left; the services without those of which all is gone."""
-        return [
-            service
-            for service in services
-            if service["uid"] in alive or not await self._is_purged(spill, key, service["kind"], service["uid"])
-        ]
+        """Mark deleted services as detached, and purge those that are due. Returns those that still have keys."""
+        now, remaining = self._world.now(), []
+        for recorded in services:
+            service = {name: value for name, value in recorded.items() if name != DETACHED_AT}
+            if service["uid"] not in alive:
+                if DETACHED_AT not in recorded:
+                    log.warning(
+                        "the keys of a deleted service are retained", service=service["kind"], uid=service["uid"]
+                    )
+                service[DETACHED_AT] = recorded.get(DETACHED_AT, written(now))
+                if is_due(spill, service, now) and await self._is_purged(spill, key, service["kind"], service["uid"]):
+                    continue
+            remaining.append(service)
+        return remaining
 
     async def _is_purged(self, spill: Spill, key: Key, kind: str, uid: str) -> bool:
         job = await self._world.kube.find(JOB, key.namespace, SpillNames.of(spill).purge(uid))
@@ -51,6 +64,13 @@ class Purging:
         else:
             log.info("purging what a service left that is gone", service=kind, uid=uid)
         return False
+
+
+def is_due(spill: Spill, service: Body, now: datetime) -> bool:
+    """Return whether the retention of a deleted service's keys has ended, or the user has asked to purge them."""
+    requested = spill.metadata.annotations.get(PURGE_ANNOTATION, "").replace(",", " ").split()
+    detached_for = now - datetime.fromisoformat(service[DETACHED_AT])
+    return service["uid"] in requested or detached_for >= spill.spec.detached_retention
 
 
 def has_succeeded(job: Body) -> bool:

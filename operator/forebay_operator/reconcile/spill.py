@@ -15,7 +15,7 @@ from forebay_operator.pods import PodView
 from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.faults import TELLING, concluded, fault_of
 from forebay_operator.reconcile.gate import check_allowed, is_ending, modelled
-from forebay_operator.reconcile.purging import Purging
+from forebay_operator.reconcile.purging import DETACHED_AT, Purging
 from forebay_operator.reconcile.relations import name_of, referred
 from forebay_operator.reconcile.workloads import ensure_all, workload_of
 from forebay_operator.reconcile.world import World
@@ -76,7 +76,7 @@ class SpillReconciler:
             scene.fault, failure = fault_of(error), error
         await self._tell(key, scene)
         for service in scene.services:
-            if service not in known:
+            if service not in known and DETACHED_AT not in service:
                 # It waits for being known here.
                 self._world.put(Key(service["kind"], key.namespace, service["name"]))
         return concluded(failure)
@@ -90,7 +90,8 @@ class SpillReconciler:
             scene.workload = await workload_of(self._world, spill, "valkey", name)
         found = [each for kind in USERS for each in await self._users(kind, key, scene)]
         users = [service_of(each) for each in found if referred(each, "spillRef") == key.name]
-        scene.services += [user for user in users if user not in scene.services]
+        known = {service["uid"] for service in scene.services}
+        scene.services += [user for user in users if user["uid"] not in known]
         alive = {str(each["metadata"]["uid"]) for each in found}
         scene.services = await self._purging.purge(spill, key, scene.services, alive)
         await self._check_url(spill, depth)

@@ -161,6 +161,7 @@ async def test_a_protocol_that_is_turned_off_goes_with_its_port(tracking):
 
 
 async def test_an_announcer_takes_its_objects_with_it_and_what_it_left_on_the_spill(tracking):
+    await tracking.edit("Spill", "main", detachedRetention="0s")
     body = await tracking.client.get("Announcer", tracking.namespace, "swarm")
     await tracking.client.delete("Announcer", tracking.namespace, "swarm")
 

@@ -173,6 +173,7 @@ async def test_sealed_pods_exchange_samples_and_let_no_other_node_in(met):
 
 
 async def test_it_takes_its_objects_with_it_and_what_it_left_on_the_spill(met):
+    await met.edit("Spill", "main", detachedRetention="0s")
     body = await met.client.get("ConduitNode", met.namespace, "press")
     await met.client.delete("ConduitNode", met.namespace, "press")
 

@@ -44,6 +44,13 @@ async def test_the_keys_of_a_deleted_outfeed_are_purged_by_a_job(site: Site):
     assert uid in await services(site)
     await site.client.delete("Outfeed", site.namespace, "hub")
 
+    async def detached():
+        return "detachedAt" in (await site.client.get("Spill", site.namespace, "main"))["status"]["services"][0]
+
+    await eventually(detached, every=0.2)
+    assert not await site.client.list("Job", site.namespace)
+    await site.client.patch("Spill", site.namespace, "main", {"metadata": {"annotations": {"forebay.dev/purge": uid}}})
+
     async def purged():
         return uid not in await services(site)
 

@@ -225,6 +225,7 @@ async def test_fewer_pods_are_still_one_domain(linked):
 
 
 async def test_a_router_takes_its_objects_with_it_and_what_it_left_on_the_spill(linked):
+    await linked.edit("Spill", "main", detachedRetention="0s")
     body = await linked.client.get("Router", linked.namespace, "east")
     await linked.client.delete("Router", linked.namespace, "east")
 

@@ -5,7 +5,7 @@ from random import Random
 
 from forebay.runtime.document import decode
 from forebay_operator.handlers import OPTIONAL, OWNED
-from forebay_operator.kube.kinds import POD, RESOURCES, SECRET, STATEFUL_SET, kind_of
+from forebay_operator.kube.kinds import POD, RESOURCES, SECRET, SPILL, STATEFUL_SET, kind_of
 from forebay_operator.queue import Depth, Key, WorkQueue
 from forebay_operator.reconcile import Reconciler, make_world
 from forebay_operator.reconcile.secretstore import octets_of
@@ -104,6 +104,11 @@ class OperatorWorld:
     def annotate(self, kind, name: str, **annotations) -> None:
         body = self.kube.get(kind, name)
         self.apply({**body, "metadata": {**body["metadata"], "annotations": annotations}})
+
+    def delete_and_purge(self, kind, name: str) -> None:
+        """A user deletes a service, and asks for its keys on the Spill `main` to be purged now."""
+        self.annotate(SPILL, "main", **{"forebay.dev/purge": f"other, {self.kube.get(kind, name)['metadata']['uid']}"})
+        self.delete(kind, name)
 
     def delete(self, kind, name: str) -> None:
         """A user deletes something."""

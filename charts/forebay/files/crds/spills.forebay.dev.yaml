@@ -383,6 +383,14 @@ spec:
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9A-Za-z-]+$")
                         message: does not fit; give letters, digits and '-'
+                    detachedAt:
+                      description: When its resource was found to be deleted. Its keys are purged `spec.detachedRetention`
+                        later.
+                      type: string
+                      maxLength: 253
+                      x-kubernetes-validations:
+                      - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
+                        message: does not fit; give a time as 2026-01-31T12:00:00Z
                   required:
                   - kind
                   - name

@@ -54,6 +54,8 @@ class SpillUser(Model):
     """Name of its resource."""
     uid: Annotated[str, Text(r"^[0-9A-Za-z-]+$", "letters, digits and '-'", longest=64)]
     """Identity of its resource; its keys carry it."""
+    detached_at: Moment | None = None
+    """When its resource was found to be deleted. Its keys are purged `spec.detachedRetention` later."""
 
 
 class SpillStatus(Status):

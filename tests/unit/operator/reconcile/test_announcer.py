@@ -136,7 +136,7 @@ async def test_a_spill_without_its_secret_holds_it_up(world):
 
 
 async def test_what_a_deleted_one_left_on_its_spill_is_purged(lasting):
-    lasting.delete(ANNOUNCER, "swarm")
+    lasting.delete_and_purge(ANNOUNCER, "swarm")
     await lasting.settle()
     [job] = [body for (kind, *_), body in lasting.kube.objects.items() if kind == JOB.kind]
     uid = lasting.kube.get(SPILL, "main")["status"]["services"][0]["uid"]

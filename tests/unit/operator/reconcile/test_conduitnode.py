@@ -152,7 +152,7 @@ async def test_it_waits_for_the_spill_that_it_names(world):
 
 
 async def test_what_a_deleted_one_left_on_its_spill_is_purged(spilling):
-    spilling.delete(CONDUIT_NODE, "press")
+    spilling.delete_and_purge(CONDUIT_NODE, "press")
     await spilling.settle()
     [job] = [body for (kind, *_), body in spilling.kube.objects.items() if kind == JOB.kind]
     uid = spilling.kube.get(SPILL, "main")["status"]["services"][0]["uid"]

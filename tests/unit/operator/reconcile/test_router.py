@@ -156,7 +156,7 @@ async def test_a_spill_without_its_secret_holds_it_up(world):
 
 
 async def test_what_a_deleted_one_left_on_its_spill_is_purged(spilling):
-    spilling.delete(ROUTER, "chat")
+    spilling.delete_and_purge(ROUTER, "chat")
     await spilling.settle()
     [job] = [body for (kind, *_), body in spilling.kube.objects.items() if kind == JOB.kind]
     uid = spilling.kube.get(SPILL, "main")["status"]["services"][0]["uid"]

@@ -24,7 +24,7 @@ async def managed(world):
 @pytest.fixture
 async def left(managed):
     """The Outfeed is gone; its Job has been made."""
-    managed.delete(OUTFEED, "hub")
+    managed.delete_and_purge(OUTFEED, "hub")
     await managed.settle()
     return managed
 
@@ -89,7 +89,7 @@ async def test_killed_before_the_server_was_made_the_next_pass_makes_it(world):
 
 async def test_nothing_is_purged_while_a_pod_of_the_service_still_runs(managed):
     pod = managed.kube.objects[POD.kind, "news", "hub-outfeed-0"]
-    managed.delete(OUTFEED, "hub")
+    managed.delete_and_purge(OUTFEED, "hub")
     managed.kube.objects[POD.kind, "news", "hub-outfeed-0"] = pod
     for _ in range(10):
         managed.clock.advance(managed.queue.wait())
@@ -97,6 +97,18 @@ async def test_nothing_is_purged_while_a_pod_of_the_service_still_runs(managed):
     assert jobs(managed) == []
     managed.kube.remove(POD.kind, "news", "hub-outfeed-0")
     await managed.settle()
+    assert len(jobs(managed)) == 1
+
+
+async def test_the_keys_of_a_deleted_service_are_retained_for_a_week(managed):
+    managed.delete(OUTFEED, "hub")
+    await managed.settle()
+    managed.clock.advance(6 * 86400)
+    managed.restart()
+    await managed.settle()
+    assert (services(managed), jobs(managed), managed.ready(SPILL, "main")[0]) == (["hub"], [], "True")
+    managed.clock.advance(86400)
+    await managed.verify()
     assert len(jobs(managed)) == 1
 
 
