@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import structlog
@@ -11,11 +12,13 @@ from forebay.announcer.servicemetrics import service_metrics
 from forebay.announcer.servicer import SERVICE, AnnouncerServicer
 from forebay.announcer.tracker import Tracker
 from forebay.pb.announcer.v1.announcer_pb2_grpc import add_AnnouncerServiceServicer_to_server
+from forebay.runtime.changes import Plan
 from forebay.runtime.clock import SystemClock
 from forebay.runtime.datafolder import DataFolder
 from forebay.runtime.errors import FieldViolation
-from forebay.runtime.service import Degradation, Service
+from forebay.runtime.service import Degradation, ResourceService
 from forebay.spill import Spill, SpillSettingsError
+from forebay.spill.planning import planned_url
 from forebay.spill.resource import settings_of
 
 if TYPE_CHECKING:
@@ -39,7 +42,7 @@ log = structlog.stdlib.get_logger(__name__)
 _NOT_CONFIGURED = Degradation("NotConfigured", "there is no valid configuration yet: see the results of the last Apply")
 
 
-class AnnouncerService(Service):
+class AnnouncerService(ResourceService):
     """One Announcer of a configuration, with its data in a folder of its own."""
 
     name = "announcer"
@@ -50,6 +53,7 @@ class AnnouncerService(Service):
     ) -> None:
         """`identity` is the namespace and name of the Announcer."""
         self._identity = identity
+        self.resource = "Announcer", *identity
         self.folder = folder
         """Where its data is."""
         self._surroundings = surroundings
@@ -92,6 +96,11 @@ class AnnouncerService(Service):
         violations = await self._set(announcer, selection)
         self._announcer = announcer
         return [result.but(*violations.get((result.kind, result.name), ())) for result in selection.results]
+
+    async def plan(self, document: ConfigDocument) -> Plan:
+        """Return the results that `apply` would give."""
+        surroundings = replace(self._surroundings, managed_url=planned_url(self._surroundings.managed_url))
+        return Plan(select(document, self._identity, surroundings).results)
 
     async def _set(self, announcer: Announcer, selection: Selection) -> Violations:
         """Bring everything in line with a configuration."""

@@ -4,7 +4,7 @@ From files every fault is an error. From a document, which a newer operator may 
 warning, and a fault of one resource leaves the others alone.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, TypeVar
@@ -63,14 +63,24 @@ class Reading:
     """Kinds and names of the resources that it needs, by the field of its spec that names them."""
 
     @property
+    def identity(self) -> tuple[str, str, str]:
+        """Kind, namespace and name."""
+        return self.kind, self.namespace, self.name
+
+    @property
     def title(self) -> str:
         """`Kind/name`, as far as known."""
         return "/".join(filter(None, (self.kind, self.name))) or "manifest"
 
 
-def read_files(paths: Iterable[Path]) -> Manifests:
+Check = Callable[[Manifests], Mapping[tuple[str, str, str], Iterable[Violation]]]
+"""Finds further violations in manifests that are valid by the schema, by kind, namespace and name."""
+
+
+def read_files(paths: Iterable[Path], *, partial: bool = False, check: Check | None = None) -> Manifests:
     """Read files, and the `*.yaml` and `*.yml` files right in folders.
 
+    `partial` allows references to resources and Secrets that are not in the files.
     Raises `ManifestError` with everything wrong in any of them.
     """
     problems: list[str] = []
@@ -84,15 +94,24 @@ def read_files(paths: Iterable[Path]) -> Manifests:
                 read.append((document, read_object(document.value)))
         except SecretError as error:
             problems.append(f"{document.place()}: {error}")
-    check_together([reading for _, reading in read])
-    for _, reading in read:
-        reading.violations += _missing_secrets(reading, secrets)
+    manifests = Manifests(tuple(reading.resource for _, reading in read if reading.resource), secrets)
+    _check_all([reading for _, reading in read], manifests, None if problems else check, partial=partial)
     for document, reading in read:
         found = sorted(reading.violations, key=lambda violation: document.line(violation.path))
         problems += [f"{document.place(each.path)}: {reading.title}: {each}" for each in found]
     if problems:
         raise ManifestError(problems)
-    return Manifests(tuple(reading.resource for _, reading in read if reading.resource), secrets)
+    return manifests
+
+
+def _check_all(readings: Sequence[Reading], manifests: Manifests, check: Check | None, *, partial: bool) -> None:
+    check_together(readings, partial=partial)
+    for reading in () if partial else readings:
+        reading.violations += _missing_secrets(reading, manifests.secrets)
+    if check and not any(reading.violations for reading in readings):
+        found = check(manifests)
+        for reading in readings:
+            reading.violations += found.get(reading.identity, ())
 
 
 def read_objects(values: Sequence[object]) -> list[Reading]:
@@ -106,7 +125,7 @@ def read_object(value: object, *, lenient: bool = False) -> Reading:
     """Read one manifest by itself; `lenient` turns unknown fields into warnings."""
     if not isinstance(value, dict):
         return Reading(violations=[Violation((), "is no mapping; give apiVersion, kind, metadata and spec")])
-    reading = _identified(value)
+    reading = identify(value)
     if fault := _unknown_type(value):
         reading.violations.append(fault)
         return reading
@@ -122,15 +141,14 @@ def read_object(value: object, *, lenient: bool = False) -> Reading:
     return reading
 
 
-def check_together(readings: Sequence[Reading]) -> None:
+def check_together(readings: Sequence[Reading], *, partial: bool = False) -> None:
     """Add to the readings what is wrong among them: resources given twice, and parents that are missing."""
     seen: set[tuple[str, str, str]] = set()
     for reading in readings:
-        identity = reading.kind, reading.namespace, reading.name
-        if reading.name and identity in seen:
+        if reading.name and reading.identity in seen:
             reading.violations.append(Violation(("metadata", "name"), "is given twice; remove or rename one"))
-        seen.add(identity)
-    for reading in readings:
+        seen.add(reading.identity)
+    for reading in () if partial else readings:
         reading.violations += _dangling(reading, seen)
     _check_inheritance(readings)
 
@@ -174,8 +192,8 @@ def _named_parents(value: Mapping[str, Any], model: type[Resource]) -> dict[str,
     return {parent: (kind, name) for parent, (kind, name) in named.items() if kind in KINDS and name}
 
 
-def _identified(value: Mapping[str, Any]) -> Reading:
-    """A reading that knows what the manifest is about, as far as that can be told."""
+def identify(value: Mapping[str, Any]) -> Reading:
+    """Return a reading with only the kind and metadata of a manifest, which need not be valid."""
     metadata = _object(value.get("metadata"))
     return Reading(
         kind=_word(value.get("kind")),

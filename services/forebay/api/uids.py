@@ -1,7 +1,6 @@
 """Identities of resources where no Kubernetes gives them: made once, kept in a file of the data folder.
 
-The identity of a resource that the manifests name no more is forgotten, so that a new one of the same name does not
-inherit what was meant for the old.
+A UID is kept when its resource leaves the manifests: a service that returns finds its keys in Redis by it.
 """
 
 import json
@@ -25,7 +24,7 @@ def with_uids(manifests: Manifests, folder: Path, make: Callable[[], str] = lamb
     """
     path = folder / NAME
     known = read_uids(path)
-    uids = {
+    uids = known | {
         title(resource): resource.metadata.uid or known.get(title(resource)) or make()
         for resource in manifests.resources
     }
@@ -60,7 +59,7 @@ def read_uids(path: Path) -> dict[str, str]:
 
 def broken(path: Path) -> str:
     """What to say about a file that is not what was written."""
-    return f"{path}: is no JSON object of texts; restore it, or remove it and lose the backlogs of its identities"
+    return f"{path}: is no JSON object of texts; restore it, or remove it: resources then get new UIDs"
 
 
 def write_uids(path: Path, uids: dict[str, str]) -> None:

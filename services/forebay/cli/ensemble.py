@@ -12,12 +12,13 @@ import structlog
 from forebay.api import ApiError, Manifests, read_files, with_uids
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.api.v1alpha1 import Spill, Store
+from forebay.cli.datadirectories import warn_of_unused
 from forebay.cli.documents import document_of
 from forebay.cli.errors import InputError
 from forebay.cli.hosting import Hosting
 from forebay.cli.options import Output
 from forebay.cli.revision import next_revision
-from forebay.cli.servicekind import kind_of
+from forebay.cli.servicekind import kind_of, services_of
 from forebay.cli.summary import print_summary
 from forebay.cli.targets import nntp_host
 from forebay.cli.valkey import Valkeys
@@ -85,6 +86,7 @@ class Ensemble:
         """Set once every service that is not delayed has started."""
         self.manifests = manifests = read_manifests(gathering)
         self.resources = {resource.identity: resource for resource in choice(manifests)}
+        warn_of_unused([gathering.hosting.folder(service) for service in services_of(manifests)])
         document = document_of(manifests, next_revision(gathering.hosting.data))
         self.hosts: dict[Identity, LateHost] = {
             identity: self._host(resource, document) for identity, resource in self.resources.items()

@@ -6,7 +6,7 @@ from typing import Any
 
 import typer
 
-from forebay.cli.commands import announcer, conduit, outfeed, router, spark, spill, store
+from forebay.cli.commands import announcer, backup, conduit, detached, outfeed, router, spark, spill, store
 from forebay.cli.commands.apply import apply
 from forebay.cli.commands.channel import channel
 from forebay.cli.commands.imports import import_
@@ -64,10 +64,13 @@ app.command("import", epilog="Example: `forebay import innfeed.conf newsfeeds --
 app.command(epilog="Example: `forebay channel --journal /var/spool/news/outgoing/forebay.journal`")(channel)
 app.command(epilog="Example: `forebay version --output json`")(version)
 app.command(epilog="Example: `forebay top --address hub:7119 --address spare:7119`")(outfeed.top)
+app.add_typer(backup.group, name="backup")
+app.command(epilog="Example: `forebay restore main.tar --data /var/lib/forebay`")(backup.restore)
 app.add_typer(outfeed.group, name="outfeed")
 app.add_typer(store.group, name="store")
 app.add_typer(announcer.group, name="announcer")
 app.add_typer(router.group, name="router")
 app.add_typer(conduit.group, name="conduit")
+app.add_typer(detached.group, name="detached")
 app.add_typer(spill.group, name="spill")
 app.add_typer(spark.group, name="spark")

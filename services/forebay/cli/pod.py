@@ -1,6 +1,7 @@
 """One service as a pod runs it: the first configuration lies in a mounted Secret, each later one comes by Apply."""
 
 import asyncio
+import dataclasses
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -10,6 +11,7 @@ import uvloop
 
 from forebay.api import Reading, read_objects
 from forebay.api.v1alpha1 import Service as ServiceResource
+from forebay.cli.datadirectories import adopt_volume, warn_of_unused
 from forebay.cli.errors import ConfigurationError, InputError
 from forebay.cli.hosting import Hosting
 from forebay.cli.running import to_the_end
@@ -26,7 +28,6 @@ from forebay.runtime import (
     configure_logs,
     serve,
 )
-from forebay.runtime.configuration import Configuration
 from forebay.runtime.document import decode
 from forebay.runtime.dualstack import EVERYWHERE
 
@@ -45,7 +46,7 @@ class PodHost(Host):
     """Notes which revision is in force, so that no start falls behind it.
 
     A container that is started again may find an older configuration mounted than it had by Apply. One that lacks a new
-    child would delete what it has for it, as the backlog of a peer, and take in what is not for it.
+    child would detach it, and confirm messages without keeping them for it.
     """
 
     def __init__(self, service: Service, settings: HostSettings, folder: Path, document: ConfigDocument) -> None:
@@ -55,7 +56,6 @@ class PodHost(Host):
         """No revision below this one may come into force."""
         self.overtaken = document.revision < self.least
         super().__init__(service, settings, None if self.overtaken else document)
-        self.configuration = Configuration(self._apply)
 
     async def _apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
         try:
@@ -63,7 +63,7 @@ class PodHost(Host):
         except OSError as error:
             # A full disk is no reason to refuse what may free it.
             log.warning("the revision cannot be noted", revision=document.revision, reason=error.strerror)
-        return await self.service.apply(document)
+        return await self.service.apply(dataclasses.replace(document, from_kubernetes=True))
 
 
 def noted(folder: Path) -> int:
@@ -84,6 +84,8 @@ def run_pod(hosting: Hosting, kind: ServiceKind, folder: Path, name: str) -> Non
 async def run(hosting: Hosting, resource: ServiceResource, folder: Path, document: ConfigDocument) -> None:
     """Host one service, whose document lies in a folder; one that is older than what was in force has to be renewed."""
     data, surroundings = hosting.folder(resource), Surroundings(None, service_host, EVERYWHERE)
+    await adopt_volume(data)
+    warn_of_unused([data])
     service = make_pod(resource, service_host(resource), data, surroundings, hosting.tls)
     host = PodHost(service, hosting.settings(resource), data, document)
     if host.overtaken:

@@ -17,8 +17,8 @@ from forebay.conduit.service import ConduitNodeService
 from forebay.outfeed import OutfeedService, Surroundings
 from forebay.router.configuration import Surroundings as RouterSurroundings
 from forebay.router.service import RouterService
-from forebay.runtime import Service
 from forebay.runtime.grpcserver import LARGE_MESSAGE_LIMIT, MESSAGE_LIMIT
+from forebay.runtime.service import ResourceService
 from forebay.store.queueing.hub import open_hub
 from forebay.store.service import StoreService
 
@@ -30,7 +30,7 @@ class ServiceKind:
     title: str
     """Kind of the resource, as `Outfeed`."""
     model: type[ServiceResource]
-    make: Callable[[tuple[str, str], Path, Surroundings, Path | None], Service]
+    make: Callable[[tuple[str, str], Path, Surroundings, Path | None], ResourceService]
     """The service of a namespace and name, with its data in a folder, and its certificates in another."""
     message_limit: int
     """Octets of a gRPC message."""
@@ -43,29 +43,37 @@ class ServiceKind:
         return self.title.lower()
 
 
-def make_outfeed(identity: tuple[str, str], folder: Path, surroundings: Surroundings, _: Path | None) -> Service:
+def make_outfeed(
+    identity: tuple[str, str], folder: Path, surroundings: Surroundings, _: Path | None
+) -> ResourceService:
     """An Outfeed."""
     return OutfeedService(identity, folder, surroundings)
 
 
-def make_store(identity: tuple[str, str], folder: Path, _: Surroundings, __: Path | None) -> Service:
+def make_store(identity: tuple[str, str], folder: Path, _: Surroundings, __: Path | None) -> ResourceService:
     """A Store; it needs nothing around it."""
     return StoreService(identity, folder, open_hub)
 
 
-def make_router(identity: tuple[str, str], folder: Path, surroundings: Surroundings, tls: Path | None) -> Service:
+def make_router(
+    identity: tuple[str, str], folder: Path, surroundings: Surroundings, tls: Path | None
+) -> ResourceService:
     """A Router; it listens over UDP where an Outfeed takes NNTP, and shows other routers its certificate."""
     around = RouterSurroundings(surroundings.managed_url, surroundings.nntp_address, tls=tls)
     return RouterService(identity, folder, around)
 
 
-def make_announcer(identity: tuple[str, str], folder: Path, surroundings: Surroundings, _: Path | None) -> Service:
+def make_announcer(
+    identity: tuple[str, str], folder: Path, surroundings: Surroundings, _: Path | None
+) -> ResourceService:
     """An Announcer; clients reach it where NNTP peers reach an Outfeed."""
     around = AnnouncerSurroundings(surroundings.managed_url, surroundings.nntp_address)
     return AnnouncerService(identity, folder, around)
 
 
-def make_conduitnode(identity: tuple[str, str], folder: Path, surroundings: Surroundings, _: Path | None) -> Service:
+def make_conduitnode(
+    identity: tuple[str, str], folder: Path, surroundings: Surroundings, _: Path | None
+) -> ResourceService:
     """A ConduitNode; peers reach it where NNTP peers reach an Outfeed."""
     around = ConduitSurroundings(surroundings.managed_url, surroundings.nntp_address)
     return ConduitNodeService(identity, folder, around)
@@ -73,7 +81,7 @@ def make_conduitnode(identity: tuple[str, str], folder: Path, surroundings: Surr
 
 def make_pod(
     resource: ServiceResource, service: str, folder: Path, surroundings: Surroundings, tls: Path | None
-) -> Service:
+) -> ResourceService:
     """The service of a pod. service: DNS name of its Service. Raises `SettingsError`."""
     identity = resource.metadata.namespace, resource.metadata.name
     if isinstance(resource, Store) and resource.spec.mirrors:

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
         ProtocolError,
         SettledError,
     )
+    from forebay.client.lifecycle import LifecycleClient
     from forebay.client.offering import Offering
     from forebay.client.outfeed import OutfeedClient
     from forebay.client.publisher import Publisher
@@ -36,6 +37,7 @@ __all__ = [
     "Consumption",
     "DeadLetter",
     "Delivery",
+    "LifecycleClient",
     "Message",
     "NotKeptError",
     "OfferSettings",
@@ -67,6 +69,7 @@ _HOMES = {
     "Consumption": ".consumption",
     "DeadLetter": "forebay.pb.outfeed.v1.outfeed_pb2",
     "Delivery": ".delivery",
+    "LifecycleClient": ".lifecycle",
     "Message": "forebay.pb.store.v1.store_pb2",
     "NotKeptError": ".errors",
     "OfferSettings": ".settings",

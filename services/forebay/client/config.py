@@ -19,11 +19,19 @@ class ConfigClient(ServiceClient):
         with service_errors():
             return await self._stub().GetStatus(pb.GetStatusRequest(), timeout=TIMEOUT)
 
-    async def apply(self, document: ConfigDocument) -> pb.ApplyResponse:
-        """Apply a document; `ignored` in the answer tells that it was not newer than what is in force."""
-        request = pb.ApplyRequest(revision=document.revision, document=encode(document))
+    async def apply(self, document: ConfigDocument, *, merge: bool = False) -> pb.ApplyResponse:
+        """Apply a document; `ignored` in the answer tells that it was not newer than what is in force.
+
+        `merge` keeps the resources that the document omits.
+        """
+        request = pb.ApplyRequest(revision=document.revision, document=encode(document), merge=merge)
         with service_errors():
             return await self._stub().Apply(request, timeout=TIMEOUT)
+
+    async def plan(self, document: ConfigDocument, *, merge: bool = False) -> pb.PlanResponse:
+        """Return what `apply` would do, without changing anything."""
+        with service_errors():
+            return await self._stub().Plan(pb.PlanRequest(document=encode(document), merge=merge), timeout=TIMEOUT)
 
     def _stub(self) -> ConfigServiceStub:
         return ConfigServiceStub(self._channel.get())

@@ -5,13 +5,15 @@ from dataclasses import dataclass, field
 
 from forebay.api import Reading, complete, read_objects
 from forebay.api.v1alpha1 import Outfeed, Peerfeed, Spill, SpillSpec, TlsMode
-from forebay.outfeed.peering.peeroptions import PeerOptions, Place, options
+from forebay.outfeed.errors import PatternError
+from forebay.outfeed.peering.peeroptions import PeerOptions, Place, options, rules
 from forebay.outfeed.sending.login import Login, argument_problem
 from forebay.outfeed.sending.peertls import TlsSettings, context_of
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldError, FieldViolation
 from forebay.runtime.readings import result_of
 from forebay.runtime.revisions import ResourceResult
+from forebay.runtime.secret import Secret
 from forebay.spill.resource import ManagedUrl, is_used, url_of
 
 Identity = tuple[str, str]
@@ -42,8 +44,6 @@ class Selection:
     url: str = field(default="", repr=False)
     """Of its Redis; empty when that cannot be told."""
     peers: list[PeerOptions] = field(default_factory=list)
-    faulty: set[str] = field(default_factory=set)
-    """Identities of peers whose resources have faults: what is in force of them stays so."""
     results: list[ResourceResult] = field(default_factory=list)
 
     def not_running(self) -> list[ResourceResult]:
@@ -64,10 +64,10 @@ class Selection:
 class Selector:
     """Selects what belongs to the outfeed of one identity."""
 
-    def __init__(self, identity: Identity, surroundings: Surroundings) -> None:
+    def __init__(self, identity: Identity, surroundings: Surroundings, last: Outfeed | None = None) -> None:
         self._identity = identity
         self._surroundings = surroundings
-        self._last: Outfeed | None = None
+        self._last = last
         """The last sound one, which stays in force while a later one has a fault."""
 
     def select(self, document: ConfigDocument) -> Selection:
@@ -86,8 +86,6 @@ class Selector:
             faults[number] = [FieldViolation(fault.field, fault.description) for fault in reading.violations]
             if not reading.violations:
                 faults[number] += self._taken(reading, readings, document, selection)
-            if reading.kind == "Peerfeed" and faults[number]:
-                selection.faulty.add(reading.uid)
         selection.results = [result_of(reading, faults[number]) for number, reading in enumerate(readings)]
         return selection
 
@@ -119,7 +117,10 @@ class Selector:
         place = self._place(peerfeed, readings)
         login, tls = _login(peerfeed, document), _tls(peerfeed, document)
         try:
+            rules(peerfeed.spec, 0)
             return options(peerfeed, place, login, tls)
+        except PatternError as error:
+            raise FieldError("spec.groups", str(error)) from error
         except ValueError as error:
             raise FieldError("spec.hours.zone", str(error)) from error
 
@@ -140,7 +141,9 @@ def _login(peerfeed: Peerfeed, document: ConfigDocument) -> Login | None:
         return None
     source = "spec.auth.passwordFrom.secretRef"
     reference = auth.password_from.secret_ref
-    password = document.referenced(peerfeed.metadata.namespace, reference.name, reference.key, source)
+    value = document.referenced(peerfeed.metadata.namespace, reference.name, reference.key, source).reveal()
+    # `echo` and editors add a line end or a byte order mark that is not part of the password.
+    password = Secret(value.removeprefix("\ufeff").rstrip("\r\n"))
     for where, text in (("spec.auth.username", auth.username), (source, password.reveal())):
         if problem := argument_problem(text):
             raise FieldError(where, f"the value {problem}")

@@ -139,6 +139,11 @@ class Masterfeed:
             batch.done.set_result(True)
         return [verdict if isinstance(verdict, Judged) else await self._after(verdict, batch) for verdict in verdicts]
 
+    async def written(self) -> None:
+        """Wait until every article that has been routed so far is in the feed log, or has failed."""
+        if pending := {batch.done for batch in self._arriving.values()}:
+            await asyncio.wait(pending)
+
     async def kept(self, message_id: bytes) -> bytes | None:
         """An article that some peer needs still, in wire form; None when it is not kept."""
         (body,) = await self._storeroom.store.fetch([message_key(message_id)])
@@ -239,11 +244,9 @@ class Masterfeed:
             chosen = (
                 tokens if alike else [t for t, peers in zip(tokens, batch.peers, strict=True) if peers >> number & 1]
             )
+            # For a peer that was detached meanwhile, the feed log keeps them.
             if peerfeed := self.peerfeeds.get(number):
                 peerfeed.offer(chosen)
-            else:
-                # The peer was deleted while the batch was on its way to the disk.
-                self._storeroom.feedlog.release(number, chosen)
 
     def _counted(self, verdicts: list[Judged]) -> list[Judged]:
         counts = self.counts

@@ -1,13 +1,13 @@
-"""All peers of an outfeed: made, changed and deleted as the configuration says, and polled every second."""
+"""All peers of an outfeed: added, changed and detached as the configuration says, and polled every second."""
 
 import asyncio
-from collections.abc import Iterable, Iterator, Mapping, Set
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 
 import structlog
 
 from forebay.msgstore import DiskFullError
-from forebay.outfeed.errors import OutfeedError, PatternError
+from forebay.outfeed.errors import OutfeedError
 from forebay.outfeed.incoming.routing import Routing
 from forebay.outfeed.masterfeed import Masterfeed
 from forebay.outfeed.peering.flow import Shared
@@ -20,6 +20,9 @@ from forebay.runtime.tasks import Supervisor
 from forebay.spill import Change, Spill, SpillError, StateEvent
 
 log = structlog.stdlib.get_logger(__name__)
+
+DETACH_GRACE = 1.0
+"""Seconds that a peer which is detached has to answer the articles in flight."""
 
 
 class Peers:
@@ -41,7 +44,6 @@ class Peers:
             lambda: int(clock.wall() * 1000),
         )
         self._peers: dict[str, Peer] = {}
-        self._known: set[str] = set()
         self._strays = False
         self._purge: asyncio.Task[None] | None = None
         spill.on_state(self._spill_changed)
@@ -66,71 +68,74 @@ class Peers:
         """How far the feed log is done with, by peer number."""
         return {peer.number: peer.feed.checkpoint for peer in self._peers.values()}
 
-    async def apply(self, wanted: Iterable[PeerOptions], faulty: Set[str]) -> dict[str, FieldViolation]:
-        """Make these the peers; what is wrong with one leaves the others alone, and the last good one in force.
-
-        `faulty` are identities of peers whose options cannot be told: they stay as they are.
-        """
-        options = {option.name: option for option in wanted}
-        self._known = {option.uid for option in options.values()} | faulty
-        for peer in list(self._peers.values()):
-            if peer.options.uid not in self._known:
-                await self._forget(peer)
-        violations = {}
-        for name, option in options.items():
-            try:
-                option.rules(0)
-            except PatternError as error:
-                violations[name] = FieldViolation("spec.groups", str(error))
-        good = [option for name, option in options.items() if name not in violations]
-        # Their numbers at once: a write for each would take half a minute for 500. What goes wrong is told by `_set`.
-        with suppress(OutfeedError, DiskFullError):
-            await self._storeroom.feedlog.add_peers([option.uid for option in good])
-        for option in good:
-            try:
-                await self._set(option)
-            except (OutfeedError, DiskFullError) as error:
-                violations[option.name] = FieldViolation("spec", str(error))
-        self._route()
-        await self._forget_unknown()
+    async def apply(self, wanted: Sequence[PeerOptions]) -> dict[str, FieldViolation]:
+        """Serve exactly these peers, and return the violations by name. The articles of all others are kept."""
+        feedlog = self._storeroom.feedlog
+        violations = await self._register(wanted)
+        options = [option for option in wanted if option.name not in violations]
+        numbers = feedlog.peers
+        # No await until the new peers run: an article is routed by the old configuration or by the new one.
+        leaving = self._remove_all_but(options)
+        self._masterfeed.routing = Routing([option.rules(numbers[option.data_id]) for option in options])
+        feedlog.set_attached(numbers[option.data_id] for option in options)
+        busy = {peer.options.data_id for peer in leaving}
+        self._run([option for option in options if option.data_id not in busy], numbers)
+        if leaving:
+            await asyncio.gather(self._masterfeed.written(), *(peer.detach(DETACH_GRACE) for peer in leaving))
+            # A renamed peer could not start while its former self held the spool.
+            self._run(options, numbers)
+        self._strays = True
         return violations
 
-    async def _set(self, option: PeerOptions) -> None:
-        peer = self._peers.get(option.name)
-        if peer is None:
-            await self._add(option)
-        elif peer.options != option:
-            log.info("peer changed", peer=option.name)
-            peer.change(option)
+    def stored(self) -> list[str]:
+        """Return the data IDs of all peers in the feed log, served or detached."""
+        return list(self._storeroom.feedlog.peers)
 
-    async def _add(self, option: PeerOptions) -> None:
-        number = await self._storeroom.feedlog.add_peer(option.uid)
-        peer = self._peers[option.name] = Peer(option, number, self._shared, self._spill, self._clock)
-        peer.start(self._tasks)
-        log.info("peer added", peer=option.name, number=number, owed=peer.feed.ledger.owed)
+    def count(self, data_id: str) -> int:
+        """Return the number of articles that are kept for a peer."""
+        number = self._storeroom.feedlog.peers.get(data_id)
+        return 0 if number is None else self._storeroom.feedlog.count_owed(number)
 
-    async def _forget(self, peer: Peer) -> None:
-        del self._peers[peer.options.name]
-        self._route()
-        await peer.forget()
-        await self._release(peer.options.uid)
-        log.info("peer deleted", peer=peer.options.name)
-
-    async def _release(self, uid: str) -> None:
-        try:
-            async for keys in self._storeroom.feedlog.remove_peer(uid):
+    async def erase(self, data_id: str) -> None:
+        """Delete the articles of a detached peer; its spool follows once Redis is available. Raises `DiskFullError`."""
+        if data_id in self._storeroom.feedlog.peers:
+            async for keys in self._storeroom.feedlog.remove_peer(data_id):
                 self._storeroom.store.remove(keys)
-        except DiskFullError as error:
-            log.warning("what a deleted peer had stays until the next change or start", uid=uid, reason=str(error))
+            self._strays = True
 
-    async def _forget_unknown(self) -> None:
-        """Peers that were deleted while the service was not running."""
-        for uid in self._storeroom.feedlog.peers.keys() - self._known:
-            await self._release(uid)
-        self._strays = True
+    async def _register(self, options: Sequence[PeerOptions]) -> dict[str, FieldViolation]:
+        """Give each peer a number in the feed log, and return the failures by name."""
+        # One write for all: a write for each would take half a minute for 500. The loop reports what failed.
+        with suppress(OutfeedError, DiskFullError):
+            await self._storeroom.feedlog.add_peers([option.data_id for option in options])
+        violations = {}
+        for option in options:
+            try:
+                await self._storeroom.feedlog.add_peer(option.data_id)
+            except (OutfeedError, DiskFullError) as error:
+                violations[option.name] = FieldViolation("spec", str(error))
+        return violations
 
-    def _route(self) -> None:
-        self._masterfeed.routing = Routing([peer.options.rules(peer.number) for peer in self._peers.values()])
+    def _remove_all_but(self, options: Iterable[PeerOptions]) -> list[Peer]:
+        staying = {option.name: option.data_id for option in options}
+        leaving = [peer for name, peer in self._peers.items() if staying.get(name) != peer.options.data_id]
+        for peer in leaving:
+            del self._peers[peer.options.name]
+            self._storeroom.feedlog.advance(peer.number, peer.feed.checkpoint)
+            log.info("peer removed", peer=peer.options.name)
+        return leaving
+
+    def _run(self, options: Iterable[PeerOptions], numbers: Mapping[str, int]) -> None:
+        for option in options:
+            peer = self._peers.get(option.name)
+            if peer is None:
+                peer = Peer(option, numbers[option.data_id], self._shared, self._spill, self._clock)
+                self._peers[option.name] = peer
+                peer.start(self._tasks)
+                log.info("peer added", peer=option.name, number=peer.number, owed=peer.feed.ledger.owed)
+            elif peer.options != option:
+                log.info("peer changed", peer=option.name)
+                peer.change(option)
         self._masterfeed.peerfeeds = {peer.number: peer.feed for peer in self._peers.values()}
 
     async def poll(self) -> None:
@@ -146,14 +151,14 @@ class Peers:
             self._purge = self._tasks.spawn("purge of streams", self._purge_strays)
 
     async def _purge_strays(self) -> None:
-        """Delete the streams of peers that there are no more."""
+        """Delete the spools of peers that the feed log lacks. A spool only refers to articles in the feed log."""
         self._strays = False
         try:
             for owner in await self._spill.owners():
-                if owner not in self._known:
+                if owner not in self._storeroom.feedlog.peers:
                     spool = self._spill.spool(owner)
                     await spool.load()
-                    if owner in self._known:
+                    if owner in self._storeroom.feedlog.peers:
                         # It was added again meanwhile; its own custodian loads it anew.
                         continue
                     await spool.purge()

@@ -1,7 +1,8 @@
 """The outfeed service: what the runtime hosts, put together from a configuration."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from itertools import chain
 from pathlib import Path
 
 import grpc
@@ -10,6 +11,11 @@ from aiohttp.typedefs import Handler
 from prometheus_client.metrics_core import Metric
 
 from forebay.api.v1alpha1 import AccessRule, Outfeed, OutfeedSpec
+from forebay.backup.export import BackupSource
+from forebay.backup.servicer import BackupServicer
+from forebay.lifecycle.manager import LifecycleManager
+from forebay.lifecycle.servicer import LifecycleServicer
+from forebay.outfeed.catalogbackend import PeerBackend, PeerConfiguration
 from forebay.outfeed.configuration import Identity, Selection, Selector, Surroundings
 from forebay.outfeed.incoming.article import ArticleLimits
 from forebay.outfeed.incoming.feeder import ListenerSettings
@@ -23,14 +29,16 @@ from forebay.outfeed.servicer import OutfeedServicer
 from forebay.outfeed.storeroom import UNAUDITED, Storeroom
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import add_OutfeedServiceServicer_to_server
+from forebay.runtime.changes import Plan
 from forebay.runtime.clock import Clock, SystemClock
 from forebay.runtime.datafolder import DataFolder
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldViolation
 from forebay.runtime.revisions import ResourceResult
-from forebay.runtime.service import Degradation, Service
+from forebay.runtime.service import Degradation, ResourceService
 from forebay.runtime.tasks import Supervisor
 from forebay.spill import Spill, SpillSettingsError
+from forebay.spill.planning import planned_url
 from forebay.spill.resource import settings_of
 
 log = structlog.stdlib.get_logger(__name__)
@@ -53,7 +61,7 @@ class Rooms:
     peers: Peers
 
 
-class OutfeedService(Service):
+class OutfeedService(ResourceService):
     """One Outfeed of a configuration, with its data in a folder of its own."""
 
     name = "outfeed"
@@ -64,6 +72,7 @@ class OutfeedService(Service):
     ) -> None:
         """`identity` is the namespace and name of the Outfeed."""
         self._identity = identity
+        self.resource = "Outfeed", *identity
         self.folder = folder
         """Where its data is."""
         self._surroundings = surroundings
@@ -71,11 +80,14 @@ class OutfeedService(Service):
         self._clock = clock or SystemClock()
         self._data = DataFolder(folder)
         self._servicer = OutfeedServicer(self._clock)
+        self._backups = BackupServicer(folder, self._backup_source)
         self._tasks: Supervisor
         self._rooms: Rooms | None = None
         self._listener: Listener | None = None
         self._outfeed: Outfeed | None = None
         self._url = ""
+        self._backend = PeerBackend()
+        self._lifecycle = LifecycleManager(folder, self.resource, self._backend, self._clock, self.data_changed)
 
     @property
     def nntp_port(self) -> int | None:
@@ -83,14 +95,16 @@ class OutfeedService(Service):
         return self._listener.port if self._listener else None
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
-        """OutfeedService."""
+        """Add the gRPC services, and return their names."""
         add_OutfeedServiceServicer_to_server(self._servicer, server)
-        return [SERVICE]
+        return [SERVICE, LifecycleServicer(self._lifecycle).register(server), self._backups.register(server)]
 
     async def start(self, tasks: Supervisor) -> None:
         """Lock the folder. Raises `SettingsError` when another process uses it."""
         self._tasks = tasks
         await self._data.take()
+        await self._lifecycle.start(tasks)
+        await self._backups.start()
 
     async def apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
         """Make a configuration the one in force.
@@ -108,9 +122,20 @@ class OutfeedService(Service):
             )
             return selection.results
         rooms = self._rooms or await self._open(selection, outfeed)
+        self._backend.configuration = PeerConfiguration(document, outfeed, selection)
         violations = await self._set(rooms, outfeed, selection)
         self._outfeed = outfeed
         return [result.but(*violations.get((result.kind, result.name), ())) for result in selection.results]
+
+    async def plan(self, document: ConfigDocument) -> Plan:
+        """Return the results that `apply` would give, and which peers it would detach or adopt."""
+        surroundings = replace(self._surroundings, managed_url=planned_url(self._surroundings.managed_url))
+        selection = Selector(self._identity, surroundings, self._outfeed).select(document)
+        outfeed = selection.outfeed or self._outfeed
+        if outfeed is None or not selection.present:
+            return Plan(selection.results)
+        preview = await self._lifecycle.preview(PeerConfiguration(document, outfeed, selection).desired)
+        return Plan(selection.results, preview.changes)
 
     async def _set(
         self, rooms: Rooms, outfeed: Outfeed, selection: Selection
@@ -122,8 +147,10 @@ class OutfeedService(Service):
         found: dict[tuple[str, str], list[FieldViolation]] = {}
         if selection.url and (problem := self._turn_to(rooms, selection.url)):
             found["Spill", spec.spill_ref.name] = [FieldViolation("spec", problem)]
-        for name, violation in (await rooms.peers.apply(selection.peers, selection.faulty)).items():
+        for name, violation in (await self._lifecycle.apply(self._backend.configuration.desired)).items():
             found["Peerfeed", name] = [violation]
+        # Not earlier: an article offered before the peers exist would be recorded as wanted by nobody.
+        self._servicer.masterfeed, self._servicer.peers = rooms.masterfeed, rooms.peers
         if problem := await self._listen(rooms, spec):
             found["Outfeed", self._identity[1]] = [FieldViolation("spec.listeners.nntp", problem)]
         return found
@@ -148,7 +175,7 @@ class OutfeedService(Service):
         peers = Peers(storeroom, masterfeed, spill, self._tasks, self._clock)
         self._rooms = Rooms(storeroom, masterfeed, spill, peers)
         self._url = selection.url
-        self._servicer.masterfeed, self._servicer.peers = masterfeed, peers
+        self._backend.peers = peers
         rooms = self._rooms
         self._tasks.spawn("outfeed clockwork", lambda: self._clockwork(rooms))
         return rooms
@@ -193,9 +220,13 @@ class OutfeedService(Service):
                 for peer in rooms.peers:
                     rooms.storeroom.outcomes.sample(peer.options.name, backlog_sample(peer))
 
+    def _backup_source(self) -> BackupSource | None:
+        return self._rooms.storeroom.backup_source(self._outfeed) if self._rooms and self._outfeed else None
+
     def quiesce(self) -> None:
         """Take nothing in any more."""
         self._servicer.end()
+        self._backups.end()
         if self._rooms:
             self._rooms.masterfeed.closed = "the service stops"
 
@@ -205,6 +236,7 @@ class OutfeedService(Service):
             rooms.masterfeed.closed = "the service stops"
             if self._listener:
                 await self._listener.drain("the service stops")
+            await self._lifecycle.close()
             await rooms.peers.stop(GRACE)
             await self._tasks.close()
             await rooms.storeroom.flush(rooms.peers.checkpoints)
@@ -214,7 +246,9 @@ class OutfeedService(Service):
 
     def collect(self) -> Iterable[Metric]:
         """All figures of this moment."""
-        return service_metrics(self._rooms, self._listener, self._clock.wall()) if self._rooms else ()
+        if self._rooms is None:
+            return ()
+        return chain(service_metrics(self._rooms, self._listener, self._clock.wall()), self._lifecycle.report.collect())
 
     def pages(self) -> Mapping[str, Handler]:
         """The status page."""
@@ -226,7 +260,12 @@ class OutfeedService(Service):
         if self._rooms is None:
             return [_NOT_CONFIGURED]
         spill = self._outfeed.spec.spill_ref.name if self._outfeed else ""
-        return [*spill_degradations(self._rooms, spill), *disk_degradations(self._rooms)]
+        return [
+            *spill_degradations(self._rooms, spill),
+            *disk_degradations(self._rooms),
+            *peer_degradations(self._rooms),
+            *self._lifecycle.report.degradations(),
+        ]
 
     def access(self) -> Sequence[AccessRule]:
         """Who may call what."""
@@ -250,6 +289,15 @@ def spill_degradations(rooms: Rooms, name: str) -> list[Degradation]:
     if UNAUDITED in rooms.storeroom.store.stats.holds:
         found.append(Degradation("DeletionHeld", "bodies are kept until all backlogs were compared with what is owed"))
     return found
+
+
+def peer_degradations(rooms: Rooms) -> list[Degradation]:
+    """Return a degradation for each peer that cannot be fed until its Peerfeed is corrected."""
+    return [
+        Degradation("PeerMisconfigured", f"nothing is sent: {peer.options.problem}", "Peerfeed", peer.options.name)
+        for peer in rooms.peers
+        if peer.options.problem
+    ]
 
 
 def disk_degradations(rooms: Rooms) -> list[Degradation]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import structlog
@@ -13,11 +14,13 @@ from forebay.router.servicemetrics import service_metrics
 from forebay.router.servicer import SERVICE, RouterServicer, add_to_server
 from forebay.router.specs import domain_rules, retry_settings, router_settings
 from forebay.runtime.address import Address
+from forebay.runtime.changes import Plan
 from forebay.runtime.clock import SystemClock
 from forebay.runtime.datafolder import DataFolder
 from forebay.runtime.errors import CertificateError, FieldViolation
-from forebay.runtime.service import Degradation, Service
+from forebay.runtime.service import Degradation, ResourceService
 from forebay.spill import Spill, SpillSettingsError
+from forebay.spill.planning import planned_url
 from forebay.spill.resource import settings_of
 
 if TYPE_CHECKING:
@@ -42,7 +45,7 @@ log = structlog.stdlib.get_logger(__name__)
 _NOT_CONFIGURED = Degradation("NotConfigured", "there is no valid configuration yet: see the results of the last Apply")
 
 
-class RouterService(Service):
+class RouterService(ResourceService):
     """One router of a configuration's Router."""
 
     name = "router"
@@ -53,6 +56,7 @@ class RouterService(Service):
     ) -> None:
         """`identity` is the namespace and name of the Router."""
         self._identity = identity
+        self.resource = "Router", *identity
         self.folder = folder
         """Where its lock is, and the name under which it comes back to its Spill."""
         self._surroundings = surroundings
@@ -95,6 +99,11 @@ class RouterService(Service):
         violations = await self._set(router, selection)
         self._router = router
         return [result.but(*violations.get((result.kind, result.name), ())) for result in selection.results]
+
+    async def plan(self, document: ConfigDocument) -> Plan:
+        """Return the results that `apply` would give."""
+        surroundings = replace(self._surroundings, managed_url=planned_url(self._surroundings.managed_url))
+        return Plan(select(document, self._identity, surroundings).results)
 
     async def _set(self, router: Router, selection: Selection) -> Violations:
         """Bring everything in line with a configuration."""

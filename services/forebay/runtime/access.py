@@ -13,6 +13,8 @@ if TYPE_CHECKING:  # clients import this module, and building the models takes h
 HEALTH = "grpc.health.v1.Health"
 CONFIG = "forebay.config.v1.ConfigService"
 APPLY = f"{CONFIG}/Apply"
+OPERATOR_ONLY = (APPLY, f"{CONFIG}/Plan")
+"""Plan is restricted too: it reveals whether a guessed Secret value is the configured one."""
 
 
 @dataclass(frozen=True)
@@ -69,7 +71,9 @@ class Authorizer:
                 "the certificate names nobody: it needs a DNS name, a URI or a common name", reason="NO_PRINCIPAL"
             )
         if not self.allowed(caller, method, service):
-            remedy = "only the operator may" if method == APPLY else "add a rule to the access list of the service"
+            remedy = (
+                "only the operator may" if method in OPERATOR_ONLY else "add a rule to the access list of the service"
+            )
             raise PermissionDeniedError(
                 f"{', '.join(caller.names) or 'a caller without a certificate'} may not call {method}: {remedy}",
                 reason="ACCESS_DENIED",
@@ -80,7 +84,7 @@ class Authorizer:
         """Whether a rule, or the lack of any, lets the call pass."""
         if (service == CONFIG or method in self._watched) and self.is_operator(caller):
             return True
-        if method == APPLY:
+        if method in OPERATOR_ONLY:
             return False
         rules = self._rules()
         return not rules or any(allows(rule, caller, method) for rule in rules)

@@ -14,11 +14,12 @@ from forebay.runtime.revisions import ResourceResult
 from forebay.runtime.state import State
 
 ApplyContext: TypeAlias = ServicerContext[pb.ApplyRequest, pb.ApplyResponse]
+PlanContext: TypeAlias = ServicerContext[pb.PlanRequest, pb.PlanResponse]
 StatusContext: TypeAlias = ServicerContext[pb.GetStatusRequest, pb.GetStatusResponse]
 
 
 class ConfigServicer(ConfigServiceServicer):
-    """Answers Apply and GetStatus of one service."""
+    """Answers Apply, Plan and GetStatus of one service."""
 
     def __init__(self, configuration: Configuration, state: State) -> None:
         self._configuration = configuration
@@ -27,11 +28,22 @@ class ConfigServicer(ConfigServiceServicer):
     async def Apply(self, request: pb.ApplyRequest, context: ApplyContext) -> pb.ApplyResponse:  # noqa: N802
         """Apply a newer document; the answer names the revision that is in force and its results."""
         document = await asyncio.to_thread(decode, request.revision, request.document)
-        done = await self._configuration.apply(document)
+        done = await self._configuration.apply(document, merge=request.merge)
         revisions = self._configuration.revisions
         return pb.ApplyResponse(
             revision=revisions.current, ignored=not done, results=[result_message(each) for each in revisions.results]
         )
+
+    async def Plan(self, request: pb.PlanRequest, context: PlanContext) -> pb.PlanResponse:  # noqa: N802
+        """Return what Apply would do."""
+        revisions = self._configuration.revisions
+        document = await asyncio.to_thread(decode, revisions.current + 1, request.document)
+        plan = await self._configuration.plan(document, merge=request.merge)
+        changes = [
+            pb.Change(kind=kind, namespace=namespace, name=name, action=f"ACTION_{action.name}", messages=messages)
+            for (kind, namespace, name), (action, messages) in plan.changes.items()
+        ]
+        return pb.PlanResponse(revision=revisions.current, results=map(result_message, plan.results), changes=changes)
 
     async def GetStatus(self, request: pb.GetStatusRequest, context: StatusContext) -> pb.GetStatusResponse:  # noqa: N802
         """Tell what is in force and how the service fares."""

@@ -1,13 +1,20 @@
 """The one live path of configuration: documents are applied one at a time, each only if it is newer."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from dataclasses import replace
+from typing import Any, TypeVar
 
 import structlog
 
+from forebay.runtime import changes
+from forebay.runtime.changes import Plan
 from forebay.runtime.document import ConfigDocument
+from forebay.runtime.errors import UnimplementedError
 from forebay.runtime.revisions import ResourceResult, Revisions
+from forebay.runtime.service import ResourceService
 
+T = TypeVar("T")
 Apply = Callable[[ConfigDocument], Awaitable[Sequence[ResourceResult]]]
 
 log = structlog.stdlib.get_logger(__name__)
@@ -16,33 +23,60 @@ log = structlog.stdlib.get_logger(__name__)
 class Configuration:
     """Applies documents to a service, whether they come by gRPC or from files."""
 
-    def __init__(self, apply: Apply) -> None:
+    def __init__(self, apply: Apply, service: ResourceService | None = None) -> None:
         self._apply = apply
+        self._service = service
+        self._document = ConfigDocument(0)
+        """The last document that the service did not ignore."""
         self._turn = asyncio.Lock()
-        self._working: set[asyncio.Task[bool]] = set()
+        self._working: set[asyncio.Task[Any]] = set()
         self.revisions = Revisions()
 
-    async def apply(self, document: ConfigDocument) -> bool:
+    async def apply(self, document: ConfigDocument, *, merge: bool = False) -> bool:
         """Apply a document; False when it is not newer than what is in force, and nothing was done.
 
         An error of the service leaves the revision where it was, so that the same document may be sent again. A caller
         that goes away does not stop what has begun: half a configuration would be left.
         """
-        task = asyncio.get_running_loop().create_task(self._in_turn(document))
+        return await self._shielded(self._apply_if_newer(document, merge))
+
+    async def reapply(self) -> None:
+        """Apply the current configuration again, under the same revision."""
+        await self._shielded(self._apply_again())
+
+    async def plan(self, document: ConfigDocument, *, merge: bool = False) -> Plan:
+        """Return what `apply` would do. Raises `UnimplementedError` if the service cannot predict that."""
+        if self._service is None:
+            raise UnimplementedError("this service cannot evaluate a configuration without applying it")
+        async with self._turn:
+            whole = changes.merge(self._document, document) if merge else document
+            plan = await self._service.plan(whole)
+            found = await asyncio.to_thread(changes.compare, self._document, whole, self._service.resource)
+            return Plan(plan.results, {**found, **plan.changes})
+
+    async def _shielded(self, work: Coroutine[Any, Any, T]) -> T:
+        task = asyncio.get_running_loop().create_task(work)
         self._working.add(task)
         task.add_done_callback(self._working.discard)
         return await asyncio.shield(task)
 
-    async def _in_turn(self, document: ConfigDocument) -> bool:
+    async def _apply_if_newer(self, document: ConfigDocument, merge: bool) -> bool:
         async with self._turn:
             if not self.revisions.is_newer(document.revision):
                 return False
-            results = await self._apply(document)
-            self.revisions.applied(document.revision, results)
-            log.info(
-                "configuration applied",
-                revision=document.revision,
-                resources=len(results),
-                refused=[f"{each.kind} {each.name}" for each in results if not each.applied],
-            )
+            await self._activate(changes.merge(self._document, document) if merge else document)
             return True
+
+    async def _apply_again(self) -> None:
+        async with self._turn:
+            await self._activate(replace(self._document, revision=self.revisions.current))
+
+    async def _activate(self, document: ConfigDocument) -> None:
+        results = await self._apply(document)
+        if self._service is None or changes.contains(document, self._service.resource):
+            self._document = document
+        self.revisions.applied(document.revision, results)
+        refused = {f"{each.kind} {each.name}": each.violations for each in results if not each.applied}
+        for resource, violations in refused.items():
+            log.warning("resource not applied", resource=resource, problems=[": ".join(each) for each in violations])
+        log.info("configuration applied", revision=document.revision, resources=len(results), refused=[*refused])

@@ -27,6 +27,8 @@ class ConfigDocument:
     """The resources as they are written in YAML files."""
     secrets: Mapping[str, Mapping[str, Secret]] = field(default_factory=dict)
     """Keys and values of each Secret, by `namespace/name`."""
+    from_kubernetes: bool = False
+    """Set by the pod that receives it, and not encoded: a resource that disappears was deleted through Kubernetes."""
 
     def referenced(self, namespace: str, name: str, key: str, source: str) -> Secret:
         """The value of a key of a Secret, to which the field `source` of a resource refers. Raises `FieldError`."""

@@ -28,8 +28,9 @@ from forebay.runtime.hostmetrics import host_metrics
 from forebay.runtime.interceptor import Guard, Interceptor, OpenCalls
 from forebay.runtime.metrics import LoopCollector, make_registry
 from forebay.runtime.pages import Pages
+from forebay.runtime.revisions import ResourceResult
 from forebay.runtime.rpcmetrics import RpcMetrics
-from forebay.runtime.service import Service
+from forebay.runtime.service import ResourceService, Service
 from forebay.runtime.signals import Reload, Signals
 from forebay.runtime.state import Phase, State
 from forebay.runtime.tasks import Supervisor
@@ -82,7 +83,9 @@ class Host:
         self.service = service
         self.settings = settings or HostSettings()
         self.tasks = Supervisor()
-        self.configuration = Configuration(service.apply)
+        self.configuration = Configuration(self._apply, service if isinstance(service, ResourceService) else None)
+        if isinstance(service, ResourceService):
+            service.on_data_changed = self.configuration.reapply
         self.grpc_port = 0
         """Known once started."""
         self.http_port = 0
@@ -97,6 +100,9 @@ class Host:
         self._health = Health()
         self._calls = OpenCalls()
         self._server = make_server(self.settings.grpc, [Interceptor(self._guard())])
+
+    async def _apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
+        return await self.service.apply(document)
 
     def _guard(self) -> Guard:
         """What every call of the server passes through."""

@@ -1,6 +1,6 @@
 """Which configuration is in force and what came of it."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from forebay.runtime.errors import FieldViolation
@@ -50,3 +50,11 @@ class Revisions:
     def applied(self, revision: int, results: Sequence[ResourceResult]) -> None:
         """A revision came into force."""
         self.current, self.results = revision, tuple(results)
+
+
+def with_violations(
+    results: Iterable[ResourceResult], kind: str, namespace: str, violations: Mapping[str, FieldViolation]
+) -> list[ResourceResult]:
+    """Add violations, given by name, to the results of one kind and namespace."""
+    found = {(kind, namespace, name): violation for name, violation in violations.items()}
+    return [result.but(found[result.identity]) if result.identity in found else result for result in results]

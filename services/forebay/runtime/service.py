@@ -1,6 +1,7 @@
 """What a service is to the runtime that hosts it."""
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from abc import abstractmethod
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple, Protocol
 
 import grpc
@@ -8,6 +9,7 @@ from aiohttp.typedefs import Handler
 from prometheus_client.metrics_core import Metric
 
 from forebay.api.v1alpha1 import AccessRule
+from forebay.runtime.changes import Identity, Plan
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.revisions import ResourceResult
 from forebay.runtime.tasks import Supervisor
@@ -85,3 +87,20 @@ class Service(Protocol):
     def pages(self) -> Mapping[str, Handler]:
         """More pages of the HTTP port by path, for GET."""
         return {}
+
+
+class ResourceService(Service):
+    """A service that runs one resource of its configuration, and can predict the effect of a new one."""
+
+    resource: Identity
+    on_data_changed: Callable[[], Awaitable[None]] | None = None
+    """Set by the host."""
+
+    async def data_changed(self) -> None:
+        """Have the current configuration applied again, to update the results that depend on stored data."""
+        if self.on_data_changed:
+            await self.on_data_changed()
+
+    @abstractmethod
+    async def plan(self, document: ConfigDocument) -> Plan:
+        """Return the results that `apply` would give, and its effect on stored data. Works before `start` too."""

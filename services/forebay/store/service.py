@@ -6,40 +6,45 @@ import sys
 from collections.abc import Iterable, Sequence
 from itertools import chain
 from pathlib import Path
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 import grpc
 import structlog
 from prometheus_client.metrics_core import Metric
 
 from forebay.api.v1alpha1 import AccessRule, Store, StoreSpec
-from forebay.pb.store.v1 import mirror_pb2, store_pb2
+from forebay.backup.export import BackupSource
+from forebay.backup.servicer import BackupServicer
+from forebay.lifecycle.manager import Desired, LifecycleManager
+from forebay.lifecycle.servicer import LifecycleServicer, not_configured
+from forebay.pb.store.v1 import mirror_pb2
 from forebay.pb.store.v1.mirror_pb2_grpc import add_MirrorServiceServicer_to_server
+from forebay.runtime.changes import Plan
 from forebay.runtime.clock import Clock, SystemClock
 from forebay.runtime.datafolder import DataFolder
 from forebay.runtime.document import ConfigDocument
-from forebay.runtime.errors import FieldViolation
-from forebay.runtime.revisions import ResourceResult
-from forebay.runtime.service import Degradation, Service
+from forebay.runtime.errors import FieldViolation, UnavailableError
+from forebay.runtime.revisions import ResourceResult, with_violations
+from forebay.runtime.service import Degradation, ResourceService
 from forebay.runtime.tasks import Supervisor
-from forebay.store.configuration import Identity, Selection, kept, select
+from forebay.store.backupsource import backup_source
+from forebay.store.catalogbackend import KIND, QueueBackend, desired_queues
+from forebay.store.configuration import Identity, select
+from forebay.store.degradations import degradations
 from forebay.store.errors import DeposedError
-from forebay.store.mirroring.followers import Followers
+from forebay.store.queueing.spec import QueueSpec
 from forebay.store.servicemetrics import service_metrics
 from forebay.store.servicer import SERVICE, StoreServicer, add_to_server
 from forebay.store.sessions import Opening, QueueHub
 from forebay.store.standby.copyfolder import CopyFolder
 from forebay.store.standby.pod import Cluster, Pod
 
-if TYPE_CHECKING:
-    from forebay.store.queueing.spec import QueueSpec
-
 log = structlog.stdlib.get_logger(__name__)
 
 _NOT_CONFIGURED = Degradation("NotConfigured", "there is no valid configuration yet: see the results of the last Apply")
 
 
-class StoreService(Service):
+class StoreService(ResourceService):
     """One Store of a configuration, with its data in a folder of its own."""
 
     name = "store"
@@ -55,6 +60,7 @@ class StoreService(Service):
     ) -> None:
         """`identity` is the namespace and name of the Store; `opening` opens its queues. cluster: where it has pods."""
         self._identity = identity
+        self.resource = "Store", *identity
         self.folder = folder
         """Where its data is."""
         self._opening = opening
@@ -63,15 +69,22 @@ class StoreService(Service):
         self._servicer = StoreServicer()
         self._pod = Pod(cluster, CopyFolder(folder, self._clock), self._clock) if cluster else None
         self._leading: asyncio.Task[None] | None = None
+        self._backups = BackupServicer(folder, self._backup_source)
         self._tasks: Supervisor
         self._hub: QueueHub | None = None
         self._store: Store | None = None
-        self._queues: Sequence[QueueSpec] = ()
+        self._desired: Desired
+        self._backend = QueueBackend(folder, self._open)
+        self._lifecycle = LifecycleManager(folder, self.resource, self._backend, self._clock, self.data_changed)
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
-        """StoreService, and that of mirrors where the store has pods."""
+        """Add the gRPC services, and return their names."""
         add_to_server(self._servicer, server)
-        names = [SERVICE]
+        names = [
+            SERVICE,
+            LifecycleServicer(self._lifecycle, self._unavailable).register(server),
+            self._backups.register(server),
+        ]
         if self._pod:
             add_MirrorServiceServicer_to_server(self._pod.servicer, server)
             names.append(mirror_pb2.DESCRIPTOR.services_by_name["MirrorService"].full_name)
@@ -81,6 +94,8 @@ class StoreService(Service):
         """Lock the folder. Raises `SettingsError` when another process uses it."""
         self._tasks = tasks
         await self._data.take()
+        await self._lifecycle.start(tasks)
+        await self._backups.start()
 
     async def apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
         """Make a configuration the one in force; what has a fault stays as it was, the Store or a queue."""
@@ -92,50 +107,67 @@ class StoreService(Service):
         if not selection.present:
             log.error("the configuration does not have our Store, the last one stays", store="/".join(self._identity))
             return selection.results
-        violations = await self._set(store, selection)
-        return [
-            result.but(violations[result.uid]) if result.uid in violations else result for result in selection.results
-        ]
+        violations = await self._set(store, desired_queues(document, store, selection.queues))
+        return with_violations(selection.results, KIND, self._identity[0], violations)
 
-    async def _set(self, store: Store, selection: Selection) -> dict[str, FieldViolation]:
-        """Bring the queues in line with a configuration; what could not be, by identity."""
-        queues = kept(self._queues, selection)
-        self._queues, self._store = queues, store
+    async def plan(self, document: ConfigDocument) -> Plan:
+        """Return the results that `apply` would give, and which queues it would detach or adopt."""
+        selection = select(document, self._identity)
+        store = selection.store or self._store
+        if store is None or not selection.present:
+            return Plan(selection.results)
+        conflicts, changes = await self._lifecycle.preview(desired_queues(document, store, selection.queues))
+        return Plan(with_violations(selection.results, KIND, self._identity[0], conflicts), changes)
+
+    async def _set(self, store: Store, desired: Desired) -> dict[str, FieldViolation]:
+        """Apply a configuration to the queues, unless this pod is a mirror. Returns the violations by name."""
+        self._store = self._backend.store = store
+        self._desired = desired
         if self._pod:
             self._pod.change(store.spec)
-        if self._hub is None and self._leading is None:
-            if self._pod and store.spec.mirrors:
+            if store.spec.mirrors and self._hub is None and self._leading is None:
                 self._servicer.standby, self._servicer.members = self._pod.standing, self._pod.members
                 self._leading = self._tasks.spawn("part in the store", self._lead)
-            else:
-                await self._open(store.spec, None)
-        return await self._hub.apply(store.spec, queues, selection.faulty) if self._hub else {}
+        if self._leading and self._backend.followers is None:
+            return {}
+        return await self._lifecycle.apply(desired)
 
-    async def _open(self, spec: StoreSpec, followers: Followers | None) -> None:
-        hub = await self._opening(self.folder, spec, self._queues, self._tasks, self._clock, followers)
+    def _unavailable(self) -> UnavailableError:
+        return self._servicer.standby() if self._servicer.standby else not_configured()
+
+    async def _open(self, spec: StoreSpec, queues: Sequence[QueueSpec]) -> QueueHub:
+        hub = await self._opening(self.folder, spec, queues, self._tasks, self._clock, self._backend.followers)
         hub.on_blocked = self._servicer.block
         self._servicer.block(hub.blocked)
         self._servicer.hub = self._hub = hub
+        return hub
 
     async def _lead(self) -> None:
         """Stand by until it is our turn, then be primary to the end of this process."""
         assert self._pod  # noqa: S101 - else it is not called
-        assert self._store  # noqa: S101
-        followers = await self._pod.lead()
-        await self._open(self._store.spec, followers)
+        followers = self._backend.followers = await self._pod.lead()
+        if await self._lifecycle.apply(self._desired):
+            await self.data_changed()
         try:
             await self._pod.keep(followers)
         except* DeposedError as group:
             end_at_once(str(group.exceptions[0]))
 
+    def _backup_source(self) -> BackupSource | None:
+        if self._hub is None and self._servicer.standby:
+            raise self._servicer.standby()
+        return backup_source(self._store) if self._hub and self._store else None
+
     def quiesce(self) -> None:
         """Take nothing in any more, and let streams end once what is due has gone out."""
         self._servicer.end()
+        self._backups.end()
         if self._pod:
             self._pod.servicer.end()
 
     async def drain(self) -> None:
         """Write everything and close it."""
+        await self._lifecycle.close()
         if self._hub:
             await self._hub.close()
         if self._leading and self._pod:
@@ -147,12 +179,13 @@ class StoreService(Service):
     def collect(self) -> Iterable[Metric]:
         """All figures of this moment."""
         shown = service_metrics(self._hub.figures(), self._hub.list()) if self._hub else ()
-        return chain(shown, self._pod.collect() if self._pod else ())
+        return chain(shown, self._lifecycle.report.collect(), self._pod.collect() if self._pod else ())
 
     def degradations(self) -> Sequence[Degradation]:
         """What the service does without."""
         if self._hub:
-            return [*degradations(self._hub), *(self._pod.degradations() if self._pod else ())]
+            mirrors = self._pod.degradations() if self._pod else ()
+            return [*degradations(self._hub), *mirrors, *self._lifecycle.report.degradations()]
         return self._pod.degradations() if self._pod and self._leading else [_NOT_CONFIGURED]
 
     def access(self) -> Sequence[AccessRule]:
@@ -170,16 +203,3 @@ def end_at_once(problem: str) -> NoReturn:
     log.critical("primary no more: the process ends", problem=problem)
     sys.stderr.flush()
     os._exit(1)
-
-
-def degradations(hub: QueueHub) -> list[Degradation]:
-    """What a configured store does without now."""
-    figures = hub.figures()
-    found = [Degradation(f"{alarm.kind.capitalize()}Alarm", alarm.message) for alarm in figures.alarms]
-    for queue in hub.list():
-        if queue.state == store_pb2.QUEUE_STATE_CRASHED:
-            problem = f"it crashed and is started again: {queue.reason}"
-            found.append(Degradation("QueueCrashed", problem, "StoreQueue", queue.name))
-    if damaged := figures.persistent.damaged:
-        found.append(Degradation("Damage", f"{damaged} records on disk were damaged and set aside: see the log"))
-    return found

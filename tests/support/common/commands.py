@@ -44,6 +44,11 @@ async def run_command(
         return Result(process.status, *((folder / each).read_bytes().decode() for each in ("out", "err")))
 
 
+async def start_command(words: Sequence[object], environment: Mapping[str, str], log: Path) -> Forked:
+    """Start a command line that keeps running. Its standard error is appended to `log`."""
+    return await asyncio.to_thread(Forked, partial(_main, [*map(str, words)], environment, b"", Path(os.devnull)), log)
+
+
 def _main(words: list[str], environment: Mapping[str, str], stdin: bytes, out: Path) -> None:
     os.environ.clear()
     os.environ.update(environment)

@@ -28,9 +28,9 @@ class House:
         self.peers = Peers(storeroom, self.masterfeed, self.spill, self.tasks, clock)
         self.rooms = Rooms(storeroom, self.masterfeed, self.spill, self.peers)
 
-    async def apply(self, *options, faulty=frozenset()):
+    async def apply(self, *options):
         """Make these the peers; returns the violations."""
-        violations = await self.peers.apply(options, faulty)
+        violations = await self.peers.apply(options)
         await self.second()
         return violations
 

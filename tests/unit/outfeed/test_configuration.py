@@ -39,7 +39,6 @@ def test_a_sound_configuration_has_a_result_without_violation_for_each_resource(
     assert selection.outfeed.metadata.name == "main"
     assert selection.url == "redis://127.0.0.1:6379/0"
     assert names(selection) == ["a", "b"]
-    assert not selection.faulty
     kinds = [(result.kind, result.namespace, result.name, result.generation) for result in selection.results]
     assert kinds == [
         ("Spill", NAMESPACE, "main", 1),
@@ -84,7 +83,6 @@ def test_a_faulty_peer_leaves_the_others_alone_and_is_known_as_such():
     bad = peerfeed("bad", window=0)
     selection = select(spill(), outfeed(), bad, peerfeed("good"))
     assert names(selection) == ["good"]
-    assert selection.faulty == {bad["metadata"]["uid"]}
     ((field, _),) = faults(selection)["Peerfeed", "bad"]
     assert field == "spec.window"
 
@@ -137,8 +135,9 @@ def test_a_url_that_is_none_is_told_without_it():
 AUTH = {"username": "feeder", "passwordFrom": {"secretRef": {"name": "east", "key": "password"}}}
 
 
-def test_the_password_of_a_peer_comes_from_a_secret():
-    secrets = {f"{NAMESPACE}/east": {"password": Secret("hush")}}
+@pytest.mark.parametrize("saved", ["hush", "hush\n", "\ufeffhush\r\n"])
+def test_the_password_of_a_peer_comes_from_a_secret(saved):
+    secrets = {f"{NAMESPACE}/east": {"password": Secret(saved)}}
     selection = select(spill(), outfeed(), peerfeed("a", auth=AUTH), secrets=secrets)
     assert selection.peers[0].lines.login == Login("feeder", Secret("hush"))
     assert "hush" not in repr(selection)
@@ -149,7 +148,7 @@ def test_the_password_of_a_peer_comes_from_a_secret():
     [
         ({}, "there is no key password in a Secret east: add it"),
         ({f"{NAMESPACE}/east": {"other": Secret("x")}}, "there is no key password in a Secret east: add it"),
-        ({f"{NAMESPACE}/east": {"password": Secret("hush\n")}}, "the value holds a blank, a line end"),
+        ({f"{NAMESPACE}/east": {"password": Secret("hush\nhush")}}, "the value holds a blank, a line end"),
         ({f"{NAMESPACE}/east": {"password": Secret("")}}, "the value is empty"),
     ],
     ids=["secret", "key", "line end", "empty"],
@@ -158,7 +157,6 @@ def test_a_password_that_cannot_be_used_is_a_fault_of_its_peer_alone(secrets, pr
     bad = peerfeed("bad", auth=AUTH)
     selection = select(spill(), outfeed(), bad, peerfeed("good"), secrets=secrets)
     assert names(selection) == ["good"]
-    assert selection.faulty == {bad["metadata"]["uid"]}
     ((field, found),) = faults(selection)["Peerfeed", "bad"]
     assert field == "spec.auth.passwordFrom.secretRef"
     assert problem in found
@@ -245,7 +243,6 @@ def test_a_target_that_listens_to_no_feeders_is_a_fault_of_the_peer():
     assert names(selection) == []
     problem = "the Outfeed next has no NNTP listener: give it spec.listeners.nntp"
     assert faults(selection) == {("Peerfeed", "a"): [("spec.target", problem)]}
-    assert len(selection.faulty) == 1
 
 
 def test_a_target_that_is_missing_is_a_fault_of_the_peer():

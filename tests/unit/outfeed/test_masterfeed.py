@@ -186,15 +186,14 @@ async def test_peers_are_offered_nothing_before_it_is_durable(intake):
     assert intake.peers[0].names == ["a"]
 
 
-async def test_what_was_routed_to_a_peer_that_is_deleted_meanwhile_is_released(intake):
+async def test_what_was_routed_to_a_peer_that_is_detached_meanwhile_is_kept(intake):
     with gate(intake.feed, "append") as opening:
         work = asyncio.ensure_future(offer(intake, content("a")))
         await settle(50)
         intake.masterfeed.peerfeeds = {1: intake.peers[1]}
         opening.set_result(None)
         assert verdicts(await work) == [ACCEPTED]
-    assert not list(intake.feed.owed(0))
-    assert list(intake.feed.owed(1)) == [0]
+    assert list(intake.feed.owed(0)) == list(intake.feed.owed(1)) == [0]
 
 
 async def test_an_article_is_fanned_out_though_its_sender_hangs_up(intake):

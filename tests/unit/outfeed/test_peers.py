@@ -1,4 +1,4 @@
-"""All peers: made, changed and deleted as the configuration says."""
+"""All peers: added, changed and detached as the configuration says."""
 
 from dataclasses import replace
 
@@ -21,13 +21,6 @@ def names(house):
 
 def holds(house):
     return house.storeroom.store.stats.holds
-
-
-def broken(name):
-    """Options with a pattern that cannot be read."""
-    option = peer_options(name)
-    spec = option.spec.model_copy(update={"groups": ("misc.[",)})
-    return replace(option, name=name, spec=spec)
 
 
 async def test_peers_are_listed_by_name(house):
@@ -64,16 +57,35 @@ async def test_an_unchanged_peer_is_left_alone(house, made, monkeypatch):
     await house.add("a")
 
 
-async def test_a_deleted_peer_gives_up_its_bodies_and_its_streams(house, made):
+async def test_a_removed_peer_keeps_its_bodies_and_streams_until_it_is_erased(house, made):
+    a, b = peer_options("a").uid, peer_options("b").uid
     await house.add("a", "b")
     await house.offer("one")
-    await house.apply(peer_options("b"))
-    assert names(house) == ["b"]
-    assert list(house.redis.owners) == [peer_options("b").uid]
-    assert house.storeroom.store.stats.messages == 1
     await house.apply()
-    assert house.storeroom.store.stats.messages == 0
-    assert not house.redis.owners
+    assert (names(house), house.peers.count(a), set(house.redis.owners)) == ([], 1, {a, b})
+    await house.peers.erase(a)
+    await house.second()
+    assert (house.storeroom.store.stats.messages, list(house.redis.owners)) == (1, [b])
+    await house.peers.erase(b)
+    await house.second()
+    assert (house.storeroom.store.stats.messages, list(house.redis.owners)) == (0, [])
+
+
+async def test_a_renamed_peer_keeps_its_articles(house, made):
+    await house.add("a")
+    await house.offer("one")
+    await house.apply(replace(peer_options("b"), adopted_id=peer_options("a").uid))
+    assert (names(house), house.peers["b"].feed.ledger.queued) == (["b"], 1)
+
+
+async def test_a_detached_peer_does_not_fill_the_feed_log(house, made):
+    house.redis.away = True
+    await house.add("a")
+    await house.offer("one")
+    await house.storeroom.flush(house.peers.checkpoints)
+    assert house.storeroom.feedlog.room.backlog
+    await house.apply()
+    assert not house.storeroom.feedlog.room.backlog
 
 
 async def test_a_peer_that_was_made_anew_inherits_nothing(house, made):
@@ -82,43 +94,24 @@ async def test_a_peer_that_was_made_anew_inherits_nothing(house, made):
     option = peer_options("a")
     await house.apply(replace(option, name="a", uid="another-uid"))
     assert house.peers["a"].feed.ledger.offered == 0
-    assert list(house.redis.owners) == ["another-uid"]
+    assert house.peers.count(option.uid) == 1
 
 
-async def test_a_faulty_pattern_leaves_the_last_good_options_in_force(house, made):
-    await house.add("a", "b")
-    violations = await house.apply(broken("a"), peer_options("b", window=5))
-    assert {name: violation.field for name, violation in violations.items()} == {"a": "spec.groups"}
-    assert house.peers["a"].options == peer_options("a")
-    assert house.peers["b"].options.spec.window == 5
-    await house.offer("one")
-    assert house.peers["a"].feed.ledger.offered == 1
-
-
-async def test_a_faulty_pattern_makes_no_new_peer(house):
-    await house.apply(broken("a"))
-    assert names(house) == []
-
-
-async def test_a_peer_whose_resource_is_faulty_is_kept(house, made):
-    await house.add("a", "b")
-    await house.apply(peer_options("b"), faulty={peer_options("a").uid})
-    assert names(house) == ["a", "b"]
-
-
-async def test_peers_that_were_deleted_while_the_service_was_down_are_forgotten(house, made):
-    await house.storeroom.feedlog.add_peer("gone")
-    house.redis.owners["gone"] = type(house.spill.spool("gone").streams)()
+async def test_only_spools_that_the_feed_log_lacks_are_deleted(house, made):
+    await house.storeroom.feedlog.add_peer("detached")
+    for owner in ("detached", "purged"):
+        house.redis.owners[owner] = type(house.spill.spool(owner).streams)()
     await house.add("a")
     await house.second()
-    assert set(house.storeroom.feedlog.peers) == {peer_options("a").uid}
-    assert list(house.redis.owners) == [peer_options("a").uid]
+    assert set(house.peers.stored()) == set(house.redis.owners) == {"detached", peer_options("a").uid}
 
 
 async def test_streams_of_a_deleted_peer_go_once_redis_is_back(house, made):
     await house.add("a")
     house.redis.away = True
     await house.apply()
+    await house.peers.erase(peer_options("a").uid)
+    await house.second()
     assert list(house.redis.owners) == [peer_options("a").uid]
     house.redis.away = False
     await house.second()
@@ -172,7 +165,7 @@ async def test_what_is_owed_at_a_start_is_counted_as_offered(house, made):
     await house.offer("one", "two")
     await house.peers.stop(5.0)
     again = Peers(house.storeroom, house.masterfeed, house.spill, house.tasks, house.clock)
-    await again.apply([peer_options("a")], set())
+    await again.apply([peer_options("a")])
     await settle(IDLE)
     ledger = again["a"].feed.ledger
     assert (ledger.offered, ledger.queued, ledger.imbalance) == (2, 2, 0)

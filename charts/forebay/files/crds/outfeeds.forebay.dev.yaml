@@ -207,6 +207,19 @@ spec:
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
                       message: does not fit; give 16MiB to 1TiB, as a number with its unit, such as 10MB or 16MiB
                     default: 1GiB
+                  detachedRetention:
+                    description: How long the articles of a Peerfeed that has left the configuration are retained. Only time
+                      during which the service runs is counted.
+                    type: string
+                    minLength: 2
+                    maxLength: 40
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                        + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                        >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                        + '0s').getMilliseconds()) <= 31536000000
+                      message: does not fit; give 1s to 365d, as a number with its unit, such as 500ms, 5m or 10d
+                    default: 7d
                 x-kubernetes-validations:
                 - rule: '!(type(self.size) == int || isQuantity(self.size.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'',
                     ''''))) || (type(oldSelf.size) == int ? quantity(''0'').add(oldSelf.size) : quantity(oldSelf.size.replace(''iB'',
@@ -218,6 +231,7 @@ spec:
                 default:
                   size: 20GiB
                   logLimit: 1GiB
+                  detachedRetention: 7d
               history:
                 description: What is known to have been seen.
                 type: object

@@ -175,6 +175,19 @@ spec:
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
                       message: does not fit; give 64MiB to 1TiB, as a number with its unit, such as 10MB or 16MiB
                     default: 512MiB
+                  detachedRetention:
+                    description: How long the messages of a StoreQueue that has left the configuration are retained. Only
+                      time during which the service runs is counted.
+                    type: string
+                    minLength: 2
+                    maxLength: 40
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                        + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                        >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                        + '0s').getMilliseconds()) <= 31536000000
+                      message: does not fit; give 1s to 365d, as a number with its unit, such as 500ms, 5m or 10d
+                    default: 7d
                 x-kubernetes-validations:
                 - rule: '!(has(self.freeLimit) && has(self.size) && (type(self.freeLimit) == int || isQuantity(self.freeLimit.replace(''iB'',
                     ''i'').replace(''KB'', ''k'').replace(''B'', ''''))) && (type(self.size) == int || isQuantity(self.size.replace(''iB'',
@@ -194,6 +207,7 @@ spec:
                 default:
                   size: 20GiB
                   freeLimit: 512MiB
+                  detachedRetention: 7d
               fsync:
                 description: When a message is confirmed.
                 type: object

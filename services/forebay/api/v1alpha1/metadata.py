@@ -49,7 +49,7 @@ class Metadata(Model):
     namespace: Annotated[str, Text(f"^{LABEL}$", "a label of RFC 1123, as default")] = "default"
     """Its namespace."""
     uid: Annotated[str, Text(r"^[0-9A-Za-z-]*$", "letters, digits and '-'", longest=64)] = ""
-    """Its identity, which a re-created resource of the same name does not share. Made where it is left out."""
+    """Its UID; generated if left out. Stored messages belong to the name, not to the UID."""
     generation: Annotated[int, Whole(0, 2**63 - 1, "")] = 0
     """How often its spec was changed; counted by Kubernetes."""
     labels: dict[str, str] = Field(default_factory=dict)

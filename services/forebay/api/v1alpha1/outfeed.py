@@ -59,6 +59,9 @@ class OutfeedStorage(Model):
     """Size of the volume in a cluster."""
     log_limit: Annotated[int, Size("16MiB", "1TiB")] = GIBIBYTE
     """Size of the feed log, about 100 octets an article, that ends the intake while the spill is away."""
+    detached_retention: Annotated[timedelta, Span("1s", "365d")] = timedelta(days=7)
+    """How long the articles of a Peerfeed that has left the configuration are retained. Only time during which the
+    service runs is counted."""
 
 
 class History(Model):

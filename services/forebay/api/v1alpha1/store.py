@@ -47,6 +47,9 @@ class StoreStorage(Model):
     """Size of the volume in a cluster."""
     free_limit: Annotated[int, Size("64MiB", "1TiB")] = 512 * MEBIBYTE
     """Free space on the disk below which an alarm is raised and publishers wait. Consumers go on."""
+    detached_retention: Annotated[timedelta, Span("1s", "365d")] = timedelta(days=7)
+    """How long the messages of a StoreQueue that has left the configuration are retained. Only time during which the
+    service runs is counted."""
 
 
 class FsyncMode(StrEnum):

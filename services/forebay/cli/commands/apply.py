@@ -21,14 +21,20 @@ def apply(
     data: DataOption = Path(".forebay"),
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
+    merge: Annotated[
+        bool, typer.Option("--merge", help="Add and change the resources of the files, and keep all others.")
+    ] = False,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Show what would change, and change nothing.")] = False,
 ) -> None:
     """Send manifests to running services, which change over without a restart.
 
-    Identities of new resources are kept in the data folder: use that of the services, so that a restart finds them.
+    The files replace the configuration, unless --merge is given. A queue or peer that they omit is detached: its
+    messages are retained, and served again when it returns. A restart reads the files that the service started with.
+    If the data directory exists, the UIDs of new resources are recorded there.
     Exit status 1 if a resource was not applied.
     """
     import uvloop
 
-    from forebay.cli.application import apply_files
+    from forebay.cli.application import ApplyMode, apply_files
 
-    uvloop.run(apply_files(files, address or [], data, tls, output))
+    uvloop.run(apply_files(files, address or [], data, tls, output, ApplyMode(merge, dry_run)))

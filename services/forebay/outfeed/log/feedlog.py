@@ -45,8 +45,6 @@ class FeedLog:
     def __init__(self, disk: Disk, settings: FeedLogSettings, recovered: Recovered) -> None:
         self.was_clean = recovered.was_clean
         """The log was closed in order before it was opened."""
-        self.was_new = recovered.ownership.head == 0
-        """Nothing was ever logged here before it was opened."""
         self.flushed = 0
         """Number of the last flush that is done."""
         self.history_mark = -1
@@ -214,6 +212,11 @@ class FeedLog:
             for uid in new:
                 if uid in self._peers:
                     self._ownership.enrol(self._peers[uid])
+
+    def set_attached(self, peers: Iterable[int]) -> None:
+        """Count only the articles of these peers against the limit, so that a detached one cannot stop the intake."""
+        self._ownership.detached = frozenset(self.peers.values()).difference(peers)
+        self.room.measure()
 
     async def remove_peer(self, uid: str) -> AsyncIterator[list[bytes]]:
         """Clear all bits of a peer that is routed to no more, then free its number; yields what `flush` returns.

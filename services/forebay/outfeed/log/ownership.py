@@ -75,6 +75,8 @@ class Ownership:
         """By number, in rising order."""
         self.checkpoints: dict[int, int] = {}
         """By peer: everything up to this seq belongs to the spill streams, if to anything."""
+        self.detached: frozenset[int] = frozenset()
+        """Peers whose checkpoints cannot advance, and so do not count towards the log's backlog."""
         self.groups = GroupNames()
         self.touched: set[int] = set()
         """Segments in which bits were cleared since they were last looked at by whoever tidies up."""
@@ -194,7 +196,7 @@ class Ownership:
 
     def front(self) -> int | None:
         """The first seq that any peer still needs and that is above its checkpoint: where the log's backlog begins."""
-        fronts = [front for peer in self.checkpoints if (front := self._front(peer)) is not None]
+        fronts = [front for peer in self.checkpoints.keys() - self.detached if (front := self._front(peer)) is not None]
         return min(fronts, default=None)
 
     def _front(self, peer: int) -> int | None:

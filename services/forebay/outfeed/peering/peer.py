@@ -25,7 +25,7 @@ RESTART = BackoffSettings(first=0.5, longest=30.0)
 
 
 class Peer:
-    """One peer. `start` sets it to work; afterwards either `stop` or `forget` ends it."""
+    """One peer. `start` sets it to work; afterwards either `stop` or `detach` ends it."""
 
     def __init__(self, options: PeerOptions, number: int, shared: Shared, spill: Spill, clock: Clock) -> None:
         spec = options.spec
@@ -35,7 +35,7 @@ class Peer:
         poison = PoisonTest(options.giving_up)
         self.feed = Peerfeed(options.name, options.uid, number, queue, poison, shared, options.flow)
         self.lines = self.feed.lines = Lines(options.name, self.feed, options.lines, clock)
-        self.spool = spill.spool(options.uid, options.spool)
+        self.spool = spill.spool(options.data_id, options.spool)
         self.backlog = self.feed.backlog = Backlog(self.feed, self.spool, options.deferral, shared.now)
         self.custodian = Custodian(self.feed, self.backlog, shared.feedlog)
         self.held_by_call = False
@@ -90,6 +90,8 @@ class Peer:
         self.feed.poll()
 
     def _reason_to_hold(self) -> str:
+        if self.options.problem:
+            return f"misconfigured: {self.options.problem}"
         if self.options.spec.pause:
             return PAUSED_BY_SPEC
         if self.held_by_call:
@@ -140,13 +142,15 @@ class Peer:
                     await self.spool.release()
         await self._end_tasks()
 
-    async def forget(self) -> None:
-        """The peer is deleted: end its lines and all work, at once."""
-        self.lines.hold("the peer was deleted", 0)
+    async def detach(self, grace: float) -> None:
+        """Close the connections and release the spool. The feed log keeps what the peer has not answered."""
+        self.lines.hold("the peer was detached", grace)
+        await self.lines.gone()
         await self._end_tasks()
-        # What is left is found again in the registry of owners once Redis is back.
-        with suppress(SpillError):
-            await self.spool.purge()
+        # Otherwise the lease expires by itself.
+        with suppress(SpillError, TimeoutError):
+            async with asyncio.timeout(grace):
+                await self.spool.release()
 
     async def _end_tasks(self) -> None:
         for task in self._tasks:

@@ -39,6 +39,15 @@ class PeerOptions:
     giving_up: GivingUp
     hours: FeedHours | None = None
     """When the peer may be fed; None: always."""
+    adopted_id: str | None = None
+    """ID of its stored data, from the catalog; None: its UID."""
+    problem: str = ""
+    """What is wrong with its configuration. Such a peer accumulates articles, and no connection is opened."""
+
+    @property
+    def data_id(self) -> str:
+        """Names its articles in the feed log and its spool in Redis."""
+        return self.uid if self.adopted_id is None else self.adopted_id
 
     def rules(self, number: int) -> PeerRules:
         """What the peer wants. Raises `PatternError`."""

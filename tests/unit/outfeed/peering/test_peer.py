@@ -217,18 +217,17 @@ async def test_a_stop_does_not_wait_for_a_full_redis_for_ever(house, peer, made)
     assert peer.feed.checkpoint == -1
 
 
-async def test_a_forgotten_peer_is_cut_off_and_its_streams_are_deleted(house, peer, made):
+async def test_a_detached_peer_is_cut_off_and_its_streams_are_kept(house, peer, made):
     await offer(house, peer, 3)
     made.last.open()
-    made.last.unanswered = 1
-    await peer.forget()
-    assert (made.last.ended, made.last.grace) == ("the peer was deleted", 0)
-    assert not house.spill.redis.owners
+    await peer.detach(1)
+    assert (made.last.ended, made.last.grace) == ("the peer was detached", 1)
+    assert house.spill.redis.owners
 
 
-async def test_a_peer_can_be_forgotten_without_redis(house, peer):
+async def test_a_peer_can_be_detached_without_redis(house, peer):
     house.spill.redis.away = True
-    await peer.forget()
+    await peer.detach(1)
     assert house.spill.redis.owners
 
 

@@ -1,4 +1,5 @@
 from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from collections.abc import Iterable as _Iterable, Mapping as _Mapping
@@ -6,13 +7,64 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
+class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    ACTION_UNSPECIFIED: _ClassVar[Action]
+    ACTION_UNCHANGED: _ClassVar[Action]
+    ACTION_ADD: _ClassVar[Action]
+    ACTION_CHANGE: _ClassVar[Action]
+    ACTION_ADOPT: _ClassVar[Action]
+    ACTION_DETACH: _ClassVar[Action]
+    ACTION_REMOVE: _ClassVar[Action]
+ACTION_UNSPECIFIED: Action
+ACTION_UNCHANGED: Action
+ACTION_ADD: Action
+ACTION_CHANGE: Action
+ACTION_ADOPT: Action
+ACTION_DETACH: Action
+ACTION_REMOVE: Action
+
 class ApplyRequest(_message.Message):
-    __slots__ = ("revision", "document")
+    __slots__ = ("revision", "document", "merge")
     REVISION_FIELD_NUMBER: _ClassVar[int]
     DOCUMENT_FIELD_NUMBER: _ClassVar[int]
+    MERGE_FIELD_NUMBER: _ClassVar[int]
     revision: int
     document: bytes
-    def __init__(self, revision: _Optional[int] = ..., document: _Optional[bytes] = ...) -> None: ...
+    merge: bool
+    def __init__(self, revision: _Optional[int] = ..., document: _Optional[bytes] = ..., merge: _Optional[bool] = ...) -> None: ...
+
+class PlanRequest(_message.Message):
+    __slots__ = ("document", "merge")
+    DOCUMENT_FIELD_NUMBER: _ClassVar[int]
+    MERGE_FIELD_NUMBER: _ClassVar[int]
+    document: bytes
+    merge: bool
+    def __init__(self, document: _Optional[bytes] = ..., merge: _Optional[bool] = ...) -> None: ...
+
+class PlanResponse(_message.Message):
+    __slots__ = ("revision", "results", "changes")
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    CHANGES_FIELD_NUMBER: _ClassVar[int]
+    revision: int
+    results: _containers.RepeatedCompositeFieldContainer[ResourceResult]
+    changes: _containers.RepeatedCompositeFieldContainer[Change]
+    def __init__(self, revision: _Optional[int] = ..., results: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ..., changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ...) -> None: ...
+
+class Change(_message.Message):
+    __slots__ = ("kind", "namespace", "name", "action", "messages")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    kind: str
+    namespace: str
+    name: str
+    action: Action
+    messages: int
+    def __init__(self, kind: _Optional[str] = ..., namespace: _Optional[str] = ..., name: _Optional[str] = ..., action: _Optional[_Union[Action, str]] = ..., messages: _Optional[int] = ...) -> None: ...
 
 class ApplyResponse(_message.Message):
     __slots__ = ("revision", "ignored", "results")

@@ -40,6 +40,11 @@ class ConfigServiceStub:
                 request_serializer=forebay_dot_config_dot_v1_dot_config__pb2.ApplyRequest.SerializeToString,
                 response_deserializer=forebay_dot_config_dot_v1_dot_config__pb2.ApplyResponse.FromString,
                 _registered_method=True)
+        self.Plan = channel.unary_unary(
+                '/forebay.config.v1.ConfigService/Plan',
+                request_serializer=forebay_dot_config_dot_v1_dot_config__pb2.PlanRequest.SerializeToString,
+                response_deserializer=forebay_dot_config_dot_v1_dot_config__pb2.PlanResponse.FromString,
+                _registered_method=True)
         self.GetStatus = channel.unary_unary(
                 '/forebay.config.v1.ConfigService/GetStatus',
                 request_serializer=forebay_dot_config_dot_v1_dot_config__pb2.GetStatusRequest.SerializeToString,
@@ -61,6 +66,15 @@ class ConfigServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Plan(self, request, context):
+        """Returns what `Apply` would do with a document, and changes nothing.
+
+        Failures that only applying reveals, such as a port in use, are not predicted.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def GetStatus(self, request, context):
         """Tells which configuration is applied and how the service fares.
         """
@@ -75,6 +89,11 @@ def add_ConfigServiceServicer_to_server(servicer, server):
                     servicer.Apply,
                     request_deserializer=forebay_dot_config_dot_v1_dot_config__pb2.ApplyRequest.FromString,
                     response_serializer=forebay_dot_config_dot_v1_dot_config__pb2.ApplyResponse.SerializeToString,
+            ),
+            'Plan': grpc.unary_unary_rpc_method_handler(
+                    servicer.Plan,
+                    request_deserializer=forebay_dot_config_dot_v1_dot_config__pb2.PlanRequest.FromString,
+                    response_serializer=forebay_dot_config_dot_v1_dot_config__pb2.PlanResponse.SerializeToString,
             ),
             'GetStatus': grpc.unary_unary_rpc_method_handler(
                     servicer.GetStatus,
@@ -110,6 +129,33 @@ class ConfigService:
             '/forebay.config.v1.ConfigService/Apply',
             forebay_dot_config_dot_v1_dot_config__pb2.ApplyRequest.SerializeToString,
             forebay_dot_config_dot_v1_dot_config__pb2.ApplyResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Plan(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.config.v1.ConfigService/Plan',
+            forebay_dot_config_dot_v1_dot_config__pb2.PlanRequest.SerializeToString,
+            forebay_dot_config_dot_v1_dot_config__pb2.PlanResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -1,0 +1,38 @@
+"""A client of LifecycleService, which Stores and Outfeeds have."""
+
+from forebay.client.channels import service_errors
+from forebay.client.serviceclient import ServiceClient
+from forebay.pb.lifecycle.v1 import lifecycle_pb2 as pb
+from forebay.pb.lifecycle.v1.lifecycle_pb2_grpc import LifecycleServiceStub
+
+TIMEOUT = 300.0
+"""Seconds. Purging or opening a large queue reads all of its index."""
+
+
+class LifecycleClient(ServiceClient):
+    """Manages the data of queues and peers that have left the configuration. All methods raise `ServiceError`."""
+
+    async def detached(self) -> list[pb.DetachedData]:
+        """Return all detached data, oldest first."""
+        found: list[pb.DetachedData] = []
+        offset = 0
+        with service_errors():
+            while True:
+                page = await self._stub().ListDetached(pb.ListDetachedRequest(offset=offset), timeout=TIMEOUT)
+                found += page.detached
+                if not (offset := page.next_offset):
+                    return found
+
+    async def reattach(self, source: str, target: str = "", *, swap: bool = False) -> pb.ReattachResponse:
+        """Give the data with the ID or name `source` to `target`. `swap` allows a target that holds messages."""
+        request = pb.ReattachRequest(source=source, target=target, swap=swap)
+        with service_errors():
+            return await self._stub().Reattach(request, timeout=TIMEOUT)
+
+    async def purge(self, source: str) -> pb.DetachedData:
+        """Delete the data with this ID or name permanently, and return what it was."""
+        with service_errors():
+            return (await self._stub().PurgeDetached(pb.PurgeDetachedRequest(source=source), timeout=TIMEOUT)).data
+
+    def _stub(self) -> LifecycleServiceStub:
+        return LifecycleServiceStub(self._channel.get())

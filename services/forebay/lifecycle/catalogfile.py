@@ -1,0 +1,67 @@
+"""`catalog.json`: the catalog as a file at the top of a service's data directory. All functions block."""
+
+import json
+import re
+from pathlib import Path
+
+from pydantic import TypeAdapter, ValidationError
+
+from forebay.lifecycle.catalog import Catalog, Entry
+from forebay.msgstore import RealDisk, replace
+from forebay.runtime.changes import Identity
+from forebay.runtime.errors import SettingsError
+
+NAME = "catalog.json"
+VERSION = 1
+DATA_ID = re.compile(r"[0-9A-Za-z-]{0,64}")
+"""IDs become directory names and parts of Redis keys."""
+
+_ENTRIES = TypeAdapter(list[Entry])
+
+
+class CatalogError(SettingsError):
+    """The catalog cannot be used. Nothing on disk was changed."""
+
+
+def encode(catalog: Catalog) -> bytes:
+    """Return the content of the file."""
+    entries = [vars(entry) for entry in catalog.entries.values()]
+    return json.dumps({"version": VERSION, **vars(catalog), "entries": entries}).encode() + b"\n"
+
+
+def write(directory: Path, content: bytes) -> None:
+    """Replace the file atomically and durably."""
+    replace(RealDisk(directory), NAME, content)
+
+
+def read(directory: Path, service: Identity) -> Catalog:
+    """Return the catalog of a service, which is empty if there is no file. Raises `CatalogError`."""
+    path = directory / NAME
+    try:
+        content = json.loads(path.read_bytes())
+        if (version := content["version"]) != VERSION:
+            raise CatalogError(
+                f"{path} has format version {version}, and this release reads {VERSION}: upgrade Forebay"
+            )
+        if (kind := content["kind"]) != service[0]:
+            raise CatalogError(f"{directory} holds {kind} data, not {service[0]} data: use another directory")
+        uid, entries = str(content["uid"]), _ENTRIES.validate_python(content["entries"])
+    except FileNotFoundError:
+        return Catalog(*service)
+    except ValidationError as error:
+        first = error.errors()[0]
+        raise _damaged(path, f"entries.{'.'.join(map(str, first['loc']))}: {first['msg']}") from error
+    except KeyError as error:
+        raise _damaged(path, f"{error} is missing") from error
+    except (ValueError, TypeError, RecursionError) as error:
+        raise _damaged(path, str(error)) from error
+    if invalid := [entry.id for entry in entries if not DATA_ID.fullmatch(entry.id)]:
+        raise _damaged(path, f"{invalid[0]!r:.80} is not an ID")
+    return Catalog(*service, uid, {entry.id: entry for entry in entries})
+
+
+def _damaged(path: Path, problem: str) -> CatalogError:
+    return CatalogError(
+        f"{path} is damaged ({problem}): restore it from a backup, or move it away and use `forebay detached` for the "
+        "data that is not matched by UID"
+    )

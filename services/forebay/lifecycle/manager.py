@@ -1,0 +1,320 @@
+"""Applies the catalog's decisions to a service's data. Nothing else deletes a queue or a peer's backlog."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NamedTuple, Protocol
+
+import structlog
+
+from forebay.lifecycle import catalogfile
+from forebay.lifecycle.catalog import Catalog, Child, Entry, Settings
+from forebay.lifecycle.report import Detached, Report
+from forebay.msgstore import MessageStoreError
+from forebay.runtime.changes import Action, Change, Identity
+from forebay.runtime.clock import Clock
+from forebay.runtime.errors import (
+    FailedPreconditionError,
+    FieldViolation,
+    NotFoundError,
+    Resource,
+    ServiceError,
+    UnavailableError,
+)
+from forebay.runtime.tasks import Supervisor
+
+TICK_SECONDS = 1.0
+SAVE_SECONDS = 60.0
+"""How often the age of detached data is saved. A crash extends the retention by up to this much."""
+STORAGE_ERRORS = (MessageStoreError, OSError, ServiceError)
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+class Backend(Protocol):
+    """The stored data of one service."""
+
+    kind: str
+    """Kind of the resources that own data."""
+
+    async def stored(self) -> Mapping[str, Settings]:
+        """Return the IDs of the data on disk, each with the immutable settings that the data itself reveals."""
+        ...
+
+    async def serve(self, entries: Sequence[Entry]) -> Mapping[str, FieldViolation]:
+        """Serve exactly these entries, and delete nothing. Returns the violations by name."""
+        ...
+
+    async def count(self, data_id: str) -> int:
+        """Return the number of messages, which is 0 for an unknown ID."""
+        ...
+
+    async def erase(self, data_id: str) -> None:
+        """Delete data that is not served. An unknown ID is ignored."""
+        ...
+
+    async def replicate(self, catalog: bytes) -> None:
+        """Store the catalog file on the replicas, if there are any."""
+        ...
+
+
+@dataclass(frozen=True)
+class Desired:
+    """The part of a configuration that concerns stored data."""
+
+    uid: str
+    """UID of the service's resource."""
+    children: Sequence[Child]
+    retention: float
+    """Seconds."""
+    from_kubernetes: bool = False
+
+
+class Preview(NamedTuple):
+    """What a configuration would do to stored data."""
+
+    conflicts: Mapping[str, FieldViolation]
+    changes: Mapping[Identity, Change]
+
+
+class LifecycleManager:
+    """Detaches, adopts, reattaches and purges the data of one service, one operation at a time."""
+
+    def __init__(
+        self, directory: Path, service: Identity, backend: Backend, clock: Clock, changed: Callable[[], Awaitable[None]]
+    ) -> None:
+        """`changed` is called when an operation may have resolved a conflict with the configuration."""
+        self.report = Report(backend.kind, clock)
+        self._directory = directory
+        self._service = service
+        self._backend = backend
+        self._clock = clock
+        self._changed = changed
+        self._lock = asyncio.Lock()
+        self._catalog = Catalog(*service)
+        self._desired: Desired | None = None
+        self._conflicts: Mapping[str, FieldViolation] = {}
+        self._saved = b""
+        self._saved_at = self._aged_at = clock.monotonic()
+        self._retry_at = 0.0
+
+    @property
+    def active(self) -> bool:
+        """Whether a configuration has been applied to the data."""
+        return self._desired is not None
+
+    async def start(self, tasks: Supervisor) -> None:
+        """Start the retention timer. Raises `CatalogError`, so call it before any data is opened."""
+        await asyncio.to_thread(catalogfile.read, self._directory, self._service)
+        tasks.spawn("retention of detached data", self._enforce_retention)
+
+    async def apply(self, desired: Desired) -> dict[str, FieldViolation]:
+        """Serve the configured children and detach all other data. Returns the violations by name."""
+        async with self._lock:
+            if not self.active:
+                await self._load()
+            return await self._reconcile(desired, self._catalog.copy())
+
+    async def preview(self, desired: Desired) -> Preview:
+        """Return what `apply` would do."""
+        async with self._lock:
+            before, after = self._catalog.entries, self._catalog.copy()
+            conflicts = after.assign(desired.uid, desired.children)
+            changes = {}
+            for entry in after.entries.values():
+                if entry.id in before and before[entry.id].attached != entry.attached:
+                    changes[self._backend.kind, self._service[1], entry.name] = _change(await self._inspect(entry))
+            return Preview(conflicts, changes)
+
+    async def reattach(self, source: str, target: str, *, swap: bool) -> tuple[Detached, bool]:
+        """Give detached data to a name. Returns the data as it was, and whether it is served now."""
+        async with self._lock:
+            data, desired = self._find(source), self._require_active()
+            name = target or data.entry.name
+            await self._check_target(data.entry, name, desired, swap)
+            catalog = self._catalog.copy()
+            catalog.rename(data.entry.id, name)
+            log.info("reattaching data", kind=self._backend.kind, name=name, id=data.entry.id)
+            had_conflicts = bool(self._conflicts)
+            await self._reconcile(desired, catalog)
+            attached = data.entry.id not in self.report.detached
+        if had_conflicts:
+            await self._changed()
+        return data, attached
+
+    async def purge(self, source: str) -> Detached:
+        """Delete detached data, and return what it was. Raises `ServiceError`."""
+        async with self._lock:
+            data = self._find(source)
+            if problem := await self._erase([data], "command"):
+                raise UnavailableError(f"{source} could not be purged: {problem}", reason="PURGE_FAILED")
+        if self._conflicts:
+            await self._changed()
+        return data
+
+    async def _enforce_retention(self) -> None:
+        """Purge detached data when its retention ends, until cancelled."""
+        while True:
+            await self._clock.sleep(TICK_SECONDS)
+            if (self.report.detached or self.report.save_error) and await self._expire() and self._conflicts:
+                await self._changed()
+
+    async def close(self) -> None:
+        """Wait for the current operation and save the age of detached data. Later operations find nothing."""
+        async with self._lock:
+            if self.active:
+                self._age()
+                await self._save(replicate=False)
+            self._desired, self.report.detached, self.report.save_error = None, {}, ""
+
+    async def _load(self) -> None:
+        self._catalog = await asyncio.to_thread(catalogfile.read, self._directory, self._service)
+        stored = await self._backend.stored()
+        for entry in self._catalog.entries.values():
+            if entry.expected and entry.id not in stored:
+                self.report.missing(entry)
+        self._catalog.discover({key: value for key, value in stored.items() if catalogfile.DATA_ID.fullmatch(key)})
+        self._aged_at = self._clock.monotonic()
+
+    async def _reconcile(self, desired: Desired, catalog: Catalog) -> dict[str, FieldViolation]:
+        before, self._catalog = self._catalog.entries, catalog
+        self._age()
+        self._conflicts = catalog.assign(
+            desired.uid, desired.children, deleting=desired.from_kubernetes and self.active
+        )
+        self.report.retention = desired.retention
+        # Saved first, so that no message is confirmed into data that the catalog does not name.
+        await self._save()
+        for entry in catalog.attached():
+            self.report.detached.pop(entry.id, None)
+            if (old := before.get(entry.id)) and (not old.attached or old.uid != entry.uid):
+                log.info("data adopted", kind=self._backend.kind, name=entry.name, id=entry.id)
+        violations = await self._backend.serve(catalog.attached())
+        self._desired = desired
+        if new := {entry.id for entry in catalog.attached() if entry.durable and not entry.expected}:
+            catalog.expect(new.intersection(await self._backend.stored()), True)
+            await self._save()
+        if await self._review_detached() and self._conflicts:  # the conflicting data may have been empty
+            return await self._reconcile(desired, catalog.copy())
+        return {**violations, **self._conflicts}
+
+    async def _review_detached(self) -> bool:
+        """Report newly detached data, and remove what holds no message. Returns whether anything was removed."""
+        new = [await self._inspect(entry) for entry in self._catalog.detached() if entry.id not in self.report.detached]
+        await self._erase([data for data in new if data.empty], "empty")
+        retained = [data for data in new if data.entry.id in self._catalog.entries]
+        for data in retained:
+            self.report.add(data)
+        self.report.update(self._catalog.detached())
+        return len(retained) < len(new)
+
+    async def _expire(self) -> bool:
+        """Age the detached data, and return whether any has expired."""
+        async with self._lock:
+            if not self.active:
+                return False
+            self._age()
+            now = self._clock.monotonic()
+            expired = self.report.expired() if now >= self._retry_at else []
+            if await self._erase(expired, "retention"):
+                self._retry_at = now + SAVE_SECONDS
+            if now - self._saved_at >= SAVE_SECONDS:
+                await self._save()
+            return bool(expired)
+
+    def _age(self) -> None:
+        now = self._clock.monotonic()
+        if self.report.detached:
+            self._catalog.age(now - self._aged_at)
+            self.report.update(self._catalog.detached())
+        self._aged_at = now
+
+    async def _inspect(self, entry: Entry) -> Detached:
+        try:
+            return Detached(entry, await self._backend.count(entry.id))
+        except STORAGE_ERRORS as error:
+            return Detached(entry, 0, str(error))
+
+    async def _erase(self, found: Sequence[Detached], reason: str) -> str:
+        """Delete data, then its entries. Returns the last error, if any."""
+        if not found:
+            return ""
+        self._catalog.expect([data.entry.id for data in found], False)
+        await self._save()
+        problem = ""
+        for data in found:
+            try:
+                await self._backend.erase(data.entry.id)
+            except STORAGE_ERRORS as error:
+                problem = str(error)
+                log.warning(
+                    "detached data could not be purged", name=data.entry.name, id=data.entry.id, problem=problem
+                )
+            else:
+                del self._catalog.entries[data.entry.id]
+                self.report.purged(data, reason)
+        await self._save()
+        return problem
+
+    async def _save(self, *, replicate: bool = True) -> None:
+        content = catalogfile.encode(self._catalog)
+        self._saved_at = self._clock.monotonic()
+        if content == self._saved and not self.report.save_error:
+            return
+        try:
+            await asyncio.to_thread(catalogfile.write, self._directory, content)
+            self.report.save_error = ""
+        except STORAGE_ERRORS as error:
+            # A full disk must not block the change that frees it. Data without an entry is found at the next start.
+            log.warning("the catalog could not be saved", problem=str(error))
+            self.report.save_error = str(error)
+        if replicate:
+            await self._backend.replicate(content)
+        self._saved = content
+
+    def _require_active(self) -> Desired:
+        if self._desired is None:
+            raise UnavailableError("the service is not serving its data", retry_after=1.0)
+        return self._desired
+
+    def _find(self, source: str) -> Detached:
+        detached, kind = self.report.detached, self._backend.kind
+        if source in detached:
+            return detached[source]
+        found = [data for data in detached.values() if source and data.entry.name == source]
+        if len(found) == 1:
+            return found[0]
+        if found:
+            ids = ", ".join(data.entry.id for data in found[:10])
+            raise FailedPreconditionError(
+                f"{source} was detached {len(found)} times: give an ID ({ids})", reason="AMBIGUOUS"
+            )
+        if any(source in (entry.id, entry.name) for entry in self._catalog.attached()):
+            problem = f"{kind} {source} is in use: remove it from the configuration first"
+            raise FailedPreconditionError(problem, reason="NOT_DETACHED")
+        problem = f"no detached data has the name or ID {source!r}: see `forebay detached list`"
+        raise NotFoundError(problem, resource=Resource(kind, source))
+
+    async def _check_target(self, entry: Entry, name: str, desired: Desired, swap: bool) -> None:
+        kind, current = self._backend.kind, self._catalog.named(name)
+        if not name:
+            raise FailedPreconditionError(
+                f"the name of {entry.id} is unknown: give a target (--to)", reason="NO_TARGET"
+            )
+        if child := next((each for each in desired.children if each.name == name), None):
+            if child.spec is None:
+                raise FailedPreconditionError(f"{kind} {name} is invalid: correct it first", reason="TARGET_INVALID")
+            if conflict := entry.conflict(child.immutable):
+                problem = f"{kind} {name} cannot open this data"
+                raise FailedPreconditionError(f"{problem}: {' '.join(conflict)}", reason="IMMUTABLE_CONFLICT")
+        if current and current.id != entry.id and not swap and (messages := await self._backend.count(current.id)):
+            problem = f"{kind} {name} holds {messages} messages: let it drain, or use --swap to detach them in exchange"
+            raise FailedPreconditionError(problem, reason="TARGET_NOT_EMPTY")
+
+
+def _change(data: Detached) -> Change:
+    if data.entry.attached:
+        return Change(Action.ADOPT, data.messages)
+    retained = not data.empty and data.entry.durable
+    return Change(Action.DETACH if retained else Action.REMOVE, data.messages)

@@ -1,0 +1,136 @@
+"""Reports detached, purged and missing data in the log, in metrics and as degradations."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import timedelta
+from typing import NamedTuple
+
+import structlog
+from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
+
+from forebay.api.quantities import format_duration
+from forebay.lifecycle.catalog import Entry
+from forebay.runtime.clock import Clock
+from forebay.runtime.service import Degradation
+
+EXPIRY_SHOWN_SECONDS = 24 * 3600
+NAMES_SHOWN = 5
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+class Detached(NamedTuple):
+    """A catalog entry and what its data holds."""
+
+    entry: Entry
+    messages: int
+    error: str = ""
+    """Why the messages could not be counted."""
+
+    @property
+    def empty(self) -> bool:
+        """Whether it is known to hold no message."""
+        return not self.messages and not self.error
+
+    def __str__(self) -> str:
+        return f"{self.entry.name or self.entry.id} ({'unreadable' if self.error else f'{self.messages} messages'})"
+
+
+class Report:
+    """The detached data of one service."""
+
+    def __init__(self, kind: str, clock: Clock) -> None:
+        self.kind = kind
+        self.retention = 0.0
+        """Seconds."""
+        self.detached: dict[str, Detached] = {}
+        """By ID, oldest first."""
+        self.save_error = ""
+        """Why the catalog file is out of date."""
+        self._clock = clock
+        self._purged = {"command": 0, "retention": 0}
+        self._expiries: list[tuple[float, Detached]] = []
+        self._missing: set[str] = set()
+
+    def missing(self, entry: Entry) -> None:
+        """Record that the data of an entry was not on disk at the start."""
+        self._missing.add(entry.name)
+        log.error("stored data is missing", kind=self.kind, name=entry.name, id=entry.id)
+
+    def add(self, data: Detached) -> None:
+        """Record newly detached data."""
+        self.detached[data.entry.id] = data
+        left = format_duration(timedelta(seconds=round(self.retention_left(data))))
+        log.warning("data detached", **self._fields(data), purged_in=left, see="forebay detached list")
+
+    def update(self, entries: Iterable[Entry]) -> None:
+        """Take the current name, state and age from the catalog's detached entries."""
+        known = self.detached
+        self.detached = {entry.id: known[entry.id]._replace(entry=entry) for entry in entries if entry.id in known}
+
+    def purged(self, data: Detached, reason: str) -> None:
+        """Record that data was deleted."""
+        self.detached.pop(data.entry.id, None)
+        if data.empty:
+            return
+        self._purged[reason] += data.messages
+        log.warning("detached data purged", **self._fields(data), reason=reason)
+        if reason == "retention":
+            self._expiries.append((self._clock.monotonic(), data))
+
+    def retention_left(self, data: Detached) -> float:
+        """Return the seconds of uptime until data is purged."""
+        return max(0.0, self.retention - data.entry.detached_seconds)
+
+    def expired(self) -> list[Detached]:
+        """Return the data whose retention has ended."""
+        return [data for data in self.detached.values() if not self.retention_left(data)]
+
+    def degradations(self) -> Iterator[Degradation]:
+        """Yield what an administrator should look at."""
+        since = self._clock.monotonic() - EXPIRY_SHOWN_SECONDS
+        self._expiries = [(when, data) for when, data in self._expiries if when > since]
+        for name in sorted(self._missing):
+            problem = "its data was not on disk at the start, so any messages in it are lost: restore a backup"
+            yield Degradation("DataMissing", problem, self.kind, name)
+        if self.save_error:
+            yield Degradation("CatalogUnsaved", f"catalog.json cannot be written: {self.save_error}")
+        if self._expiries:
+            names = _listed([data for _, data in self._expiries])
+            yield Degradation("DetachedDataExpired", f"purged after spec.storage.detachedRetention: {names}")
+        if self.detached:
+            names = _listed([*self.detached.values()])
+            remedy = "reattach or purge it with `forebay detached`"
+            yield Degradation("DetachedData", f"data without a {self.kind} is retained: {names}; {remedy}")
+
+    def collect(self) -> Iterator[Metric]:
+        """Yield the metrics."""
+        labels = ["name", "id"]
+        messages = GaugeMetricFamily(
+            "forebay_detached_messages", "Messages of a detached queue or peer.", labels=labels
+        )
+        left = GaugeMetricFamily(
+            "forebay_detached_retention_seconds", "Uptime left until detached data is purged.", labels=labels
+        )
+        for data in self.detached.values():
+            messages.add_metric([data.entry.name, data.entry.id], data.messages)
+            left.add_metric([data.entry.name, data.entry.id], self.retention_left(data))
+        purged = CounterMetricFamily(
+            "forebay_detached_purged_messages", "Detached messages deleted.", labels=["reason"]
+        )
+        for reason, count in self._purged.items():
+            purged.add_metric([reason], count)
+        missing = GaugeMetricFamily(
+            "forebay_data_missing", "1 for a queue or peer whose data was not on disk at the start.", labels=["name"]
+        )
+        for name in self._missing:
+            missing.add_metric([name], 1)
+        yield from (messages, left, purged, missing)
+
+    def _fields(self, data: Detached) -> dict[str, object]:
+        content: dict[str, object] = {"problem": data.error} if data.error else {"messages": data.messages}
+        return {"kind": self.kind, "name": data.entry.name, "id": data.entry.id, **content}
+
+
+def _listed(found: Sequence[Detached]) -> str:
+    more = f" and {len(found) - NAMES_SHOWN} more" if len(found) > NAMES_SHOWN else ""
+    return ", ".join(map(str, found[:NAMES_SHOWN])) + more

@@ -1,0 +1,91 @@
+"""LifecycleService over gRPC."""
+
+import asyncio
+from collections.abc import Callable
+from typing import Any
+
+import grpc
+from google.protobuf.duration_pb2 import Duration
+from pydantic import ValidationError
+
+from forebay.api.v1alpha1 import Reference
+from forebay.api.violations import violations
+from forebay.lifecycle.catalog import State
+from forebay.lifecycle.manager import LifecycleManager
+from forebay.lifecycle.report import Detached
+from forebay.pb.lifecycle.v1 import lifecycle_pb2 as pb
+from forebay.pb.lifecycle.v1.lifecycle_pb2_grpc import LifecycleServiceServicer, add_LifecycleServiceServicer_to_server
+from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
+
+Context = grpc.aio.ServicerContext[Any, Any]
+
+PAGE_SIZE = 1000
+MAX_SOURCE_LENGTH = 253
+
+
+def not_configured() -> UnavailableError:
+    """Return the error of a service that has not opened its data."""
+    return UnavailableError("the service has no valid configuration yet", retry_after=5.0)
+
+
+class LifecycleServicer(LifecycleServiceServicer):
+    """Validates requests. An operation that has begun completes even if its caller disconnects."""
+
+    def __init__(self, manager: LifecycleManager, unavailable: Callable[[], UnavailableError] = not_configured) -> None:
+        self._manager = manager
+        self._unavailable = unavailable
+
+    def register(self, server: grpc.aio.Server) -> str:
+        """Add the service to a server, and return its full name."""
+        add_LifecycleServiceServicer_to_server(self, server)
+        return str(pb.DESCRIPTOR.services_by_name["LifecycleService"].full_name)
+
+    async def ListDetached(self, request: pb.ListDetachedRequest, context: Context) -> pb.ListDetachedResponse:
+        """List detached data."""
+        found, end = [*self._active().report.detached.values()], request.offset + PAGE_SIZE
+        page = map(self._message, found[request.offset : end])
+        return pb.ListDetachedResponse(detached=page, next_offset=end if end < len(found) else 0)
+
+    async def Reattach(self, request: pb.ReattachRequest, context: Context) -> pb.ReattachResponse:
+        """Give detached data to a queue or peer."""
+        _check(request.source, request.target)
+        data, attached = await asyncio.shield(
+            self._active().reattach(request.source, request.target, swap=request.swap)
+        )
+        return pb.ReattachResponse(data=self._message(data), attached=attached)
+
+    async def PurgeDetached(self, request: pb.PurgeDetachedRequest, context: Context) -> pb.PurgeDetachedResponse:
+        """Delete detached data."""
+        _check(request.source)
+        return pb.PurgeDetachedResponse(data=self._message(await asyncio.shield(self._active().purge(request.source))))
+
+    def _active(self) -> LifecycleManager:
+        if not self._manager.active:
+            raise self._unavailable()
+        return self._manager
+
+    def _message(self, data: Detached) -> pb.DetachedData:
+        report, entry = self._manager.report, data.entry
+        return pb.DetachedData(
+            id=entry.id,
+            kind=report.kind,
+            name=entry.name,
+            messages=data.messages,
+            retention_left=Duration(seconds=round(report.retention_left(data))),
+            adoptable=bool(entry.name) and entry.state is State.MISSING,
+            error=data.error,
+        )
+
+
+def _check(source: str, target: str = "") -> None:
+    if not 0 < len(source) <= MAX_SOURCE_LENGTH:
+        raise _invalid("source", f"has {len(source)} characters: give a name or ID from `forebay detached list`")
+    if target:
+        try:
+            Reference(name=target)
+        except ValidationError as error:
+            raise _invalid("target", violations(error, Reference)[0].description) from error
+
+
+def _invalid(field: str, problem: str) -> InvalidArgumentError:
+    return InvalidArgumentError(f"{field} is invalid", violations=[FieldViolation(field, problem)])

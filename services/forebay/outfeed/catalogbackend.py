@@ -1,0 +1,76 @@
+"""An Outfeed's peers as the lifecycle manager sees them."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from forebay.api.v1alpha1 import Outfeed
+from forebay.lifecycle.catalog import Child, Entry, Settings
+from forebay.lifecycle.children import child_specs
+from forebay.lifecycle.manager import Backend, Desired
+from forebay.outfeed.configuration import Selection
+from forebay.outfeed.misconfigured import misconfigured_options
+from forebay.outfeed.peering.peeroptions import PeerOptions
+from forebay.outfeed.peers import Peers
+from forebay.runtime.document import ConfigDocument
+from forebay.runtime.errors import FieldViolation
+
+KIND = "Peerfeed"
+
+
+class PeerConfiguration:
+    """The Peerfeeds that a document gives an Outfeed, valid or not."""
+
+    def __init__(self, document: ConfigDocument, outfeed: Outfeed, selection: Selection) -> None:
+        found = list(child_specs(document, outfeed.identity, KIND))
+        self._outfeed = outfeed
+        self._valid = {option.name: option for option in selection.peers}
+        self._specs = {reading.name: spec for reading, spec in found}
+        self._problems = {
+            result.name: ": ".join(result.violations[0])
+            for result in selection.results
+            if result.violations and result.identity[:2] == (KIND, outfeed.metadata.namespace)
+        }
+        children = [Child(each.name, each.uid, spec if each.name in self._valid else None) for each, spec in found]
+        retention = outfeed.spec.storage.detached_retention.total_seconds()
+        self.desired = Desired(outfeed.metadata.uid, children, retention, document.from_kubernetes)
+
+    def options(self, entry: Entry, running: PeerOptions | None) -> PeerOptions | None:
+        """Return the options to serve an entry with. An invalid change leaves working options in effect."""
+        if entry.name in self._valid:
+            return self._valid[entry.name]
+        if entry.name not in self._problems or (running and not running.problem):
+            return running
+        return misconfigured_options(self._outfeed, entry, self._specs.get(entry.name, {}), self._problems[entry.name])
+
+
+class PeerBackend(Backend):
+    """Both attributes are set before a configuration is applied."""
+
+    kind = KIND
+    peers: Peers
+    configuration: PeerConfiguration
+
+    async def stored(self) -> Mapping[str, Settings]:
+        """See `Backend`."""
+        return {data_id: {} for data_id in self.peers.stored()}
+
+    async def serve(self, entries: Sequence[Entry]) -> Mapping[str, FieldViolation]:
+        """See `Backend`."""
+        running = {peer.options.data_id: peer.options for peer in self.peers}
+        wanted = [
+            replace(options, name=entry.name, uid=entry.uid, adopted_id=entry.id)
+            for entry in entries
+            if (options := self.configuration.options(entry, running.get(entry.id)))
+        ]
+        return await self.peers.apply(wanted)
+
+    async def count(self, data_id: str) -> int:
+        """See `Backend`."""
+        return self.peers.count(data_id)
+
+    async def erase(self, data_id: str) -> None:
+        """See `Backend`."""
+        await self.peers.erase(data_id)
+
+    async def replicate(self, catalog: bytes) -> None:
+        """An Outfeed has no replicas."""

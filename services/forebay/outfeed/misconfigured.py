@@ -1,0 +1,57 @@
+"""Options for a peer whose Peerfeed is refused: it keeps receiving into its backlog, and nothing is sent."""
+
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any
+
+from pydantic.alias_generators import to_camel
+
+from forebay.api import complete
+from forebay.api.v1alpha1 import Outfeed, Peerfeed
+from forebay.lifecycle.catalog import Entry
+from forebay.lifecycle.children import parent_of, read_child
+from forebay.outfeed.errors import PatternError
+from forebay.outfeed.incoming.rules import PeerRules
+from forebay.outfeed.peering.peeroptions import PeerOptions, options, rules
+
+NO_HOST = "unknown.invalid"
+SELECTING = frozenset(map(to_camel, PeerRules.__annotations__))
+"""The spec fields that decide which articles a peer gets."""
+
+
+def misconfigured_options(outfeed: Outfeed, entry: Entry, spec: Mapping[str, Any], problem: str) -> PeerOptions | None:
+    """Return options from the best usable spec, or None if the peer never belonged to this Outfeed."""
+    ours = parent_of(spec, outfeed.identity) == outfeed.metadata.name
+    if not ours and entry.spec is None:
+        return None
+    for candidate in _candidates(spec, entry):
+        if peerfeed := _completed(outfeed, entry.name, candidate):
+            return _held(peerfeed, problem)
+    # Guessing could later send the peer groups that it must not see.
+    bare = read_child(outfeed.identity, "Peerfeed", entry.name, {"hosts": [NO_HOST]})
+    problem += "; it gets no articles, because its selection is invalid"
+    return _held(bare, problem, groups=("!*",)) if isinstance(bare, Peerfeed) else None
+
+
+def _candidates(spec: Mapping[str, Any], entry: Entry) -> Iterator[Mapping[str, Any]]:
+    yield spec
+    if entry.spec is not None:
+        yield entry.spec
+    yield {"hosts": [NO_HOST], **{name: value for name, value in spec.items() if name in SELECTING}}
+
+
+def _completed(outfeed: Outfeed, name: str, spec: Mapping[str, Any]) -> Peerfeed | None:
+    given = read_child(outfeed.identity, "Peerfeed", name, spec)
+    if isinstance(given, Peerfeed):
+        peerfeed, violations = complete(given, outfeed)
+        with suppress(PatternError):
+            rules(peerfeed.spec, 0)
+            return None if violations else peerfeed
+    return None
+
+
+def _held(peerfeed: Peerfeed, problem: str, **changes: object) -> PeerOptions:
+    spec = peerfeed.spec.model_copy(update={"hours": None, **changes})
+    target = (NO_HOST, spec.port) if spec.target else None
+    return replace(options(peerfeed.model_copy(update={"spec": spec}), target), problem=problem)

@@ -1,0 +1,95 @@
+"""A Store's queues as the lifecycle manager sees them."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from forebay.api.v1alpha1 import Store, StoreQueue, StoreSpec
+from forebay.lifecycle.catalog import Child, Entry, Settings
+from forebay.lifecycle.children import child_specs, read_child
+from forebay.lifecycle.manager import Backend, Desired
+from forebay.runtime.document import ConfigDocument
+from forebay.runtime.errors import FieldViolation, NotFoundError
+from forebay.store.backing.queuefolder import stored_queues
+from forebay.store.configuration import implementations, queue_spec
+from forebay.store.queueing.spec import QueueSpec
+from forebay.store.sessions import QueueHub
+
+if TYPE_CHECKING:
+    from forebay.store.mirroring.followers import Followers
+
+KIND = "StoreQueue"
+
+
+def desired_queues(document: ConfigDocument, store: Store, valid: Sequence[QueueSpec]) -> Desired:
+    """Return the queues that a document gives a Store."""
+    immutable: dict[str, Settings] = {
+        queue.name: {
+            "durable": queue.durable,
+            "maxPriority": queue.max_priority,
+            "implementation": queue.implementation,
+        }
+        for queue in valid
+    }
+    children = [
+        Child(each.name, each.uid, spec if each.name in immutable else None, immutable.get(each.name, {}))
+        for each, spec in child_specs(document, store.identity, KIND)
+    ]
+    retention = store.spec.storage.detached_retention.total_seconds()
+    return Desired(store.metadata.uid, children, retention, document.from_kubernetes)
+
+
+class QueueBackend(Backend):
+    """Opens the hub with the first queues that it is given."""
+
+    kind = KIND
+
+    def __init__(
+        self, directory: Path, open_hub: Callable[[StoreSpec, Sequence[QueueSpec]], Awaitable[QueueHub]]
+    ) -> None:
+        self.store: Store
+        """Set before each configuration is applied."""
+        self.followers: Followers | None = None
+        self._directory = directory
+        self._open_hub = open_hub
+        self._hub: QueueHub | None = None
+
+    async def stored(self) -> Mapping[str, Settings]:
+        """See `Backend`."""
+        found = await asyncio.to_thread(stored_queues, self._directory)
+        return {data_id: {"maxPriority": priority} for data_id, priority in found.items()}
+
+    async def serve(self, entries: Sequence[Entry]) -> Mapping[str, FieldViolation]:
+        """See `Backend`."""
+        installed = implementations()
+        queues = [queue for queue in map(self._queue, entries) if queue and queue.implementation in installed]
+        if self._hub is None:
+            self._hub = await self._open_hub(self.store.spec, queues)
+        violations = await self._hub.apply(self.store.spec, queues)
+        return {queue.name: violations[queue.uid] for queue in queues if queue.uid in violations}
+
+    async def count(self, data_id: str) -> int:
+        """See `Backend`."""
+        assert self._hub  # noqa: S101 - `serve` is called first
+        try:
+            return (await self._hub.inspect(data_id)).messages
+        except NotFoundError:
+            return 0
+
+    async def erase(self, data_id: str) -> None:
+        """See `Backend`."""
+        assert self._hub  # noqa: S101 - `serve` is called first
+        await self._hub.erase(data_id)
+
+    async def replicate(self, catalog: bytes) -> None:
+        """See `Backend`."""
+        if self.followers:
+            await self.followers.replicate_catalog(catalog)
+
+    def _queue(self, entry: Entry) -> QueueSpec | None:
+        queue = None if entry.spec is None else read_child(self.store.identity, KIND, entry.name, entry.spec)
+        return (
+            replace(queue_spec(queue), uid=entry.id, resource_uid=entry.uid) if isinstance(queue, StoreQueue) else None
+        )

@@ -1,0 +1,34 @@
+"""Mirrors know which data belongs to which queue."""
+
+import pytest
+from grpc.aio import insecure_channel
+
+from forebay.client import LifecycleClient
+from support.common.eventually import eventually
+from support.store.calls import numbered, publish, take
+
+
+@pytest.mark.slow
+async def test_reattached_and_detached_queues_survive_a_failover(pods):
+    first = pods.holder
+    async with insecure_channel(pods.primary.address) as channel:
+        await publish(channel, "orders", numbered(50))
+        await publish(channel, "ranked", numbered(5))
+    pods.primary.forget("orders")
+    pods.primary.forget("ranked")
+    pods.queue("sales")
+    for server in pods.pods.values():
+        await server.applied()
+    async with LifecycleClient.connect(pods.primary.address) as client:
+        await client.reattach("orders", "sales")
+    pods.queue("idle")
+    for server in pods.pods.values():
+        await server.applied()
+    await pods.whole()
+    await pods.primary.kill()
+    server = await pods.led_by_another(first)
+    async with insecure_channel(server.address) as channel:
+        assert await take(channel, "sales", 100) == numbered(50)
+    (detached,) = await eventually(lambda: server.logged("data detached"))
+    assert (detached["name"], detached["messages"]) == ("ranked", 5)
+    assert not server.logged("stored data is missing")

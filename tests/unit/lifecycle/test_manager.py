@@ -1,0 +1,115 @@
+"""Retention and failures, with a fake backend that only holds counts."""
+
+import errno
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from forebay.lifecycle import catalogfile
+from forebay.lifecycle.catalog import Child
+from forebay.lifecycle.manager import Desired, LifecycleManager
+from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError
+from forebay.runtime.tasks import Supervisor
+from support.common.eventually import eventually
+from support.common.fakeclock import FakeClock
+
+RETENTION = 100_000
+
+
+class Rig:
+    def __init__(self, directory):
+        self.directory, self.clock = directory, FakeClock()
+        self.counts = {"1": 5}
+        self.backend = AsyncMock(kind="StoreQueue")
+        self.backend.stored.side_effect = lambda: {key: {} for key in self.counts}
+        self.backend.serve.return_value = {}
+        self.backend.count.side_effect = lambda key: self.counts.get(key, 0)
+        self.backend.erase.side_effect = lambda key: self.counts.pop(key, None)
+
+    async def start(self):
+        self.tasks = Supervisor(self.clock)
+        self.manager = LifecycleManager(self.directory, ("Store", "n", "s"), self.backend, self.clock, AsyncMock())
+        await self.manager.start(self.tasks)
+
+    async def stop(self):
+        await self.manager.close()
+        await self.tasks.close()
+
+    async def apply(self, **uids):
+        children = [Child(name, uid, {}) for name, uid in uids.items()]
+        await self.manager.apply(Desired("s", children, RETENTION, from_kubernetes=True))
+
+    async def until(self, reasons):
+        await eventually(lambda: self.clock.advance(30) or self.reasons() == reasons)
+
+    def reasons(self):
+        return [each.reason for each in self.manager.report.degradations()]
+
+
+@pytest.fixture
+async def rig(tmp_path):
+    rig = Rig(tmp_path)
+    await rig.start()
+    await rig.apply(a="1")
+    yield rig
+    await rig.stop()
+
+
+async def test_retention_counts_uptime_since_detaching(rig):
+    rig.clock.advance(RETENTION)
+    await rig.apply()
+    rig.clock.advance(RETENTION - 100)
+    await rig.stop()
+    rig.clock.advance(RETENTION)
+    await rig.start()
+    await rig.apply()
+    assert rig.manager.report.retention_left(rig.manager.report.detached["1"]) == pytest.approx(100)
+    await rig.until(["DetachedDataExpired"])
+    assert rig.counts == {}
+
+
+async def test_a_resource_replaced_while_the_pod_was_down_adopts(rig):
+    await rig.stop()
+    await rig.start()
+    await rig.apply(a="2")
+    assert [entry.id for entry in rig.backend.serve.call_args.args[0]] == ["1"]
+
+
+async def test_empty_data_is_removed_but_unreadable_data_is_kept(rig):
+    rig.counts["1"] = 0
+    await rig.apply(b="2")
+    assert (rig.counts, rig.reasons()) == ({}, [])
+    rig.backend.count.side_effect = UnavailableError("damaged")
+    await rig.apply()
+    assert rig.manager.report.detached["2"].error == "damaged"
+
+
+async def test_a_full_disk_blocks_no_change_and_the_catalog_is_saved_later(rig, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(catalogfile, "write", Mock(side_effect=OSError(errno.ENOSPC, "No space left on device")))
+        await rig.apply()
+        await rig.manager.purge("a")
+        assert (rig.counts, rig.reasons()) == ({}, ["CatalogUnsaved"])
+    await rig.until([])
+    assert catalogfile.read(rig.directory, ("Store", "n", "s")).entries == {}
+
+
+async def test_only_unambiguous_detached_data_is_purged(rig):
+    with pytest.raises(FailedPreconditionError, match="in use"):
+        await rig.manager.purge("a")
+    with pytest.raises(NotFoundError):
+        await rig.manager.purge("b")
+    rig.counts["2"] = 1
+    await rig.apply(a="2")
+    await rig.apply()
+    with pytest.raises(FailedPreconditionError, match=r"give an ID \(1, 2\)"):
+        await rig.manager.purge("a")
+    await rig.manager.purge("2")
+    assert rig.counts == {"1": 5}
+
+
+async def test_a_target_that_is_not_configured_adopts_later(rig):
+    await rig.apply()
+    assert not (await rig.manager.reattach("a", "b", swap=False))[1]
+    await rig.apply(b="2")
+    assert [(entry.name, entry.id) for entry in rig.backend.serve.call_args.args[0]] == [("b", "1")]
