@@ -16,6 +16,7 @@ from forebay.pb.announcer.v1 import announcer_pb2
 from forebay.pb.backup.v1 import backup_pb2
 from forebay.pb.conduit.v1 import conduit_pb2
 from forebay.pb.config.v1 import config_pb2
+from forebay.pb.lifecycle.v1 import lifecycle_pb2
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.router.v1 import router_pb2
 from forebay.pb.store.v1 import store_pb2
@@ -108,8 +109,8 @@ def full_method(kind: str, text: str) -> str:
 
 def methods(kind: str) -> Iterator[str]:
     """All methods of services of a kind, in full."""
-    backup = [backup_pb2.DESCRIPTOR] if kind in BACKUP_KINDS else []
-    for file in (FILES[kind], config_pb2.DESCRIPTOR, *backup):
+    storage = [backup_pb2.DESCRIPTOR, lifecycle_pb2.DESCRIPTOR] if kind in BACKUP_KINDS else []
+    for file in (FILES[kind], config_pb2.DESCRIPTOR, *storage):
         for service in file.services_by_name.values():
             yield from (f"{service.full_name}/{method.name}" for method in service.methods)
 

@@ -206,7 +206,7 @@ def purges(
 ) -> None:
     """List the services that have entries on Spills, and how far those of services that are gone have been deleted.
 
-    For each service that is gone the operator runs a Job, which deletes what the service left on the Spill.
+    A deleted service's entries are retained for the Spill's `spec.detachedRetention`; then a Job deletes them.
     """
     from forebay.cli.kubectl.program import Kubectl
     from forebay.cli.kubectl.purges import show_purges

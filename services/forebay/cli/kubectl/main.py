@@ -3,7 +3,7 @@
 import os
 from typing import Any
 
-from forebay.cli.kubectl import backupcommands, commands, outfeedcalls
+from forebay.cli.kubectl import backupcommands, commands, detachedcommands, outfeedcalls
 from forebay.cli.main import Application
 
 HELP = """Forebay on this cluster: how it fares, who may call it, and what its services say.
@@ -50,3 +50,4 @@ app.command(epilog="Example: `kubectl forebay restore main.tar -n recovered`")(b
 app.command(epilog="Example: `kubectl forebay clients hub --save inn ./inn-certificate`")(commands.clients)
 app.command(epilog="Example: `kubectl forebay access hub --check inn Offer`")(commands.access)
 app.command(epilog="Example: `kubectl forebay purges --all-namespaces`")(commands.purges)
+app.add_typer(detachedcommands.group, name="detached")

@@ -3,8 +3,10 @@
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from forebay.api.quantities import parse_duration
+from forebay.api.v1alpha1 import SpillSpec
 from forebay.cli.kubectl.cluster import PLURALS
-from forebay.cli.kubectl.objects import INSTANCE, MANAGED, TRUE, Object, Resource
+from forebay.cli.kubectl.objects import INSTANCE, MANAGED, TRUE, Object, Resource, moment
 from forebay.cli.kubectl.program import Kubectl
 from forebay.cli.options import Output
 from forebay.cli.printing import print_json, print_table
@@ -48,16 +50,21 @@ def users(resources: Sequence[Resource], jobs: Sequence[Object]) -> Iterator[Use
     for spill in resources:
         for service in spill.status.get("services") or () if spill.kind == "Spill" else ():
             kind, name, uid = service["kind"], service["name"], service["uid"]
-            told = (IN_USE, "") if uid in living else purge_state(spill, uid, jobs)
+            told = (IN_USE, "") if uid in living else purge_state(spill, uid, jobs, service.get("detachedAt", ""))
             yield User(spill.namespace, spill.name, kind, name, uid, *told)
 
 
-def purge_state(spill: Resource, uid: str, jobs: Sequence[Object]) -> tuple[str, str]:
+def purge_state(spill: Resource, uid: str, jobs: Sequence[Object], detached_at: str = "") -> tuple[str, str]:
     """How far the purge of a service that is gone is, and where more is told."""
     for job in jobs:
         place = job.namespace, job.labels.get(INSTANCE)
         if place == (spill.namespace, spill.name) and job.name.startswith(f"purge-{uid}-"):
             return job_state(job)
+    if detached_at:
+        given = spill.spec.get("detachedRetention")
+        retention = parse_duration(given) if given else SpillSpec.model_fields["detached_retention"].default
+        purge_now = f"kubectl annotate --overwrite spill {spill.name} forebay.dev/purge={uid} -n {spill.namespace}"
+        return f"gone, retained until {moment(detached_at) + retention:%Y-%m-%dT%H:%M:%SZ}", purge_now
     return "gone, no purge yet", f"kubectl describe spill {spill.name} -n {spill.namespace}"
 
 

@@ -36,10 +36,15 @@ def plugin(capsys):
         "clients",
         "access",
         "purges",
+        "backup",
+        "restore",
+        "detached list",
+        "detached reattach",
+        "detached purge",
     ],
 )
 def test_every_command_teaches_by_example(plugin, command):
-    status, out, _ = plugin(command, "--help")
+    status, out, _ = plugin(*command.split(), "--help")
     assert status == 0
     assert f"Usage: kubectl forebay {command}" in out
     assert f"Example: kubectl forebay {command}" in out

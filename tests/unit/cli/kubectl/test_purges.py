@@ -57,3 +57,11 @@ def test_other_jobs_do_not_count(other):
 )
 def test_the_job_tells_how_far_the_purge_is(conditions, state, step):
     assert states(job(*conditions)) == [("old", state, step)]
+
+
+@pytest.mark.parametrize(("spec", "day"), [({}, "08"), ({"detachedRetention": "1d"}, "02")])
+def test_retained_keys_are_shown_with_their_deadline(spec, day):
+    services = [GONE | {"detachedAt": "2026-01-01T12:00:00Z"}]
+    [user] = users([resource("Spill", "main", condition("Ready"), spec=spec, services=services)], [])
+    assert user.state == f"gone, retained until 2026-01-{day}T12:00:00Z"
+    assert user.next_step == "kubectl annotate --overwrite spill main forebay.dev/purge=uid-of-old -n news"
