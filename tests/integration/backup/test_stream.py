@@ -1,0 +1,141 @@
+"""The Backup call, with gRPC's default limits and with clients that stall, vanish or lack permission."""
+
+from contextlib import closing
+from dataclasses import replace
+from io import BytesIO
+
+import grpc
+import pytest
+from cryptography.x509 import DNSName
+from grpc.aio import AioRpcError, insecure_channel
+
+from forebay.backup import servicer
+from forebay.backup.image import RETAINED
+from forebay.backup.reader import ArchiveReader
+from forebay.cli.backingup import back_up
+from forebay.cli.options import Output
+from forebay.msgstore import RealDisk
+from forebay.pb.backup.v1.backup_pb2 import BackupRequest
+from forebay.pb.backup.v1.backup_pb2_grpc import BackupServiceStub
+from forebay.pb.store.v1.store_pb2 import OUTCOME_CONFIRMED
+from forebay.runtime import PermissionDeniedError
+from support.common.authority import Authority
+from support.common.eventually import eventually
+from support.common.harness import InProcessHarness
+from support.store.calls import publish
+from support.store.server import StoreServer
+
+LARGE = 24 << 20
+"""More than the buffers between a server and a client hold."""
+
+
+class LocalStore(InProcessHarness, StoreServer):
+    tls = None
+
+    def _settings(self):
+        settings = super()._settings()
+        return replace(settings, grpc=replace(settings.grpc, tls=self.tls))
+
+
+@pytest.fixture
+async def store(tmp_path):
+    store = LocalStore(tmp_path)
+    store.queue("orders")
+    yield store
+    await store.close()
+
+
+@pytest.fixture
+async def channel(store):
+    await store.start()
+    async with insecure_channel(store.address, [("grpc.http2.bdp_probe", 0)]) as channel:
+        yield channel
+
+
+def start_backup(channel):
+    return BackupServiceStub(channel).Backup(BackupRequest())
+
+
+async def rest_of(call):
+    parts = []
+    while response := await call.read():
+        parts.append(response.data)
+    return b"".join(parts)
+
+
+@pytest.fixture
+async def stalled(store, channel):
+    """A backup whose client has stopped reading, and which retains a deleted file; with the bytes read so far."""
+    disk = RealDisk(store.data)
+    with closing(disk.create("large")) as file:
+        file.truncate(LARGE)
+    call = start_backup(channel)
+    first = await call.read()
+    assert first.estimated_bytes > LARGE
+    disk.unlink("large")
+    assert disk.names(RETAINED)
+    return call, first.data
+
+
+async def test_a_slow_client_delays_no_publisher_and_gets_the_earlier_state(channel, stalled):
+    call, first = stalled
+    assert await publish(channel, "orders", [b"published later"]) == [OUTCOME_CONFIRMED]
+    with pytest.raises(AioRpcError, match="another backup is running"):
+        await rest_of(start_backup(channel))
+    data = first + await rest_of(call)
+    ArchiveReader(BytesIO(data)).verify()
+    assert (len(data) > LARGE, b"published later" in data) == (True, False)
+
+
+async def test_a_vanished_client_releases_everything(store, channel, stalled):
+    async def next_backup():
+        try:
+            return await rest_of(start_backup(channel))
+        except AioRpcError as error:
+            raise AssertionError(error) from error
+
+    stalled[0].cancel()
+    await eventually(lambda: not (store.data / RETAINED).exists())
+    ArchiveReader(BytesIO(await eventually(next_backup))).verify()
+
+
+async def test_a_stalled_client_is_cut_off(store, stalled, monkeypatch):
+    call, _ = stalled
+    monkeypatch.setattr(servicer, "STALL_SECONDS", 0.2)
+
+    async def stall_again():
+        for _ in range(8):
+            await call.read()
+        await eventually(lambda: not (store.data / RETAINED).exists())
+        await rest_of(call)
+
+    with pytest.raises(AioRpcError, match="did not read") as raised:
+        await stall_again()
+    assert raised.value.code() is grpc.StatusCode.ABORTED
+
+
+async def test_a_shutdown_aborts_a_backup(store, stalled):
+    await store.stop()
+    assert not (store.data / RETAINED).exists()
+    with pytest.raises(AioRpcError):
+        await rest_of(stalled[0])
+
+
+async def test_files_retained_before_a_crash_are_released_at_start(store):
+    RealDisk(store.data / RETAINED).create("0").close()
+    await store.start()
+    assert not (store.data / RETAINED).exists()
+
+
+async def test_access_rules_apply_over_mutual_tls(store, tmp_path):
+    authority, file = Authority(), tmp_path / "main.tar"
+    store.tls, admin, shop = (authority.write(tmp_path / name, name, DNSName(name)) for name in ("db", "admin", "shop"))
+    store.spec["access"] = [
+        {"principal": "admin", "methods": ["Backup"]},
+        {"principal": "shop", "methods": ["StoreService/*"]},
+    ]
+    await store.start()
+    with pytest.raises(PermissionDeniedError):
+        await back_up("Store", file, f"db@{store.address}", shop, Output.TABLE)
+    await back_up("Store", file, f"db@{store.address}", admin, Output.TABLE)
+    assert list(tmp_path.glob("main.tar*")) == [file]
