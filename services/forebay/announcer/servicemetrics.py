@@ -28,6 +28,7 @@ _COUNTERS = {
     "throttled_forwarders": "Forwarders that the throttle left out of announces.",
     "parked": "Times that a scheduled job found the queue full and was put off.",
     "duplicates": "Retries dropped since their torrent and forwarder had one scheduled already.",
+    "discarded": "Waiting jobs that were too old, no longer due, for a blocked forwarder, or without room.",
     "cancelled": "Jobs taken back since their client stopped before they were carried out.",
 }
 
@@ -40,6 +41,11 @@ def service_metrics(tracker: Tracker) -> Iterable[Metric]:
     yield _gauge("http_connections", "Connections of HTTP that are open.", tracker.listeners.connections)
     yield from _queue(tracker.queue())
     yield _gauge("queue_spilled", "Jobs that wait in Redis for room.", tracker.spilled)
+    yield _gauge(
+        "jobs_detached", "Jobs retained for absent or paused forwarders.", len(tracker.dispatcher.jobs.detached)
+    )
+    if tracker.jobs:
+        yield from tracker.jobs.losses.collect()
     yield from _forwarders(tracker.forwarders())
 
 

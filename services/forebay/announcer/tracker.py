@@ -7,6 +7,8 @@ from contextlib import suppress
 from random import Random, SystemRandom
 from typing import TYPE_CHECKING
 
+import structlog
+
 from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.forwarderstate import Condition
 from forebay.announcer.forwarding.overview import forwarder_statuses
@@ -55,6 +57,10 @@ GRACE = 5.0
 """Seconds that requests in flight have when the service stops."""
 SETTLING = 1.0
 """Seconds that a question about the queue waits at most for Redis to have the jobs."""
+REPORT_INTERVAL = 10.0
+"""Seconds between warnings about detached and discarded jobs."""
+
+log = structlog.stdlib.get_logger(__name__)
 
 
 class Tracker:
@@ -96,6 +102,7 @@ class Tracker:
         tasks.spawn("announcer snapshots", self.swarms.run)
         tasks.spawn("announcer blocked forwarders", self.blocked.run)
         tasks.spawn("announcer old peers", self._expire)
+        tasks.spawn("announcer job warnings", self._warn)
 
     def keep_jobs(self, spill: Spill, tasks: Supervisor) -> None:
         """Keep jobs in Redis from now on."""
@@ -188,6 +195,16 @@ class Tracker:
     def _hear(self, announce: Announce, forwarder: str, answer: Answer) -> None:
         news = News(answer.peers, answer.peers6, answer.complete or 0, answer.incomplete or 0)
         self.table.hear(announce.info_hash, news, self._clock.monotonic())
+
+    async def _warn(self) -> None:
+        jobs, discarded, absent = self.dispatcher.jobs, 0, set[str]()
+        while True:
+            await self._clock.sleep(REPORT_INTERVAL)
+            if names := jobs.detached.forwarders - absent:
+                log.warning("jobs are retained for absent or paused forwarders", forwarders=sorted(names))
+            if count := jobs.counters.discarded - discarded:
+                log.warning("waiting jobs were discarded: too old, not due, blocked, or over the limit", jobs=count)
+            discarded, absent = jobs.counters.discarded, set(jobs.detached.forwarders)
 
     async def _expire(self) -> None:
         while True:

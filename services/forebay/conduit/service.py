@@ -146,7 +146,7 @@ class ConduitNodeService(ResourceService):
             return ""
         if node.reservoir is None:
             settings = settings_of(selection.url, selection.durability, self.folder)
-            spill = Spill(settings, self.name, resource.metadata.uid)
+            spill = Spill(settings, self.name, resource.metadata.uid, "/".join(self._identity))
             node.spill_to(spill, str(self._surroundings.ordinal))
         else:
             try:
@@ -193,6 +193,11 @@ def degradations(node: ServiceNode, resource: ConduitNode) -> list[Degradation]:
     trouble = "where its Redis is cannot be told: see what is wrong with it"
     if node.reservoir:
         trouble = node.reservoir.problem
+        found += node.reservoir.losses.degradations("samples stored only there are lost")
+        if detached := node.reservoir.detached:
+            owner, reason = next(iter(detached.items()))
+            problem = f"{len(detached)} spools stay in Redis because they cannot be published ({owner}: {reason})"
+            found.append(Degradation("SpoolDetached", f"{problem}; correct the configuration and restart the node"))
     if trouble:
         problem = f"samples cannot be spilled ({trouble}); publishers that spill wait"
         found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))

@@ -28,6 +28,10 @@ def service_metrics(node: ServiceNode) -> Iterable[Metric]:
     yield _gauge("subscribers", "Subscribers of clients.", clients.counted(Quota.SUBSCRIBERS))
     waiting = node.reservoir.waiting if node.reservoir else 0
     yield _gauge("spilled", "Samples that wait in the Spill.", waiting)
+    detached = len(node.reservoir.detached) if node.reservoir else 0
+    yield _gauge("detached_spools", "Spools that stay in the Spill because they cannot be published.", detached)
+    if node.reservoir:
+        yield from node.reservoir.losses.collect()
     published = CounterMetricFamily(
         f"{PREFIX}_published", "Samples that clients have published, by what became of them.", labels=["outcome"]
     )

@@ -204,6 +204,8 @@ def _unchanged(router: Router, node: RouterNode) -> Iterable[FieldViolation]:
 def degradations(node: RouterNode, router: Router) -> list[Degradation]:
     """What a configured router does without now."""
     found = [_unlinked(name, problem) for name, problem in node.problems()]
+    if node.reservoir:
+        found += node.reservoir.losses.degradations("senders resend the messages that they keep, and others are lost")
     spill = router.spec.spill_ref
     if spill and node.reservoir is None:
         problem = "where its Redis is cannot be told: see what is wrong with it; senders keep what there is no room for"

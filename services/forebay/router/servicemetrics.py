@@ -29,6 +29,13 @@ def service_metrics(node: RouterNode) -> Iterable[Metric]:
     yield _gauge("waiting_bytes", "Octets of messages that wait in memory to be written.", waiting)
     spilled = node.reservoir.octets if node.reservoir else 0
     yield _gauge("spilled_bytes", "Octets of messages that wait in the Spill.", spilled)
+    yield CounterMetricFamily(
+        f"{PREFIX}_spill_discarded",
+        "Parcels deleted from the Spill because their connection, or the router, had ended.",
+        value=node.reservoir.discarded if node.reservoir else 0,
+    )
+    if node.reservoir:
+        yield from node.reservoir.losses.collect()
     yield CounterMetricFamily(f"{PREFIX}_messages", "Messages passed on.", value=switch.messages)
     dropped = CounterMetricFamily(f"{PREFIX}_dropped", "Messages dropped, by notice.", labels=["notice"])
     for notice in _NOTICES:

@@ -1,8 +1,9 @@
 """The spill client: one for a service and its Redis; hands out spools and timetables, and keeps their leases."""
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
+from dataclasses import replace
 
 from forebay.runtime import Supervisor
 from forebay.spill import scripts
@@ -11,7 +12,7 @@ from forebay.spill.desk import Desk
 from forebay.spill.errors import SpillAnswerError, SpillCheckError, SpillError, SpillFullError, SpillSettingsError
 from forebay.spill.events import Listener
 from forebay.spill.health import Health
-from forebay.spill.keys import OwnerKeys, owner_of, registry_key, registry_member, slot_of
+from forebay.spill.keys import OwnerKeys, lineage_key, owner_of, registry_key, registry_member, slot_of
 from forebay.spill.link import Reply
 from forebay.spill.losses import Losses
 from forebay.spill.metrics import SpillMetrics
@@ -33,9 +34,10 @@ class Spill:
     Neither that nor `spool` waits for Redis or fails without it.
     """
 
-    def __init__(self, settings: SpillSettings, service: str, uid: str) -> None:
+    def __init__(self, settings: SpillSettings, service: str, uid: str, name: str = "") -> None:
         """`service` and `uid`, that of the service's resource, lead all names of keys.
 
+        With `name` (`namespace/name`), a later resource of that name finds this one among its `predecessors`.
         Raises `SpillSettingsError` when the URL cannot be used.
         """
         self.metrics = SpillMetrics()
@@ -45,6 +47,9 @@ class Spill:
         self._service = service
         self._uid = uid
         self._registry = registry_key(service, uid)
+        self._lineage = lineage_key(service, name) if name else ""
+        self._predecessors: dict[str, Spill] = {}
+        self._lease_listeners: list[Callable[[], None]] = []
         self._spools: dict[str, Spool] = {}
         self._timetables: dict[str, Timetable] = {}
         self._health = Health()
@@ -82,6 +87,13 @@ class Spill:
             raise SpillSettingsError("url: names another place; only user and password may change")
         self._address = address
         self._topology.authenticate(address)
+        self._settings = replace(self._settings, url=url)
+        for predecessor in self._predecessors.values():
+            predecessor.authenticate(url)
+
+    def on_lease_lost(self, listener: Callable[[], None]) -> None:
+        """Call a listener after each verification that leaves an owner in need of another `load`."""
+        self._lease_listeners.append(listener)
 
     def on_state(self, listener: Listener) -> None:
         """Tell a listener of each change from now on. It must be quick and raise nothing."""
@@ -116,8 +128,24 @@ class Spill:
 
         Raises `SpillUnavailableError` and `SpillCheckError`.
         """
-        members = await self._ask_registry(("SMEMBERS", self._registry))
+        members = await self._ask(self._registry, ("SMEMBERS", self._registry))
         return sorted(map(owner_of, members))
+
+    async def predecessors(self) -> list["Spill"]:
+        """Return a client for each other UID of this name that still has owners. They close with this client.
+
+        Raises `SpillUnavailableError` and `SpillCheckError`.
+        """
+        members = await self._ask(self._lineage, ("SMEMBERS", self._lineage)) if self._lineage else []
+        for uid in {member.decode() for member in members} - {self._uid, *self._predecessors}:
+            registry = registry_key(self._service, uid)
+            if await self._ask(registry, ("EXISTS", registry)):
+                # Another holder name: a copied data directory must not take the leases of its running original.
+                client = self._predecessors[uid] = Spill(replace(self._settings, holder=""), self._service, uid)
+                client.losses, client._lease_listeners = self.losses, self._lease_listeners
+            else:
+                await self._ask(self._lineage, ("SREM", self._lineage, uid))
+        return list(self._predecessors.values())
 
     async def verify(self) -> None:
         """Check every loaded owner against Redis, and void the lease of those that lost data.
@@ -125,9 +153,13 @@ class Spill:
         Runs periodically, so that idle owners are covered. Raises `SpillError` if the registry cannot be checked.
         """
         held = [each for each in self._owned() if not each.tenure.expired]
+        await asyncio.gather(*map(_verify, held))
+        if self.available and any(tenure.unreleased and tenure.expired for tenure in self._tenures()):
+            for listener in self._lease_listeners:
+                listener()
         if not held:
             return
-        await asyncio.gather(*map(_verify, held))
+        await self._record_uid()
         registered = set(await self.owners())
         for each in held:
             if each.owner not in registered and not each.tenure.expired:
@@ -141,6 +173,7 @@ class Spill:
 
     async def close(self) -> None:
         """Close all connections. Leases are not given back: `Spool.release` does that."""
+        await asyncio.gather(*(each.close() for each in self._predecessors.values()))
         await self._supervisor.close()
         await self._renewer.close()
         await self._health.close()
@@ -148,11 +181,12 @@ class Spill:
 
     async def register(self, owner: str) -> None:
         """Add an owner to the registry."""
-        await self._ask_registry(scripts.REGISTER.call([self._registry], [registry_member(owner)]))
+        await self._record_uid()
+        await self._ask(self._registry, scripts.REGISTER.call([self._registry], [registry_member(owner)]))
 
     async def unregister(self, owner: str) -> None:
         """Take an owner off the registry, and forget its spool."""
-        await self._ask_registry(("SREM", self._registry, registry_member(owner)))
+        await self._ask(self._registry, ("SREM", self._registry, registry_member(owner)))
         self._spools.pop(owner, None)
 
     def refused(self, error: SpillFullError) -> None:
@@ -193,8 +227,12 @@ class Spill:
     def _tenure(self, owner: str) -> Tenure:
         return Tenure(OwnerKeys(self._service, self._uid, owner), self._router, self._settings, self.metrics)
 
-    async def _ask_registry(self, command: Command) -> Reply:
-        (reply,) = checked(await self._router.run(slot_of(self._registry), [command]))
+    async def _record_uid(self) -> None:
+        if self._lineage:
+            await self._ask(self._lineage, scripts.REGISTER.call([self._lineage], [self._uid]))
+
+    async def _ask(self, key: str, command: Command) -> Reply:
+        (reply,) = checked(await self._router.run(slot_of(key), [command]))
         return reply
 
 

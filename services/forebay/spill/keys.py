@@ -47,6 +47,11 @@ def registry_key(service: str, uid: str) -> str:
     return f"forebay:{{{service}/{uid}}}:owners"
 
 
+def lineage_key(service: str, name: str) -> str:
+    """The set of the UIDs that a resource of this name has had."""
+    return f"forebay:{{{service}/{quote(name, safe='')}}}:uids"
+
+
 def registry_member(owner: str) -> str:
     """An owner's name as the registry holds it."""
     return quote(owner, safe="")

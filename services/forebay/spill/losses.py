@@ -6,6 +6,8 @@ from collections.abc import Callable, Iterator
 import structlog
 from prometheus_client.metrics_core import CounterMetricFamily, Metric
 
+from forebay.runtime.service import Degradation
+
 REPORT_SECONDS = 900.0
 """How long a loss stays in the service's status."""
 
@@ -29,15 +31,12 @@ class Losses:
         self._until = self._now() + REPORT_SECONDS
         log.warning("Redis lost data", owner=owner, missing_entries=entries)
 
-    @property
-    def problem(self) -> str:
-        """The message for a degradation; empty without a recent loss."""
+    def degradations(self, consequence: str) -> list[Degradation]:
+        """Return a degradation if there was a recent loss. `consequence` says what it means for the service."""
         if self._now() >= self._until:
-            return ""
-        return (
-            f"Redis lost data (at least {self.entries} entries since the service started): "
-            "check it for a flush, a restore or a failover"
-        )
+            return []
+        loss = f"Redis lost data (at least {self.entries} entries since the service started)"
+        return [Degradation("SpillDataLost", f"{loss}: {consequence}; check Redis for a flush, restore or failover")]
 
     def collect(self) -> Iterator[Metric]:
         """Yield the counters."""

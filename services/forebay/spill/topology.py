@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Collection
 from contextlib import suppress
-from typing import Protocol
+from typing import Any, Protocol
 
 from redis.asyncio import Redis
 from redis.asyncio.retry import Retry
@@ -215,10 +215,11 @@ async def _find_master(address: Address, settings: SpillSettings) -> Endpoint:
         asked = Endpoint(arguments["host"], arguments["port"])
         try:
             async with Redis(retry=Retry(NoBackoff(), 0), **arguments) as sentinel:
-                master = (await sentinel.sentinel_masters()).get(address.service)
+                masters: Any = await sentinel.sentinel_masters()
         except (RedisError, OSError) as error:
             problems.setdefault(asked, str(error))
             continue
+        master = masters.get(address.service)
         if master and master["is_master"] and not (master["is_sdown"] or master["is_odown"]):
             return Endpoint(master["ip"], int(master["port"]))
         problems[asked] = f"{address.service} is {'down' if master else 'unknown'}"

@@ -16,6 +16,7 @@ from support.peers.valkey import run_small_valkey, run_valkey
 from support.programs.routerprocess import router_process
 from support.router.routers import Router
 from support.router.threads import Inbox, thread_process
+from support.spill.damage import on_keys
 
 pytestmark = pytest.mark.slow
 
@@ -138,6 +139,30 @@ async def test_a_message_that_is_sent_again_meanwhile_waits_once(router, attach)
     await inbox.got(60)
     await alice._process.flush()
     assert numbers(inbox) == list(range(60))
+
+
+async def test_messages_that_a_running_redis_lost_are_reported_and_sent_again(router, attach, valkey):
+    inbox, reservoir = Inbox(), router.node.reservoir
+    await (await attach("two")).thread("bob", inbox)
+    outlet, go = stall(router, "two")
+    await pour(await (await attach("one")).thread("alice"), 60, flags=Flag.NOTIFY_DROP)
+    await eventually(lambda: outlet.overflow and outlet.overflow._stored)
+    await on_keys(valkey, "*:B:1", "DEL")
+    await reservoir._spill.verify()
+    await eventually(lambda: reservoir.losses.entries)
+    go()
+    await inbox.got(60)
+    assert numbers(inbox) == list(range(60))
+
+
+async def test_parcels_of_a_closed_connection_are_counted(router, attach):
+    await (await attach("two")).thread("bob", Inbox())
+    outlet, go = stall(router, "two")
+    await pour(await (await attach("one")).thread("alice"), 60)
+    await eventually(lambda: outlet.overflow and outlet.overflow._stored)
+    outlet.close()
+    await eventually(lambda: router.node.reservoir.discarded)
+    go()
 
 
 async def test_messages_to_a_group_that_nobody_keeps_are_not_dropped(router, attach):

@@ -8,6 +8,7 @@ from integration.spill.conftest import connect
 from support.common.eventually import eventually
 from support.peers.valkey import Valkey
 from support.spill.compacting import Choice, compact
+from support.spill.damage import on_keys
 
 TOLD = [
     Dropped("duplicate", [b"b", b"b"], Kind.BACKLOG),
@@ -167,3 +168,22 @@ async def test_an_append_that_finds_its_list_out_of_date_opens_behind_the_output
         await spool.append(Kind.BACKLOG, [b"new"])
         assert spool.state.generation == Compactor.connect(valkey.url, "outfeed", "uid").plan("peer").generation
         assert spool.state.backlog.entries == 4
+
+
+async def test_a_deleted_list_of_dropped_entries_asks_for_an_audit(valkey, spill, compacted):
+    spool = await filled(spill)
+    compacted()
+    await spill.verify()
+    assert spool.epoch == 0
+    await on_keys(valkey, "*:L:*", "DEL")
+    assert await told(spool) == []
+    await spill.verify()
+    assert (await spool.load()).state.castoffs == 0
+    assert spool.epoch > 0
+
+
+async def test_a_compaction_does_not_hide_a_trimmed_stream(valkey, spill):
+    await filled(spill)
+    await on_keys(valkey, "*:B:1", "XTRIM", "MAXLEN", 1)
+    with Compactor.connect(valkey.url, "outfeed", "uid") as compactor:
+        assert not compact(compactor, "peer", choose).done

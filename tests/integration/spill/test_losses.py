@@ -119,7 +119,7 @@ def test_a_loss_leaves_the_status_after_a_while_and_stays_in_the_metrics():
     now = 0.0
     losses = Losses(lambda: now)
     losses.record("peer", 3)
-    assert "at least 3 entries" in losses.problem
+    assert "at least 3 entries" in losses.degradations("")[0].message
     now = REPORT_SECONDS
-    assert not losses.problem
+    assert not losses.degradations("")
     assert [metric.samples[0].value for metric in losses.collect()] == [1, 3]

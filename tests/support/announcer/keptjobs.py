@@ -30,6 +30,7 @@ class Life:
     """A dispatcher with its keeper, from one start to the next."""
 
     def __init__(self, spill: Spill, clock: Clock, *, overflow: bool, forwarders: int, **settings: Any) -> None:
+        self.spill = spill
         self.clock = clock
         self.settings = ForwardingSettings(**settings)
         self.core = Dispatcher(self.settings, Random(0), clock.monotonic())

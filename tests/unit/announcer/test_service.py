@@ -5,6 +5,7 @@ from types import SimpleNamespace
 from forebay.announcer.forwarding.outcome import Cause
 from forebay.announcer.service import degradations
 from forebay.api import read_objects
+from forebay.spill.losses import Losses
 from support.announcer.forwardings import spec
 from support.common.manifests import announcer, spill
 
@@ -30,7 +31,7 @@ async def test_a_spill_that_is_away(make_tracker):
     tracker = make_tracker()
     ((reason, kind, name, _),) = found(tracker, spillRef={"name": "main"})
     assert (reason, kind, name) == ("SpillUnavailable", "Spill", "main")
-    tracker.jobs = SimpleNamespace(problem="refused", spilled=0)
+    tracker.jobs = SimpleNamespace(losses=Losses(), problem="refused", spilled=0)
     ((reason, *_, message),) = found(tracker, spillRef={"name": "main"})
     assert (reason, message) == (
         "SpillUnavailable",

@@ -75,6 +75,7 @@ async def test_every_count_of_the_queue(make_tracker):
     found = samples(tracker)
     shown = {name.removesuffix("_forwarders"): name for name in (
         "dropped_full", "refused_full", "rate_limited", "throttled_forwarders", "parked", "duplicates", "cancelled",
+        "discarded",
     )}  # fmt: skip
     assert {name: found[f"queue_{shown[name]}_total",] for name in counters.__slots__} == {
         name: number for number, name in enumerate(counters.__slots__, 1)

@@ -109,7 +109,7 @@ spec:
                   message: does not fit; give 1s to 5m, as a number with its unit, such as 500ms, 5m or 10d
                 default: 30s
               pause:
-                description: It gets no announces while this is true; what waits for it is dropped.
+                description: It gets no announces while this is true; jobs that wait for it are retained for up to 3 hours.
                 type: boolean
                 default: false
               failurePolicy:

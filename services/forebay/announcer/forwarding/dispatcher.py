@@ -70,15 +70,28 @@ class Dispatcher:
         now: float,
         paused: Iterable[ForwarderSpec] = (),
     ) -> None:
-        """Take these from now on. Jobs of forwarders that are gone, changed or paused are dropped."""
+        """Take these from now on. Jobs follow their forwarder by name, and are detached while it is absent."""
         gone = self.forwarders.configure(specs, paused)
+        withdrawn = []
         if gone:
-            self.jobs.forget({state.name for state in gone})
+            withdrawn = self.jobs.withdraw({state.name for state in gone})
             self.eligibility.forget_slots(state.slot for state in gone)
         if settings != self.settings:
             self.settings = self._scaling.settings = settings
             self.jobs.resize(settings)
             self._bucket = _bucket(settings, now)
+        for job in self.jobs.detached.remove_if(lambda job: self.forwarders.get(job.forwarder) is not None):
+            self._reassign(job, now)
+        for job in withdrawn:
+            self._reassign(job.restarted() if self.forwarders.get(job.forwarder) else job, now)
+
+    def _reassign(self, job: Job, now: float) -> None:
+        """Give a job that is not pending to the forwarder of its name, or detach it."""
+        if self.restore(job, now):
+            self.jobs.watcher.kept(job)
+            self.wake()
+        elif job.pending_key not in self.jobs.pending and job.pending_key not in self.jobs.detached:
+            self.jobs.watcher.gone(job.pending_key)
 
     def enable(self, name: str) -> bool:
         """Give announces to a forwarder again that was disabled or suspended; False when there is no such."""
@@ -93,10 +106,13 @@ class Dispatcher:
         `knows`: whether its client has announced the torrent before, which is asked only where it matters: a first
         announce alone may be refused, and then no forwarder gets it.
         """
-        if not self.forwarders:
-            return None
+        if self.jobs.detached.forwarders:
+            for job in self.jobs.detached.supersede(announce):
+                self.jobs.watcher.kept(job)
         if announce.event is Event.STOPPED and not self.overflow.is_empty:
             self.overflow.stopped(announce.info_hash, announce.peer_id, now)
+        if not self.forwarders:
+            return None
         pending = self.jobs.pending.forwarders(announce.info_hash, announce.peer_id)
         if pending and announce.event is not Event.NONE:
             self._supersede(announce, tuple(pending))
@@ -178,14 +194,25 @@ class Dispatcher:
         if job.pending_key in self.jobs.pending:
             if job.announce.event is not Event.NONE:
                 self._supersede(job.announce, (job.forwarder,))
+        elif self.forwarders.get(job.forwarder) is None:
+            self._reassign(job, now)
         elif self._is_wanted(job, now):
             self.jobs.enqueue(job)
+        else:
+            self.jobs.counters.discarded += 1
         return True
 
     def restore(self, job: Job, now: float) -> bool:
-        """Take back a job of before a restart; False when it is not wanted any more, or finds no room."""
+        """Take back a stored job, detached if its forwarder is absent. Returns False if it is discarded."""
+        restored = now - job.made <= STALE and self._restore(job, now)
+        self.jobs.counters.discarded += not restored
+        return restored
+
+    def _restore(self, job: Job, now: float) -> bool:
         forwarder = self.forwarders.get(job.forwarder)
-        if forwarder is None or now - job.made > STALE or forwarder.disabled:
+        if forwarder is None:
+            return self.jobs.detach(job)
+        if forwarder.disabled:
             return False
         if (job.scheduled is None and not self._is_wanted(job, now)) or not self.jobs.restore(job, now):
             return False
@@ -207,6 +234,9 @@ class Dispatcher:
         for job in self.jobs.schedule.pop_due(now):
             if self._may_run(job, now):
                 self.jobs.enqueue_scheduled(job, now)
+        for job in self.jobs.detached.remove_if(lambda job: now - job.made > STALE):
+            self.jobs.counters.discarded += 1
+            self.jobs.watcher.gone(job.pending_key)
         self.eligibility.expire(now)
 
     def take(self, now: float) -> Errand | None:
@@ -224,16 +254,19 @@ class Dispatcher:
         if forwarder is not None and forwarder.blocked_until <= now:
             return True
         if forwarder is None or forwarder.disabled or job.scheduled is None:
+            self.jobs.counters.discarded += 1
             self.jobs.drop(job)
         else:
             self.jobs.reschedule(job, forwarder.blocked_until)
         return False
 
     def done(self, job: Job, outcome: Outcome, now: float) -> None:
-        """A worker has carried the job out. What became of it under a spec that was changed meanwhile is ignored."""
+        """A worker has carried the job out. If it failed under a spec that has changed since, it starts again."""
         flight = self.jobs.land(job)
         if self.forwarders.get(job.forwarder) is not flight.forwarder:
             self.jobs.drop(job)
+            if isinstance(outcome, Failure) or flight.follow is not None:
+                self._reassign(flight.current.restarted(), now)
         elif isinstance(outcome, Answer):
             self._answered(flight, outcome, now)
         else:
@@ -280,6 +313,7 @@ class Dispatcher:
             attempt=flight.job.attempt + (failure.wait is None),
         )
         if now - job.made > STALE:
+            self.jobs.counters.discarded += 1
             self.jobs.drop(job)
         elif flight.follow is not None and not self._is_news(flight.follow, job.forwarder):
             self.jobs.counters.cancelled += 1

@@ -27,6 +27,10 @@ class Job(NamedTuple):
     attempt: int = 1
     """The how-manieth try it is, repetitions that the tracker asked for left out."""
 
+    def restarted(self) -> Job:
+        """Return the job without its back-off, which does not apply to a changed forwarder."""
+        return Job(self.announce, self.forwarder, self.made)
+
     @property
     def pending_key(self) -> PendingKey:
         """What it is known by while it is queued, scheduled or carried out."""

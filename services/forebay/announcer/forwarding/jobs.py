@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from forebay.announcer.announce import Event
+from forebay.announcer.forwarding.detachedjobs import DetachedJobs
 from forebay.announcer.forwarding.jobqueue import JobQueue
 from forebay.announcer.forwarding.pending import Pending
 from forebay.announcer.forwarding.schedule import Schedule
@@ -54,6 +55,8 @@ class Jobs:
         self.queue = JobQueue(settings.queue_size)
         self.schedule = Schedule(settings.schedule_size)
         self.pending = Pending()
+        self.detached = DetachedJobs()
+        """Not pending, but kept by the watcher like the others."""
         self.counters = Counters()
         self.watcher: Watcher = Nobody()
         """Is told of all that becomes of jobs."""
@@ -155,11 +158,20 @@ class Jobs:
         self._forget(key)
         return True
 
-    def forget(self, forwarders: Container[str]) -> None:
-        """Drop all jobs that wait for these forwarders."""
-        for where in (self.queue, self.schedule):
-            for job in where.remove_if(lambda job: job.forwarder in forwarders):
-                self.drop(job)
+    def withdraw(self, forwarders: Container[str]) -> list[Job]:
+        """Take out and return all jobs that wait for these forwarders."""
+        places = (self.queue, self.schedule)
+        jobs = [job for where in places for job in where.remove_if(lambda job: job.forwarder in forwarders)]
+        for job in jobs:
+            self.drop(job)
+        return jobs
+
+    def detach(self, job: Job) -> bool:
+        """Retain a job until its forwarder returns; False if as many are retained as queue and schedule hold."""
+        if len(self.detached) >= self.queue.capacity + self.schedule.capacity:
+            return False
+        self.detached.add(job)
+        return True
 
     def _replace(self, where: JobQueue | Schedule, job: Job) -> None:
         where.replace(job)

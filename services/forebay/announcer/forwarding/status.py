@@ -24,6 +24,8 @@ class Counters:
     """Retries dropped since their torrent and forwarder had one scheduled already."""
     cancelled: int = 0
     """Jobs taken back since their client stopped before they were carried out."""
+    discarded: int = 0
+    """Waiting jobs that were too old, no longer due, for a blocked forwarder, or without room when restored."""
 
 
 @dataclass(frozen=True, slots=True)

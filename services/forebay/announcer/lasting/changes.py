@@ -64,6 +64,10 @@ class Changes:
         """It is not known whether these were written: they are written again, unless they have changed since."""
         self._open = batch | self._open
 
+    def missing_from(self, rows: set[PendingKey]) -> int:
+        """Count the rows that were written, have not changed since, and are not among these."""
+        return len(self._rows - rows - self._open.keys())
+
     def begin_again(self, rows: set[PendingKey], jobs: Iterable[Job]) -> None:
         """These rows are all there are, and these are the jobs that there have to be."""
         for job in jobs:

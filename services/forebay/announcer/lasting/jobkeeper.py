@@ -48,6 +48,8 @@ class JobKeeper:
     def __init__(self, dispatcher: Dispatcher, spill: Spill, clock: Clock, *, overflow: bool) -> None:
         self._dispatcher = dispatcher
         self._spill = spill
+        self.losses = spill.losses
+        self._epoch = 0
         self._clock = clock
         self._timetable = spill.timetable(OWNER)
         self._work = asyncio.Event()
@@ -151,7 +153,15 @@ class JobKeeper:
         restored = 0
         async for page in self._timetable.rows():
             restored += self._adopt(page, rows)
-        self._changes.begin_again(rows, self._dispatcher.jobs)
+        if missing := max(self._timetable.missing, self._changes.missing_from(rows)):
+            self.losses.record(OWNER, missing)
+        jobs = [*self._dispatcher.jobs, *self._dispatcher.jobs.detached]
+        self._changes.begin_again(rows, jobs)
+        if self._timetable.tenure.epoch != self._epoch:
+            # After a rollback, a row that exists may be an older version of its job.
+            self._epoch = self._timetable.tenure.epoch
+            for job in jobs:
+                self._changes.kept(job)
         self._loaded = True
         log.info("jobs loaded from Redis", restored=restored, spilled=len(self._stream))
 
@@ -167,7 +177,7 @@ class JobKeeper:
             key = job.pending_key
             rows.add(key)
             self._changes.found(key)
-            if key in self._changes or key in self._dispatcher.jobs.pending:
+            if key in self._changes or key in self._dispatcher.jobs.pending or key in self._dispatcher.jobs.detached:
                 continue
             if self._restore(job, digest, times):
                 restored += 1
@@ -178,8 +188,8 @@ class JobKeeper:
 
     def _restore(self, job: Job, digest: bytes, times: Times) -> bool:
         forwarder = self._dispatcher.forwarders.get(job.forwarder)
-        if forwarder is None or digest_of(forwarder.spec) != digest:
-            return False
+        if forwarder is not None and digest not in (NO_DIGEST, digest_of(forwarder.spec)):
+            job = job.restarted()
         return self._dispatcher.restore(job, times.monotonic)
 
     async def _round(self) -> None:

@@ -54,6 +54,7 @@ class OverflowStream:
         self._dispatcher = dispatcher
         self._spill = spill
         self._spool = spill.spool(OWNER)
+        self._epoch = 0
         self._clock = clock
         self._signal = signal
         self._list = WaitingList(dispatcher.settings.schedule_size)
@@ -101,6 +102,9 @@ class OverflowStream:
     async def load(self) -> None:
         """Take the stream over. Raises `SpillError`, as all that follows."""
         await self._spool.load()
+        if self._spool.epoch != self._epoch:
+            self._epoch = self._spool.epoch
+            self._list.forget_jobs()
         # What had been read is read again, since the checkpoint has not passed it.
         self._read.clear()
         self._done.clear()
@@ -170,15 +174,13 @@ class OverflowStream:
 
     def _receive(self, entry: Entry, times: Times) -> None:
         try:
-            job, digest = decode(entry.data, times)
+            job, _ = decode(entry.data, times)
         except ValueError as error:
             log.warning("a job in Redis is damaged, and dropped", owner=OWNER, problem=str(error))
+            self._dispatcher.jobs.counters.discarded += 1
+            self._done.append(entry.id)
         else:
-            forwarder = self._dispatcher.forwarders.get(job.forwarder)
-            if forwarder is not None and digest_of(forwarder.spec) == digest:
-                self._read.append(_Returned(job, entry.id))
-                return
-        self._done.append(entry.id)
+            self._read.append(_Returned(job, entry.id))
 
     async def _store(self) -> None:
         """Write some of those that were put."""

@@ -42,6 +42,10 @@ class WaitingList:
         stopped = self._stops.get((announce.info_hash, announce.peer_id))
         return stopped is None or announce.event is Event.STOPPED or job.made > stopped
 
+    def forget_jobs(self) -> None:
+        """Redis may have lost jobs, so a client's next announce must not count as a duplicate."""
+        self._jobs.clear()
+
     def clear(self) -> None:
         """None waits any more."""
         self._jobs.clear()

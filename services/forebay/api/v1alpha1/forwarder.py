@@ -60,7 +60,7 @@ class ForwarderSpec(Model):
     timeout: Annotated[timedelta, Span("1s", "5m")] = timedelta(seconds=30)
     """Time for a request from its start to the end of the answer."""
     pause: Flag = False
-    """It gets no announces while this is true; what waits for it is dropped."""
+    """It gets no announces while this is true; jobs that wait for it are retained for up to 3 hours."""
     failure_policy: FailurePolicy = FailurePolicy()
     """What of the Announcer's policy on failures differs for this tracker."""
 

@@ -131,8 +131,10 @@ class Reserve:
             self.outflow.ended()
 
     async def purge(self) -> None:
-        """Delete all that lies in Redis. Raises `SpillError`."""
+        """Delete the spool of a settled reserve. Raises `SpillError`."""
         if self._loaded:
+            # A damaged spool can look drained. Verification then voids the lease, and the purge is refused.
+            await self._spool.verify()
             await self._spool.purge()
             self._loaded = False
 
@@ -153,6 +155,11 @@ class Reserve:
         """Another run of Redis has begun, or the lease was lost: it has to be loaded again."""
         self._loaded, self._left = False, True
 
+    def check_lease(self) -> None:
+        """Notice a lease that was lost while no command was running."""
+        if self._loaded and not self._spool.held:
+            self.lost()
+
     def failed(self) -> None:
         """Redis cannot be used now."""
         self.usable = False
@@ -164,7 +171,9 @@ class Reserve:
 
     async def _load(self) -> None:
         await self._spool.load()
-        self._read.clear()
+        # Samples already read are read again, unless Redis lost them: then memory has the only copy.
+        if self._spool.state.resend.entries:
+            self._read.clear()
         self._count()
         self._loaded, self._left = True, False
 

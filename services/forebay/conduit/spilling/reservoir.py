@@ -4,19 +4,22 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from typing import TYPE_CHECKING, NoReturn
+from typing import TYPE_CHECKING, NoReturn, TypeVar
 
 import structlog
 
+from forebay.conduit.core.errors import ConduitError
 from forebay.conduit.spilling.owners import Owner, parse_owner
 from forebay.conduit.spilling.reserve import Reserve
 from forebay.spill import LeaseLostError, Spill, SpillError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from forebay.conduit.spilling.outflow import Outflow
     from forebay.runtime.clock import Clock
+
+T = TypeVar("T")
 
 PAUSE = 0.5
 """Seconds until Redis is tried again."""
@@ -34,7 +37,11 @@ class Reservoir:
     def __init__(self, spill: Spill, node: str, clock: Clock) -> None:
         """`node`: its name, over all its lives."""
         self.node = node
+        self.losses = spill.losses
+        self.detached: dict[str, str] = {}
+        """Spools that stay in Redis until the next start because they cannot be published: the reason by owner."""
         self._spill = spill
+        spill.on_lease_lost(self.wake)
         self._clock = clock
         self._reserves: dict[int, tuple[str, Reserve]] = {}
         """With their owners, by the numbers of their publishers."""
@@ -55,9 +62,9 @@ class Reservoir:
         """Use the user and password of a URL from now on. Raises `SpillSettingsError` when it names another place."""
         self._spill.authenticate(url)
 
-    def give(self, outflow: Outflow, owner: str, limit: int) -> Reserve:
-        """The reserve of a publisher; `limit`: octets that it keeps in memory."""
-        reserve = Reserve(outflow, self._spill.spool(owner), limit, self.wake)
+    def give(self, outflow: Outflow, owner: str, limit: int, spill: Spill | None = None) -> Reserve:
+        """The reserve of a publisher; `limit`: octets that it keeps in memory; `spill`: a predecessor's client."""
+        reserve = Reserve(outflow, (spill or self._spill).spool(owner), limit, self.wake)
         self._reserves[outflow.number] = (owner, reserve)
         return reserve
 
@@ -96,9 +103,13 @@ class Reservoir:
         succeeded = True
         for number, (owner, reserve) in list(self._reserves.items()):
             try:
+                if self._spill.available:
+                    reserve.check_lease()
                 await reserve.round()
                 if reserve.retiring and (reserve.settled or not reserve.outflow.here):
-                    await reserve.purge()
+                    await reserve.close()
+                    if not reserve.settled:
+                        self._detach(owner, "its resource was refused")
                     reserve.outflow.forget()
                     del self._reserves[number]
             except SpillError as error:
@@ -112,6 +123,10 @@ class Reservoir:
                 reserve.succeeded()
         return succeeded
 
+    def _detach(self, owner: str, reason: str) -> None:
+        self.detached[owner] = reason
+        log.warning("spilled samples cannot be published and stay in Redis", owner=owner, reason=reason)
+
     def _give_up(self, problem: str) -> None:
         """For now nothing more is taken."""
         if not self._problem:
@@ -121,22 +136,43 @@ class Reservoir:
             reserve.failed()
 
     async def resume(self, publish: Callable[[Owner], Outflow], limit: int) -> None:
-        """Send what earlier lives of this node have left; `publish` declares a publisher for it."""
-        while True:
+        """Send what earlier processes of this node left, also under other UIDs; `publish` declares a publisher."""
+
+        def adopt(spill: Spill, name: str, owner: Owner) -> None:
             try:
-                await self._spill.ready()
-                owners = await self._spill.owners()
-            except SpillError:
-                await self._clock.sleep(PAUSE)
+                reserve = self.give(publish(owner), name, limit, spill)
+            except ConduitError as error:
+                self._detach(name, str(error))
             else:
-                break
-        known = {owner for owner, _ in self._reserves.values()}
-        for name in owners:
-            owner = parse_owner(name)
-            if owner and owner.node == self.node and name not in known:
-                reserve = self.give(publish(owner), name, limit)
                 reserve.retiring = True
                 reserve.resume()
+
+        async def inherit(spill: Spill, name: str, owner: Owner) -> None:
+            # Wait for the lease here: in a round, a predecessor that still runs would hold up every publisher.
+            await self._retry(spill, spill.spool(name).load)
+            adopt(spill, name, owner)
+
+        for name, owner in await self._left_in(self._spill):
+            adopt(self._spill, name, owner)
+        async with asyncio.TaskGroup() as tasks:
+            for spill in await self._retry(self._spill, self._spill.predecessors):
+                for name, owner in await self._left_in(spill):
+                    tasks.create_task(inherit(spill, name, owner))
+
+    async def _left_in(self, spill: Spill) -> list[tuple[str, Owner]]:
+        """Return this node's spools that have no reserve."""
+        names = await self._retry(spill, spill.owners)
+        known = {owner for owner, _ in self._reserves.values()}
+        parsed = [(name, parse_owner(name)) for name in names if name not in known]
+        return [(name, owner) for name, owner in parsed if owner and owner.node == self.node]
+
+    async def _retry(self, spill: Spill, call: Callable[[], Awaitable[T]]) -> T:
+        while True:
+            try:
+                await spill.ready()
+                return await call()
+            except SpillError:
+                await self._clock.sleep(PAUSE)
 
     async def close(self) -> None:
         """Write what is left, and close the connections. `run` has been cancelled by now."""

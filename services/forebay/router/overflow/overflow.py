@@ -94,12 +94,17 @@ class Overflow:
             await self._store()
         self._settle()
 
-    async def purge(self) -> None:
-        """Delete all that lies in Redis. Raises `SpillError`."""
+    async def purge(self) -> int:
+        """Delete all that lies in Redis, and return the number of undelivered parcels. Raises `SpillError`."""
         if not self._loaded:
             await self._load()
         await self._spool.purge()
         self._loaded = False
+        return self._stored + len(self._read)
+
+    def check_lease(self) -> None:
+        """Notice a lease that was lost while no command was running."""
+        self._loaded = self._loaded and self._spool.held
 
     def lost(self) -> None:
         """Another run of Redis has begun, or the lease was lost: it has to be loaded again."""

@@ -27,6 +27,9 @@ class Reservoir:
     """
 
     def __init__(self, spill: Spill, router: str, clock: Clock) -> None:
+        self.losses = spill.losses
+        self.discarded = 0
+        """Parcels deleted from Redis because their connection, or the router, had ended."""
         self._spill = spill
         self._prefix = f"{router}/"
         self._life = f"{router}/{secrets.token_hex(4)}/"
@@ -35,6 +38,7 @@ class Reservoir:
         self._number = 0
         self._work = asyncio.Event()
         self._problem = ""
+        spill.on_lease_lost(self._work.set)
 
     @property
     def problem(self) -> str:
@@ -86,11 +90,17 @@ class Reservoir:
         return succeeded
 
     async def _carry_out(self, overflow: Overflow) -> None:
+        overflow.check_lease()
         if overflow.closed:
-            await overflow.purge()
+            self._discard(overflow.outlet.name, await overflow.purge())
             self._overflows.remove(overflow)
         else:
             await overflow.round()
+
+    def _discard(self, owner: str, parcels: int) -> None:
+        if parcels:
+            self.discarded += parcels
+            log.warning("spilled parcels were discarded; senders resend those they keep", owner=owner, parcels=parcels)
 
     def _give_up(self, problem: str) -> None:
         """For now nothing more is taken."""
@@ -109,7 +119,9 @@ class Reservoir:
                     if owner.startswith(self._prefix) and not owner.startswith(self._life):
                         spool = self._spill.spool(owner)
                         await spool.load()
+                        parcels = spool.unread
                         await spool.purge()
+                        self._discard(owner, parcels)
             except SpillError:
                 await self._clock.sleep(PAUSE)
             else:
@@ -120,7 +132,7 @@ class Reservoir:
         try:
             async with asyncio.timeout(PATIENCE if self._spill.available else 0):
                 for overflow in self._overflows:
-                    await overflow.purge()
+                    self._discard(overflow.outlet.name, await overflow.purge())
         except (SpillError, TimeoutError) as error:
             log.warning("messages are left in Redis; the next start deletes them", problem=str(error) or self.problem)
         await self._spill.close()

@@ -7,6 +7,7 @@ from forebay.announcer.forwarding.outcome import Cause
 from support.announcer.forwardings import ANSWER, failure, spec
 from support.announcer.keptjobs import life, loaded, name
 from support.common.eventually import eventually
+from support.spill.damage import on_keys
 
 
 async def start(alive):
@@ -148,7 +149,7 @@ async def test_jobs_that_were_made_before_redis_was_asked_stand_beside_the_old_o
 
 
 @pytest.mark.parametrize("specs", [[], [spec("f0", "http://other.example/announce")]], ids=["gone", "changed"])
-async def test_jobs_of_a_forwarder_that_is_gone_or_changed_are_dropped_for_good(valkey, clock, specs):
+async def test_jobs_of_a_forwarder_that_is_gone_or_changed_are_retained(valkey, clock, specs):
     async with life(valkey.url, clock) as first:
         await start(first)
         first.announced("waiting")
@@ -158,22 +159,29 @@ async def test_jobs_of_a_forwarder_that_is_gone_or_changed_are_dropped_for_good(
         second.specs = specs
         second.configure()
         await start(second)
-        assert second.core.jobs.pending.count == 0
+        assert len(second.queued()) == 2 * len(specs)
         await second.keeper.settle()
     async with life(valkey.url, clock) as third:
         await start(third)
-        assert third.core.jobs.pending.count == 0
+        assert third.core.jobs.pending.count == 2
 
 
-async def test_jobs_of_a_forwarder_that_goes_are_struck(valkey, clock):
+@pytest.mark.parametrize("keys", ["*", "*:T", "*:V"])
+async def test_jobs_that_a_running_redis_lost_are_written_again(valkey, clock, keys):
+    async def rewritten():
+        return await valkey.command("EXISTS", "forebay:{announcer/uid/jobs}:T", "forebay:{announcer/uid/jobs}:V") == 2
+
     async with life(valkey.url, clock, clean=False) as first:
         await start(first)
         first.announced()
         await first.keeper.settle()
-        first.specs = []
-        first.configure()
-        await first.keeper.settle()
-    assert await valkey.command("EXISTS", "forebay:{announcer/uid/jobs}:T", "forebay:{announcer/uid/jobs}:V") == 0
+        await on_keys(valkey, keys, "DEL")
+        await first.spill.verify()
+        await eventually(rewritten)
+        assert first.keeper.losses.entries == (keys != "*:T")
+    async with life(valkey.url, clock) as second:
+        await start(second)
+        assert second.queued() == ["torrent"]
 
 
 async def test_what_does_not_fit_into_a_smaller_queue_is_put_off_and_not_lost(valkey, clock):

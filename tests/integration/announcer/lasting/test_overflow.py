@@ -164,13 +164,32 @@ async def test_what_was_told_by_another_client_meanwhile_is_not_told_again(valke
         assert alive.take() is None
 
 
-async def test_jobs_of_a_forwarder_that_has_changed_are_dropped_as_they_come(valkey, clock):
+async def test_a_changed_forwarder_gets_the_jobs_that_waited_for_it(valkey, clock):
     async with life(valkey.url, clock, overflow=True, queue_size=20, **QUICK) as alive:
-        await full(alive)
+        torrents = await full(alive)
         alive.specs = [spec("f0", "http://other.example/announce")]
         alive.configure()
-        await eventually(lambda: alive.keeper.spilled == 0)
-        assert alive.core.jobs.pending.count == 0
+        assert await work(alive, 25) == torrents
+
+
+async def test_overflow_jobs_of_an_absent_forwarder_are_retained(valkey, clock):
+    async with life(valkey.url, clock, overflow=True, queue_size=20, **QUICK) as first:
+        await full(first)
+        first.specs = []
+        first.configure()
+        await stored(first, 0)
+    async with life(valkey.url, clock) as second:
+        await eventually(lambda: len(second.queued()) == 25)
+
+
+async def test_lost_overflow_jobs_are_counted_and_can_be_announced_again(valkey, clock):
+    async with life(valkey.url, clock, overflow=True, queue_size=20, **QUICK) as alive:
+        torrents = await full(alive)
+        await valkey.command("XTRIM", f"{STREAM}B:1", "MAXLEN", 1)
+        await alive.spill.verify()
+        await eventually(lambda: alive.keeper.losses.entries == 4 and not alive.keeper.problem)
+        alive.announced(torrents[20])
+        await stored(alive, 2)
 
 
 async def test_retries_are_put_off_by_ten_seconds_as_ever(valkey, clock):

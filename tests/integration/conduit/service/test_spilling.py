@@ -1,13 +1,18 @@
 """Samples that wait in the Spill: in order, none lost, none twice."""
 
 import asyncio
+from contextlib import asynccontextmanager
 
 import pytest
 
 from forebay.conduit.core.conduits.settings import ConduitSettings
+from forebay.conduit.spilling.owners import Owner
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.spill import Kind, Spill, SpillSettings
 from integration.conduit.service.following import collect, declared, numbered
 from support.common.eventually import eventually
+from support.common.harness import NAMESPACE
+from support.spill.damage import on_keys
 
 URI = "/plant/press/force"
 SMALL = [{"window": {"samples": 8}}]
@@ -137,3 +142,75 @@ async def test_a_spill_is_added_to_a_running_service_and_another_needs_a_restart
     [violation] = results["Spill/spill"].violations
     assert "the URL changed: restart the service" in violation.description
     assert results["ConduitNode/press"].applied
+
+
+@asynccontextmanager
+async def earlier_node(valkey, uid, conduit=0):
+    """Hold the lease of a spool with 20 samples, as an earlier node named `press` does."""
+    spill = Spill(SpillSettings(valkey.url), "conduitnode", uid, f"{NAMESPACE}/press")
+    try:
+        await spill.ready()
+        spool = spill.spool(str(Owner("0", URI, conduit).marked()))
+        await spool.load()
+        await spool.append(Kind.BACKLOG, numbered(20))
+        yield spool
+        await spool.release()
+    finally:
+        await spill.close()
+
+
+async def with_leftovers(make_node, valkey, conduit=0):
+    press = make_node(redis=valkey.url)
+    async with earlier_node(valkey, press.uids["ConduitNode/press"], conduit):
+        pass
+    await press.start()
+    return press
+
+
+async def degraded(press, reason):
+    return [each for each in await press.degradations() if each.reason == reason]
+
+
+async def test_a_new_uid_delivers_the_samples_of_its_predecessor_once_the_lease_is_free(make_node, outside, valkey):
+    press = make_node(redis=valkey.url)
+    async with earlier_node(valkey, "old-uid") as spool:
+        await press.start()
+        subscription = (await outside(press.place)).subscribe(URI)
+        await declared(press, pb.DECLARATION_KIND_SUBSCRIBER, URI)
+        await spool.append(Kind.BACKLOG, numbered(5, 20))
+    assert await collect(subscription, 25) == numbered(25)
+
+    async def purged():
+        return not await valkey.command("KEYS", "*old-uid*:meta")
+
+    await eventually(purged)
+
+
+async def test_a_loss_is_reported_while_nobody_subscribes_and_the_rest_is_delivered(make_node, outside, valkey):
+    press = await with_leftovers(make_node, valkey)
+    await eventually(lambda: waiting(press))
+    await on_keys(valkey, "*:B:1", "XTRIM", "MAXLEN", 5)
+    await press.service.node.reservoir._spill.verify()
+    await eventually(lambda: degraded(press, "SpillDataLost"))
+    assert await press.metric("forebay_spill_lost_entries_total") == 15
+    assert await collect((await outside(press.place)).subscribe(URI), 5) == numbered(5, 15)
+
+
+async def test_samples_of_a_conduit_that_is_no_longer_configured_are_retained(make_node, valkey):
+    press = await with_leftovers(make_node, valkey, conduit=3)
+    await eventually(lambda: degraded(press, "SpoolDetached"))
+    assert await valkey.command("KEYS", "*:B:1")
+
+
+async def test_samples_whose_publisher_was_withdrawn_are_delivered_after_a_restart(make_node, outside, valkey):
+    press = await with_leftovers(make_node, valkey)
+    await eventually(lambda: waiting(press))
+    reservoir = press.service.node.reservoir
+    # The core does this when the resource is refused.
+    [(_, reserve)] = reservoir._reserves.values()
+    reserve.outflow.forget()
+    reservoir.wake()
+    await eventually(lambda: degraded(press, "SpoolDetached"))
+    await press.stop()
+    await press.start()
+    assert await collect((await outside(press.place)).subscribe(URI), 20) == numbered(20)

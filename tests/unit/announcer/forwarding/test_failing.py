@@ -202,7 +202,7 @@ def test_what_became_of_a_job_under_an_older_spec_is_ignored():
     driven.configure()
     driven.done(job, failure(Cause.REJECTED))
     assert not driven.core.forwarders.get("f0").disabled
-    assert driven.pending == 0
+    assert driven.take() == job
 
 
 def test_an_answer_to_a_job_under_an_older_spec_does_not_put_the_torrent_off():

@@ -108,7 +108,7 @@ def test_an_event_that_follows_a_request_in_flight_is_kept_in_its_place(driven):
     assert [job.announce.event for job in kept(driven)] == [Event.STOPPED]
 
 
-def test_what_is_taken_back_dropped_or_of_a_forwarder_that_goes_is_not_kept(driven):
+def test_what_is_taken_back_or_dropped_is_not_kept(driven):
     driven.announced("back", event=Event.STARTED)
     driven.announced("back", event=Event.STOPPED)
     assert kept(driven) == []
@@ -116,11 +116,39 @@ def test_what_is_taken_back_dropped_or_of_a_forwarder_that_goes_is_not_kept(driv
     driven.core.forwarders.get("f0").suspend(driven.now + 10, Cause.TOO_MANY_REQUESTS, "")
     assert driven.take() is None
     assert kept(driven) == []
-    driven.now += 10
-    driven.announced("goes")
-    driven.specs = []
+    assert driven.core.jobs.counters.discarded == 1
+
+
+def remove_forwarders(driven):
+    specs, driven.specs = driven.specs, []
     driven.configure()
-    assert kept(driven) == []
+    return specs
+
+
+def test_a_forwarder_that_returns_gets_its_jobs_with_the_latest_event(driven):
+    driven.announced(event=Event.STARTED)
+    specs = remove_forwarders(driven)
+    assert driven.take() is None
+    driven.announced(event=Event.STOPPED)
+    driven.specs = specs
+    driven.configure()
+    assert [job.announce.event for job in kept(driven)] == [Event.STOPPED]
+
+
+def test_detached_jobs_expire_and_are_counted(driven):
+    driven.announced()
+    remove_forwarders(driven)
+    driven.core.tick(driven.now + 3 * 3600 + 1)
+    assert (kept(driven), driven.core.jobs.counters.discarded) == ([], 1)
+
+
+def test_detached_jobs_over_the_limit_are_counted(driven):
+    for torrent in "abc":
+        driven.announced(torrent)
+    jobs = driven.core.jobs
+    jobs.queue.capacity = jobs.schedule.capacity = 1
+    remove_forwarders(driven)
+    assert (len(jobs.detached), len(jobs.watcher.jobs), jobs.counters.discarded) == (2, 2, 1)
 
 
 def test_a_duplicate_retry_is_not_kept(driven):

@@ -37,6 +37,13 @@ class PlayedSpool:
     def unread(self):
         return len(self.kept) - self.place
 
+    @property
+    def state(self):
+        return SimpleNamespace(resend=SimpleNamespace(entries=len(self.resend)))
+
+    async def verify(self):
+        """This fake loses nothing."""
+
     async def load(self):
         self._check("load")
         self.place = 0
