@@ -20,6 +20,10 @@ from forebay.runtime.errors import (
     Resource,
     UnavailableError,
 )
+from forebay.runtime.responsesize import (
+    BATCH_BYTES,
+    DEFAULT_RECEIVE_LIMIT,
+)
 
 if TYPE_CHECKING:
     from forebay.announcer.tracker import Tracker
@@ -32,6 +36,8 @@ RETRY_SECONDS = 5.0
 MOST = 1000
 """Announces or info hashes of a request."""
 PAGE, LARGEST_PAGE = 100, 1000
+MAX_PEER_BYTES = 75
+"""Of one peer in an answer: an IPv6 address as text, a port and an id."""
 
 
 class AnnouncerServicer(AnnouncerServiceServicer):
@@ -47,7 +53,12 @@ class AnnouncerServicer(AnnouncerServiceServicer):
         desk = self._open().grpc_desk
         check_number("announces", len(request.announces))
         caller, now = caller_of(context), self._clock.monotonic()
-        return pb.AnnounceResponse(answers=[desk.announce(each, caller, now) for each in request.announces])
+        response = pb.AnnounceResponse(answers=[desk.announce(each, caller, now) for each in request.announces])
+        if response.ByteSize() > DEFAULT_RECEIVE_LIMIT:
+            # `numwant` is an upper bound, so shorter peer lists are still correct answers.
+            for answer in response.answers:
+                del answer.peers[BATCH_BYTES // MAX_PEER_BYTES // len(response.answers) :]
+        return response
 
     async def Scrape(self, request: pb.ScrapeRequest, context: Context) -> pb.ScrapeResponse:
         """Tell the sizes of swarms."""

@@ -28,12 +28,17 @@ from forebay.conduit.statuses import (
     node_status,
     page_of,
     peer_event,
+    token_of,
 )
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceServicer as GeneratedServicer
 from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError
 from forebay.runtime.interceptor import caller_of
 from forebay.runtime.opening import opening_of
+from forebay.runtime.responsesize import (
+    batches,
+    split,
+)
 
 Context = grpc.aio.ServicerContext[Any, Any]
 
@@ -79,7 +84,8 @@ class ConduitServicer(GeneratedServicer):
                 while await self._waited(news):
                     events, missed = client.take()
                     shown = [declaration_event(event, node.peer_id) for event in events]
-                    yield pb.AttachResponse(events=shown, missed=missed)
+                    for part in split(pb.AttachResponse(events=shown, missed=missed)):
+                        yield part
         finally:
             node.attachments.detach(client)
 
@@ -142,7 +148,7 @@ class ConduitServicer(GeneratedServicer):
             raise FailedPreconditionError(f"another stream reads subscriber {request.subscriber}: end it first")
         subscriber.read = True
         try:
-            with self._running(SubscribeStream(subscriber, node.tally)) as stream:
+            with self._running(SubscribeStream(subscriber, node.tally, request.max_response_bytes)) as stream:
                 async for response in stream.run():
                     yield response
         finally:
@@ -192,7 +198,8 @@ class ConduitServicer(GeneratedServicer):
             while await self._waited(watch.news):
                 if watch.overrun:
                     raise UnavailableError("peers change faster than they are read: watch again")
-                yield pb.WatchPeersResponse(events=map(peer_event, watch.take()))
+                for part in split(pb.WatchPeersResponse(events=map(peer_event, watch.take()))):
+                    yield part
 
     async def ListDeclarations(
         self, request: pb.ListDeclarationsRequest, context: Context
@@ -205,9 +212,10 @@ class ConduitServicer(GeneratedServicer):
             page, place = page_of(self._declarations(node, request), request.page_token, request.page_size or PAGE)
         except ValueError:
             raise invalid("page_token", "is none of ours: give the next_page_token of the page before") from None
-        return pb.ListDeclarationsResponse(
-            declarations=[declaration(known, node.peer_id) for known in page], next_page_token=place
-        )
+        fitting = next(batches(declaration(known, node.peer_id) for known in page))
+        if len(fitting) < len(page):
+            place = token_of(page[len(fitting) - 1])
+        return pb.ListDeclarationsResponse(declarations=fitting, next_page_token=place)
 
     def _declarations(self, node: ServiceNode, request: pb.ListDeclarationsRequest) -> Iterator[Known]:
         whose = b"" if request.peer_id == node.peer_id else request.peer_id

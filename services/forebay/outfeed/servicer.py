@@ -25,6 +25,9 @@ from forebay.runtime.errors import (
     ResourceExhaustedError,
     UnavailableError,
 )
+from forebay.runtime.responsesize import (
+    split,
+)
 
 T = TypeVar("T")
 Context = grpc.aio.ServicerContext[Any, Any]
@@ -66,7 +69,8 @@ class OutfeedServicer(OutfeedServiceServicer):
         reading.add_done_callback(offers.end)
         try:
             async for first, judged in offers.judged():
-                yield pb.OfferResponse(verdicts=_runs(first, judged))
+                for part in split(pb.OfferResponse(verdicts=_runs(first, judged))):
+                    yield part
             await reading
         finally:
             reading.cancel()

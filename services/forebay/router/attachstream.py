@@ -8,6 +8,9 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.attachment import LINK_CLOSED, Attachment
 from forebay.router.processes import RETRY_SECONDS, Processes
 from forebay.runtime.errors import UnavailableError
+from forebay.runtime.responsesize import (
+    split,
+)
 
 Write: TypeAlias = Callable[[pb.AttachResponse], Awaitable[None]]
 
@@ -46,7 +49,8 @@ class AttachStream:
                 self._news.clear()
                 while response := attachment.take():
                     self._taken.set()
-                    await write(response)
+                    for part in split(response):
+                        await write(part)
                 await self._news.wait()
             self._check()
         finally:

@@ -20,6 +20,10 @@ from forebay.router.traces import Trace
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
 from forebay.runtime.interceptor import caller_of
 from forebay.runtime.opening import opening_of
+from forebay.runtime.responsesize import (
+    batches,
+    split,
+)
 
 if TYPE_CHECKING:
     from forebay.runtime.handlers import Handler
@@ -100,14 +104,17 @@ class RouterServicer(GeneratedServicer):
             raise invalid("page_size", f"{request.page_size} is above {LONGEST_PAGE}: ask several times")
         count = request.page_size or PAGE
         found = list(switch.registry.page(request.page_token, request.prefix, count + 1))
-        response = pb.ListThreadsResponse(threads=[thread_status(switch, entry) for entry in found[:count]])
-        if len(found) > count:
-            response.next_page_token = found[count - 1].name
+        threads = next(batches(thread_status(switch, entry) for entry in found[:count]))
+        response = pb.ListThreadsResponse(threads=threads)
+        if len(found) > len(threads):
+            response.next_page_token = found[len(threads) - 1].name
         return response
 
     async def ListAlarms(self, request: pb.ListAlarmsRequest, context: Context) -> pb.ListAlarmsResponse:
         """Show the alarms that are on."""
-        return pb.ListAlarmsResponse(alarms=self._open().alarms.raised())
+        raised = self._open().alarms.raised()[request.offset :]
+        page = next(batches(raised))
+        return pb.ListAlarmsResponse(alarms=page, more=len(page) < len(raised))
 
     async def WatchAlarms(
         self, request: pb.WatchAlarmsRequest, context: Context
@@ -123,13 +130,15 @@ class RouterServicer(GeneratedServicer):
             news.set()
 
         with board.watched(changed), self._woken(news):
-            yield pb.WatchAlarmsResponse(alarms=changes)
-            changes.clear()
-            while await self._waited(news):
+            while True:
+                # Cleared before the first yield, because changes go on arriving while a response is written.
+                parts = split(pb.WatchAlarmsResponse(alarms=changes))
+                changes.clear()
+                for part in parts:
+                    yield part
+                await self._waited(news)
                 if len(changes) > MOST_CHANGES:
                     raise UnavailableError("alarms change faster than they are read: watch again")
-                yield pb.WatchAlarmsResponse(alarms=changes)
-                changes.clear()
 
     async def ClearAlarm(self, request: pb.ClearAlarmRequest, context: Context) -> pb.ClearAlarmResponse:
         """Turn an alarm off."""
@@ -143,7 +152,8 @@ class RouterServicer(GeneratedServicer):
             yield pb.TraceResponse()
             while await self._waited(news):
                 while response := trace.take():
-                    yield response
+                    for part in split(response):
+                        yield part
 
     async def GetRouter(self, request: pb.GetRouterRequest, context: Context) -> pb.GetRouterResponse:
         """Tell how the router is."""

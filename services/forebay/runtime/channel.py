@@ -8,7 +8,7 @@ from dataclasses import dataclass
 import grpc
 
 from forebay.runtime.certificates import CertificateFolder
-from forebay.runtime.grpcserver import MESSAGE_LIMIT, MIN_PING_SECONDS
+from forebay.runtime.grpcserver import MESSAGE_LIMIT, MIN_PING_SECONDS, keepalive_options
 from forebay.runtime.tls import channel_credentials
 
 LONGEST_MEMORY = 30.0
@@ -34,6 +34,8 @@ class ChannelSettings:
 
     Its name is looked up anew as often: a pod that comes back has another address.
     """
+    keepalive_timeout: float = 10.0
+    """Seconds to wait for the answer to a probe before the connection is closed."""
 
     def options(self) -> list[tuple[str, int | str]]:
         """As grpc names them. Calls go to all addresses of a name in turn, so that a headless Service spreads them."""
@@ -46,8 +48,7 @@ class ChannelSettings:
             ("grpc.dns_min_time_between_resolutions_ms", int(min(self.longest_backoff, LONGEST_MEMORY) * 1000)),
             ("grpc.max_receive_message_length", self.receive_limit),
             ("grpc.max_send_message_length", self.send_limit),
-            ("grpc.keepalive_time_ms", int(max(self.keepalive, MIN_PING_SECONDS) * 1000)),
-            ("grpc.keepalive_timeout_ms", 10_000),
+            *keepalive_options(max(self.keepalive, MIN_PING_SECONDS), self.keepalive_timeout),
             ("grpc.service_config", json.dumps({"loadBalancingConfig": [{"round_robin": {}}]})),
         ]
 

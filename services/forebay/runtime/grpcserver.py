@@ -55,13 +55,24 @@ class GrpcSettings:
             ("grpc.max_send_message_length", self.send_limit),
             ("grpc.max_connection_age_ms", int(self.connection_age * 1000)),
             ("grpc.max_connection_age_grace_ms", int(self.connection_age_grace * 1000)),
-            ("grpc.keepalive_time_ms", int(self.keepalive * 1000)),
-            ("grpc.keepalive_timeout_ms", int(self.keepalive_timeout * 1000)),
+            *keepalive_options(self.keepalive, self.keepalive_timeout),
             ("grpc.http2.min_ping_interval_without_data_ms", MIN_PING_SECONDS * 1000),
             ("grpc.keepalive_permit_without_calls", 1),
             # Otherwise a second process on the same port would silently take half of the connections.
             ("grpc.so_reuseport", 0),
         ]
+
+
+def keepalive_options(interval: float, timeout: float) -> list[tuple[str, int]]:
+    """Return the options that probe a silent connection and close it if unanswered. Times are in seconds."""
+    return [
+        ("grpc.keepalive_time_ms", int(interval * 1000)),
+        ("grpc.keepalive_timeout_ms", int(timeout * 1000)),
+        # gRPC waits for the answer to a probe by this option (default 60 s), not by the one above.
+        ("grpc.http2.ping_timeout_ms", int(timeout * 1000)),
+        # By default a client throttles its probes after two, as long as it sends no data.
+        ("grpc.http2.max_pings_without_data", 0),
+    ]
 
 
 def make_server(settings: GrpcSettings, interceptors: Sequence[grpc.aio.ServerInterceptor]) -> grpc.aio.Server:

@@ -15,6 +15,7 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import from_rpc_error
 from forebay.runtime.cutcalls import cut_off, failed
+from forebay.runtime.grpcserver import LARGE_MESSAGE_LIMIT
 
 
 class Subscription:
@@ -86,7 +87,9 @@ class Subscription:
             self._reading = None
         if self._error:
             return
-        self._call = stub.Subscribe(pb.SubscribeRequest(client=client, subscriber=self.number))
+        self._call = stub.Subscribe(
+            pb.SubscribeRequest(client=client, subscriber=self.number, max_response_bytes=LARGE_MESSAGE_LIMIT)
+        )
         self._ready.set()
 
     @property

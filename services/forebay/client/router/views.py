@@ -41,8 +41,13 @@ class RouterClient(ServiceClient):
 
     async def alarms(self) -> list[pb.Alarm]:
         """Alarms that are on, the oldest first."""
-        with service_errors():
-            return list((await self._stub().ListAlarms(pb.ListAlarmsRequest(), timeout=TIMEOUT)).alarms)
+        alarms: list[pb.Alarm] = []
+        while True:
+            with service_errors():
+                response = await self._stub().ListAlarms(pb.ListAlarmsRequest(offset=len(alarms)), timeout=TIMEOUT)
+            alarms += response.alarms
+            if not response.more:
+                return alarms
 
     async def watch_alarms(self) -> AsyncIterator[pb.Alarm]:
         """Alarms that are on, and then every one that changes."""

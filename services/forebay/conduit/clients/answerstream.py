@@ -14,6 +14,9 @@ from forebay.conduit.core.errors import SampleTooLargeError, UnknownDeclarationE
 from forebay.conduit.errors import stopping
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.errors import NotFoundError
+from forebay.runtime.responsesize import (
+    split,
+)
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, AsyncIterator, Iterable
@@ -73,7 +76,8 @@ class AnswerStream:
             yield pb.AnswerResponse()
             while not reading.done():
                 if response := self._response():
-                    yield response
+                    for part in split(response):
+                        yield part
                 elif self._ended:
                     raise stopping()
                 elif self._forgotten:

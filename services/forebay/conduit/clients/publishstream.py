@@ -8,6 +8,9 @@ from typing import TYPE_CHECKING
 from forebay.conduit.clients.outcomes import Outcomes
 from forebay.conduit.errors import stopping, told
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.runtime.responsesize import (
+    split,
+)
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, AsyncIterator
@@ -48,7 +51,8 @@ class PublishStream:
             while not working.done() or self._outcomes:
                 if results := self._outcomes.take():
                     self._room.set()
-                    yield pb.PublishResponse(results=results)
+                    for part in split(pb.PublishResponse(results=results)):
+                        yield part
                 else:
                     await self._news.wait()
                     self._news.clear()

@@ -10,6 +10,9 @@ from typing import TYPE_CHECKING
 from forebay.conduit.errors import invalid, stopping
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.errors import ResourceExhaustedError
+from forebay.runtime.responsesize import (
+    split,
+)
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
@@ -57,7 +60,8 @@ class QueryStream:
             await self._news.wait()
             self._news.clear()
             while self._waiting:
-                yield self._response()
+                for part in split(self._response()):
+                    yield part
             if self._ended:
                 raise stopping()
             if self._octets > MOST_OCTETS:

@@ -53,6 +53,8 @@ class SubscriberQueue:
         """Take the oldest deliveries: about so many samples, and octets of them, but at least one sample."""
         taken: list[Delivery] = []
         while self._waiting and samples > 0 and octets > 0:
+            if taken and len(self._waiting[0].payloads[0]) > octets:
+                break
             delivery = self._waiting.popleft()
             part = _fitting(delivery.payloads, samples, octets)
             if part < len(delivery.payloads):
@@ -61,8 +63,13 @@ class SubscriberQueue:
             taken.append(delivery)
             self.samples -= part
             samples -= part
-            octets -= sum(map(len, delivery.payloads))
+            octets -= sum(map(len, delivery.payloads)) + len(delivery.uri)
         return taken
+
+    @property
+    def next_size(self) -> int:
+        """Bytes of the oldest sample and its URI; 0 if there is none."""
+        return len(self._waiting[0].payloads[0]) + len(self._waiting[0].uri.encode()) if self._waiting else 0
 
     def take_missed(self) -> int:
         """Samples that were dropped since the last call."""

@@ -8,6 +8,10 @@ from typing import TYPE_CHECKING
 from forebay.conduit.errors import stopping
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.errors import NotFoundError, ResourceExhaustedError
+from forebay.runtime.responsesize import (
+    exceeds_receive_limit,
+    receive_limit,
+)
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
@@ -20,12 +24,15 @@ BATCH = 4096
 """Samples of one response, about."""
 BATCH_OCTETS = 1024 * 1024
 """Octets of them, about; one sample alone may have more."""
+ENVELOPE_BYTES = 128
+"""Upper bound on the rest of a response with one sample."""
 
 
 class SubscribeStream:
     """Reads a subscriber's queue."""
 
-    def __init__(self, subscriber: Subscriber, tally: Tally) -> None:
+    def __init__(self, subscriber: Subscriber, tally: Tally, max_response_bytes: int = 0) -> None:
+        self._receive_limit = receive_limit(max_response_bytes)
         self._subscriber = subscriber
         self._tally = tally
         self._news = asyncio.Event()
@@ -40,7 +47,7 @@ class SubscribeStream:
         """Responses, of which the first tells that it has begun.
 
         Raises `ResourceExhaustedError` when it is read too slowly, `NotFoundError` when the subscriber was undeclared,
-        and `UnavailableError` after `end`.
+        `FailedPreconditionError` at a sample that the client cannot receive, and `UnavailableError` after `end`.
         """
         queue = self._subscriber.queue
         queue.wake = self._news.set
@@ -64,6 +71,8 @@ class SubscribeStream:
 
     def _due(self) -> pb.SubscribeResponse | None:
         queue = self._subscriber.queue
+        if (size := queue.next_size + ENVELOPE_BYTES) > self._receive_limit:
+            raise exceeds_receive_limit(size, self._receive_limit)
         taken, missed = queue.drain(BATCH, BATCH_OCTETS), queue.take_missed()
         if not (taken or missed):
             return None

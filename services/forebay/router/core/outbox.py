@@ -11,6 +11,8 @@ from forebay.router.core.message import Fields, encode, plain, plain_opening
 PARCEL_MESSAGES = 1024
 PARCEL_OCTETS = 256 * 1024
 """Sizes at which a parcel is closed, or a quarter of the window where that is less; a message may have more octets."""
+ALONE_BYTES = 1 << 20
+"""A larger message gets its own parcel, so that neighbours cannot push it over the recipient's receive limit."""
 _SENT_ONCE = DROP_OK | MULTICAST
 
 
@@ -94,11 +96,13 @@ class Outbox:
 
     def put(self, name: str, body: bytes, fields: Fields | None, ttl: int, flags: int, correlation: int = 0) -> int:
         """Add a message; its sequence."""
-        if self._open_count and (flags != self._flags or ttl != self._ttl):
+        encoded = encode(name, body, fields, correlation) if fields else b""
+        size = len(encoded or body)
+        if self._open_count and (flags != self._flags or ttl != self._ttl or size > ALONE_BYTES):
             self._close()
         parts = self._parts
         if fields:
-            parts.append(encode(name, body, fields, correlation))
+            parts.append(encoded)
         elif correlation:
             parts += plain(name, body, correlation)
         else:
@@ -106,7 +110,7 @@ class Outbox:
             parts.append(body)
         self._ttl, self._flags = ttl, flags
         self._open_count += 1
-        self._open_octets += len(body) + 16
+        self._open_octets += size + 16
         if self._open_count >= self._most_messages or self._open_octets >= self._most_octets:
             self._close()
         sequence = self.next

@@ -217,3 +217,12 @@ def test_over_a_network_that_loses_repeats_and_reorders_each_message_arrives_onc
     assert len(set(loose)) == len(loose)
     if seed % 2:
         assert set(sent[int(Flag.OUT_OF_ORDER_OK)]) <= set(loose)
+
+
+@pytest.mark.parametrize("in_fields", [False, True])
+def test_a_large_message_travels_alone(outbox, in_fields):
+    large = bytes(2 << 20)
+    put(outbox)
+    outbox.put("m", b"" if in_fields else large, {"blob": large} if in_fields else None, 4, 0)
+    put(outbox)
+    assert [count for _, count, _ in taken(outbox)] == [1, 1, 1]

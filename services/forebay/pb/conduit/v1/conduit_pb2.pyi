@@ -295,12 +295,14 @@ class BatchResult(_message.Message):
     def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., accepted: _Optional[int] = ..., spilled: _Optional[int] = ..., dropped: _Optional[int] = ..., expired: _Optional[int] = ..., refused: _Optional[int] = ..., reason: _Optional[str] = ..., problem: _Optional[str] = ...) -> None: ...
 
 class SubscribeRequest(_message.Message):
-    __slots__ = ("client", "subscriber")
+    __slots__ = ("client", "subscriber", "max_response_bytes")
     CLIENT_FIELD_NUMBER: _ClassVar[int]
     SUBSCRIBER_FIELD_NUMBER: _ClassVar[int]
+    MAX_RESPONSE_BYTES_FIELD_NUMBER: _ClassVar[int]
     client: bytes
     subscriber: int
-    def __init__(self, client: _Optional[bytes] = ..., subscriber: _Optional[int] = ...) -> None: ...
+    max_response_bytes: int
+    def __init__(self, client: _Optional[bytes] = ..., subscriber: _Optional[int] = ..., max_response_bytes: _Optional[int] = ...) -> None: ...
 
 class SubscribeResponse(_message.Message):
     __slots__ = ("deliveries", "missed")

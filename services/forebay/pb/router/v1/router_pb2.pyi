@@ -429,14 +429,18 @@ class ThreadStatus(_message.Message):
     def __init__(self, name: _Optional[str] = ..., process: _Optional[str] = ..., router: _Optional[str] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., groups: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListAlarmsRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("offset",)
+    OFFSET_FIELD_NUMBER: _ClassVar[int]
+    offset: int
+    def __init__(self, offset: _Optional[int] = ...) -> None: ...
 
 class ListAlarmsResponse(_message.Message):
-    __slots__ = ("alarms",)
+    __slots__ = ("alarms", "more")
     ALARMS_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
     alarms: _containers.RepeatedCompositeFieldContainer[Alarm]
-    def __init__(self, alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ...) -> None: ...
+    more: bool
+    def __init__(self, alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., more: _Optional[bool] = ...) -> None: ...
 
 class WatchAlarmsRequest(_message.Message):
     __slots__ = ()

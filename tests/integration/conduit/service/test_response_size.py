@@ -1,0 +1,28 @@
+"""A sample that a gRPC client cannot receive stays queued."""
+
+import grpc
+import pytest
+
+from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
+from support.conduit.calls import Reading, attached
+
+LIMIT = 4 << 20
+
+
+async def test_samples_up_to_and_above_the_default_limit(make_node, stack):
+    node = make_node()
+    await node.start()
+    plain = await stack.enter_async_context(grpc.aio.insecure_channel(node.address))
+    client = await stack.enter_async_context(attached(plain))
+    declared = await client.stub.DeclareSubscriber(pb.DeclareSubscriberRequest(client=client.client, uri="/large"))
+    samples = [bytes(size) for size in (500_000, LIMIT - 1000, LIMIT)]
+    await client.publish("/large", samples)
+    request = pb.SubscribeRequest(client=client.client, subscriber=declared.declaration)
+    reading = Reading(client.stub.Subscribe(request))
+    assert await reading.take(2) == samples[:2]
+    with pytest.raises(grpc.aio.AioRpcError, match="max_response_bytes"):
+        await reading.take(1)
+    request.max_response_bytes = 2 * LIMIT
+    async with grpc.aio.insecure_channel(node.address, [("grpc.max_receive_message_length", 2 * LIMIT)]) as raised:
+        assert await Reading(ConduitServiceStub(raised).Subscribe(request)).take(1) == samples[2:]
