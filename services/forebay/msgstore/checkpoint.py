@@ -1,11 +1,13 @@
 """A checkpoint of a queue index: what the journal has goes to the segments, then the journal begins anew."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 
 from forebay.msgstore.disk import File
 from forebay.msgstore.diskhealth import DiskHealth
 from forebay.msgstore.indexfile import IndexFolder, Kind
 from forebay.msgstore.journal import Journal
+from forebay.msgstore.queuerecord import encode_horizon
 from forebay.msgstore.segment import Segment
 from forebay.msgstore.segmenttable import Saving
 from forebay.msgstore.stats import QueueIndexStats
@@ -20,14 +22,22 @@ class Checkpoint:
         self._health = health
         self._stats = stats
 
-    def save(self, work: Sequence[Saving], start: bytes) -> None:
-        """Segments first, then a new journal with that start. Raises `OSError` and `StoreFailedError`."""
+    def save(self, work: Sequence[Saving], next_seq: int, marks: bytes) -> None:
+        """Segments first, then a new journal with the horizon and marks. Raises `OSError` and `StoreFailedError`."""
+        if sum(self._files.segment_sizes.pop(saving.segment.number, 0) for saving in work if saving.done):
+            # Announce the deletions, or a crash would make them look like a loss. A full disk must not prevent them.
+            with suppress(OSError):
+                self._journal.append(self._horizon(next_seq))
+            self._journal.sync()
         for saving in work:
             if saving.done:
                 self._delete(saving.segment)
             else:
                 self._write(saving)
-        self._journal.replace(start)
+        self._journal.replace(self._horizon(next_seq) + marks)
+
+    def _horizon(self, next_seq: int) -> bytes:
+        return encode_horizon(self._files.codec, next_seq, sum(self._files.segment_sizes.values())) if next_seq else b""
 
     def _delete(self, segment: Segment) -> None:
         if segment.filed:
@@ -47,6 +57,7 @@ class Checkpoint:
         try:
             offset = file.append([b"".join(records.pieces)])
             self._health.sync(file)
+            self._files.segment_sizes[segment.number] = file.size()
         finally:
             file.close()
         segment.saved_at(offset, records)

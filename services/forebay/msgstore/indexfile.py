@@ -46,6 +46,8 @@ class IndexFolder:
         self.folder = folder
         self.found = sorted(self._look(), key=lambda file: file.number)
         """Files that were there in the beginning."""
+        self.segment_sizes: dict[int, int] = {}
+        """Bytes of each segment file, by number; filled by `recover` and updated by checkpoints."""
         known = Counter(file.head.marker if file.head else file.guess for file in self.found)
         del known[None]
         best = max(known, key=known.__getitem__, default=None)
@@ -91,6 +93,8 @@ class IndexFolder:
             if scanner.damages and scanner.damages[-1].torn:
                 handle.truncate(scanner.damages[-1].offset)
             handle.datasync()
+            if file.kind is Kind.SEGMENT:
+                self.segment_sizes[file.number] = handle.size()
         finally:
             handle.close()
 

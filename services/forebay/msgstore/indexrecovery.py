@@ -38,6 +38,7 @@ class IndexRecovery:
         self._table = table
         self._marks = marks
         self._horizon = 0
+        self._segment_bytes = 0
         self._sizes: dict[int, array[int]] = defaultdict(lambda: array("I", bytes(4 * len(seqs_of(0)))))
 
     def run(self, report: RecoveryReport) -> list[int]:
@@ -57,6 +58,11 @@ class IndexRecovery:
                 journals.append(file.number)
                 self._replay_journal(self._files.recover(file, report))
         return journals
+
+    def incomplete(self) -> bool:
+        """Return whether the journal is missing, or a segment file is missing or truncated."""
+        only_segments = {file.kind for file in self._files.found} == {Kind.SEGMENT}
+        return only_segments or sum(self._files.segment_sizes.values()) < self._segment_bytes
 
     def next_seq(self) -> int:
         """The number behind all that were ever used."""
@@ -121,6 +127,7 @@ class IndexRecovery:
             self._marks.restore(body, found.stamp)
         elif found.kind == HORIZON:
             self._horizon = max(self._horizon, found.stamp)
+            self._segment_bytes = int.from_bytes(found.id)
         elif found.kind == DELIVER:
             seqs, times = decode_deliver(found.stamp, body)
             self._table.deliver(seqs, times, saved=saved)

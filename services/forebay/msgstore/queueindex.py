@@ -9,6 +9,7 @@ being read. A crash at any point leaves some records twice, which changes nothin
 begins with the marks and with the first number that was never used, for the messages before it may all be gone.
 """
 
+import logging
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from threading import Lock
@@ -31,7 +32,6 @@ from forebay.msgstore.queuerecord import (
     encode_acknowledge,
     encode_deliver,
     encode_heads,
-    encode_horizon,
     encode_mark,
     joined,
 )
@@ -51,6 +51,8 @@ JOURNAL_OCTETS = 64 << 20
 
 UNSAVED_OCTETS = 16 << 20
 """Octets of messages that the journal alone has, and memory till then, from which a checkpoint is due."""
+
+log = logging.getLogger(__name__)
 
 
 class QueueIndex:
@@ -80,6 +82,10 @@ class QueueIndex:
         self._reader = EntryReader(self._files, self._table, self.stats, self._buffer_lock, self._disk_lock)
         self.next_seq = recovery.next_seq()
         """Sequence number behind the highest that was published; it never falls, whatever is acknowledged."""
+        self.incomplete = recovery.incomplete()
+        """A file of the index was missing or truncated at the start."""
+        if self.incomplete:
+            log.error("an index file of %s is missing or truncated: its messages are lost", folder)
         self.octets_found = recovery.octets()
         """Octets of the messages that the start has found."""
         with suppress(DiskFullError):
@@ -143,7 +149,7 @@ class QueueIndex:
     def mark(self, name: bytes, value: int) -> None:
         """Keep a small fact: the highest value of that name, durable with what was published before it.
 
-        There may be 10,000 names; beyond that the one not set for longest goes.
+        There may be 10,000 names; beyond that the one not set for longest goes. See also `queuemarks.PINNED`.
         """
         with self._buffer_lock:
             self._marks.set(name, value)
@@ -207,11 +213,11 @@ class QueueIndex:
             with self._buffer_lock:
                 stolen = self._buffer.steal(self._buffer.mark())
                 work = self._table.begin_saving()
-                start = self._start()
+                next_seq, marks = self.next_seq, b"".join(self._marks.records(self._codec))
                 journaled, self._buffer.journaled = self._buffer.journaled, 0
             saved = False
             try:
-                self._checkpoint.save(work, start)
+                self._checkpoint.save(work, next_seq, marks)
                 saved = True
             except OSError as error:
                 raise self._health.trouble(error) from error
@@ -222,11 +228,6 @@ class QueueIndex:
                         self._buffer.give_back(stolen)
                         self._buffer.journaled += journaled
             self.stats.checkpoints += 1
-
-    def _start(self) -> bytes:
-        """Records that a new journal begins with."""
-        horizon = [encode_horizon(self._codec, self.next_seq)] if self.next_seq else []
-        return b"".join([*horizon, *self._marks.records(self._codec)])
 
     # Reading
     def read(self, seqs: range) -> list[QueueEntry]:

@@ -7,6 +7,10 @@ from forebay.msgstore.record import Codec
 
 NAMES = 10_000
 """Marks a queue; beyond it the one that was not set for longest goes."""
+PINNED = b"\xff"
+"""Prefix of marks that are exempt from `NAMES`: their owner bounds and removes them. No UTF-8 name begins with it."""
+REMOVED = (1 << 64) - 1
+"""The value that removes a pinned mark."""
 
 
 class QueueMarks:
@@ -14,18 +18,24 @@ class QueueMarks:
 
     def __init__(self) -> None:
         self._values: dict[bytes, int] = {}
+        self._pinned: dict[bytes, int] = {}
         self.behind: list[range] = []
         """At the start: sequence numbers that were published behind the last mark that was news."""
 
     def set(self, name: bytes, value: int) -> None:
         """Raise a mark; the name counts as used last."""
-        self._values[name] = max(value, self._values.pop(name, 0))
+        if not name.startswith(PINNED):
+            self._values[name] = max(value, self._values.pop(name, 0))
+        elif value == REMOVED:
+            self._pinned.pop(name, None)
+        else:
+            self._pinned[name] = value
         if len(self._values) > NAMES:
             del self._values[next(iter(self._values))]
 
     def restore(self, name: bytes, value: int) -> None:
         """The journal has this mark."""
-        if value > self._values.get(name, -1):
+        if value > self._values.get(name, -1) and not name.startswith(PINNED):
             self.behind.clear()
         self.set(name, value)
 
@@ -38,8 +48,8 @@ class QueueMarks:
 
     def values(self) -> dict[bytes, int]:
         """All of them, the one not set for longest first."""
-        return dict(self._values)
+        return self._pinned | self._values
 
     def records(self, codec: Codec) -> Iterator[bytes]:
         """All of them for a new journal."""
-        return (encode_mark(codec, name, value) for name, value in self._values.items())
+        return (encode_mark(codec, name, value) for name, value in self.values().items())

@@ -6,7 +6,8 @@ They are records as `record` describes them, with the sequence number, or the fi
     deliver      length of the range 4 | times delivered 4
     acknowledge  length of the range 4
     mark         the mark's name; the stamp is its value. In journals alone
-    horizon      nothing; the stamp is the first number that was never used. In journals alone
+    horizon      nothing; the stamp is the first number that was never used, and the id is the total size of the
+                 segment files (0 if unknown). In journals alone
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -150,9 +151,9 @@ def encode_mark(codec: Codec, name: bytes, value: int) -> bytes:
     return codec.head(_NO_ID, (name,), len(name), value, MARK) + name
 
 
-def encode_horizon(codec: Codec, next_seq: int) -> bytes:
+def encode_horizon(codec: Codec, next_seq: int, segment_bytes: int = 0) -> bytes:
     """Record that all lower numbers were used, though nothing may be left to show it."""
-    return codec.head(_NO_ID, (), 0, next_seq, HORIZON)
+    return codec.head(segment_bytes.to_bytes(len(_NO_ID)), (), 0, next_seq, HORIZON)
 
 
 def ranges(seqs: Iterable[int]) -> Iterator[range]:

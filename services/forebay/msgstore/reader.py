@@ -1,7 +1,6 @@
 """Direct reads: bodies from their files without asking the writer, neighbours by one read."""
 
 import asyncio
-import errno
 import struct
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -16,6 +15,7 @@ from forebay.msgstore.catalogue import Catalogue
 from forebay.msgstore.index import OFFSET_BITS, OFFSET_MASK, Place, Where
 from forebay.msgstore.messagefile import MessageFile
 from forebay.msgstore.record import HEAD_SIZE, SUMMED_FROM, Codec
+from forebay.msgstore.scan import UNREADABLE
 
 RUN = 1 << 20
 """Octets read at once at most, but for a longer record."""
@@ -34,9 +34,6 @@ COLD: Final = Temperature.COLD
 """Stands for a body that `read` would have to wait for; `fetch` it."""
 
 Body = bytes | Literal[Temperature.COLD] | None
-
-_LOST = frozenset({errno.EIO, errno.ENOENT, errno.EBADMSG, errno.EUCLEAN})
-"""What the disk says of octets that will not come back."""
 
 _Wanted = tuple[Where, int, int]
 """Place, octets of the body, position among the ids asked for."""
@@ -126,7 +123,7 @@ class Reader:
 
     def _read_apart(self, request: _Request, run: list[_Wanted], file: MessageFile, error: OSError) -> None:
         """A bad block in a run must not take its neighbours with it; other errors are no fault of the record."""
-        if error.errno not in _LOST:
+        if error.errno not in UNREADABLE:
             raise error
         if len(run) > 1:
             for wanted in run:

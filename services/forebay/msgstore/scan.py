@@ -1,5 +1,6 @@
 """Walking a file of records: every record's checksum verified, whatever is damaged passed over and named."""
 
+import errno
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from struct import Struct
@@ -17,6 +18,9 @@ BLOCK = 1 << 20
 
 PAGE = 4096
 """What a bad block on the disk takes with it."""
+
+UNREADABLE = frozenset({errno.EIO, errno.ENOENT, errno.EBADMSG, errno.EUCLEAN})
+"""Read errors that mean the data is gone. Any other error may pass, so it never counts as damage."""
 
 
 class Found(NamedTuple):
@@ -58,6 +62,7 @@ class Scanner:
         self._wanted = BLOCK
         self._data = b""
         self._base = 0
+        self._unreadable_until = 0
 
     def body(self, found: Found) -> bytes:
         """Body of a record of the block yielded last."""
@@ -96,7 +101,10 @@ class Scanner:
         wanted = min(PAGE, size - first)
         try:
             return self._file.pread(wanted, self._at + first)
-        except OSError:
+        except OSError as error:
+            if error.errno not in UNREADABLE:
+                raise
+            self._unreadable_until = self._at + first + wanted
             return bytes(wanted)
 
     def _walk(self, data: bytes) -> list[Found]:
@@ -135,12 +143,12 @@ class Scanner:
         return next_at
 
     def _add_damage(self, start: int, stop: int, id: str) -> None:
-        torn = stop == self._end
         last = self.damages[-1] if self.damages else None
         if last and not id and last.offset + last.size == start:
-            self.damages[-1] = last._replace(size=stop - last.offset, torn=torn)
-        else:
-            self.damages.append(Damage(self._file.name, start, stop - start, id, torn))
+            start, id = last.offset, self.damages.pop().id
+        # A torn tail is cut off silently, which must not happen to data that the disk failed to read.
+        torn = stop == self._end and self._unreadable_until <= start
+        self.damages.append(Damage(self._file.name, start, stop - start, id, torn))
 
     def _newer(self, version: int) -> FormatError:
         return FormatError(f"{self._file.name} holds records of version {version}: upgrade forebay")

@@ -255,11 +255,10 @@ class Segment:
     def _deliver_records(self, ranges: list[range], codec: Codec) -> Iterator[bytes]:
         for part in _merged(ranges):
             for seqs in self.holding(part):
-                counts = zip(self.deliveries(seqs) or (), seqs, strict=False)
+                counts = zip(self.deliveries(seqs) or bytes(len(seqs)), seqs, strict=False)
                 for times, group in groupby(counts, key=lambda item: item[0]):
                     alike = [seq for _, seq in group]
-                    if times:
-                        yield encode_deliver(codec, range(alike[0], alike[-1] + 1), times)
+                    yield encode_deliver(codec, range(alike[0], alike[-1] + 1), times)
 
     def _acknowledge_records(self, ranges: list[range], codec: Codec) -> Iterator[bytes]:
         """Of what the file has: the others came and went without it."""

@@ -8,6 +8,7 @@ from forebay.msgstore.disk import Readable
 from forebay.msgstore.entrybatch import EntryBatch, batches_of
 from forebay.msgstore.queuerecord import EMBEDDED, PUBLISH, PUBLISH_HEAD, QueueEntry, decode_publish
 from forebay.msgstore.record import HEAD_SIZE, RECORD, SUMMED_FROM, Codec
+from forebay.msgstore.scan import UNREADABLE
 
 BLOCK = 1 << 20
 """Octets read at once, but for the end of the last record."""
@@ -37,6 +38,9 @@ def read_stored(file: Readable, codec: Codec, saved: Sequence[tuple[int, int]]) 
             at = offset - base
             stop = at + _STORED
             if stop > len(data):
+                # One bad block must not cost the other entries their references.
+                if (entry := _read_alone(file, codec, offset, seq)) and entry.body is None:
+                    yield entry.id
                 continue
             marker, crc, _, kind, length, stamp, id = RECORD.unpack_from(data, at)
             if length != PUBLISH_HEAD.size or marker != codec.marker or kind != PUBLISH or stamp != seq:
@@ -72,7 +76,9 @@ def _read_block(file: Readable, codec: Codec, block: list[tuple[int, int]]) -> I
 def _pread(file: Readable, size: int, offset: int) -> bytes:
     try:
         return file.pread(size, offset)
-    except OSError:
+    except OSError as error:
+        if error.errno not in UNREADABLE:
+            raise
         return b""
 
 

@@ -147,6 +147,7 @@ class Histories(RuleBasedStateMachine):
 
     def start(self):
         self.index = QueueIndex(self.disk, FOLDER)
+        assert not self.index.incomplete
         self.held = {entry.seq for entry in self.index.read(range(self.index.next_seq))}
 
     @invariant()

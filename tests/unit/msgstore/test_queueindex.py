@@ -382,6 +382,7 @@ def test_power_loss_at_every_operation(monkeypatch):
             for _ in range(2):
                 with opened(after) as index:
                     found = everything(index)
+                assert not index.incomplete
                 there = {entry.seq for entry in found}
                 assert confirmed.published - confirmed.touched <= there
                 assert not there & confirmed.acknowledged
