@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_operator.body import Body
-from forebay_operator.conditions.answers import queues_of
+from forebay_operator.conditions.answers import answering, queues_of
 from forebay_operator.conditions.childready import child_ready
 from forebay_operator.conditions.condition import FALSE, TRUE, Verdict, settled
 from forebay_operator.conditions.fault import Fault
@@ -32,7 +32,12 @@ def storequeue_status(queue: Body, views: Sequence["PodView"], now: datetime, fa
     else:
         before = queue.get("status", {})
         figures |= {name: before[name] for name in FIGURES if name in before}
-    return settled(queue, {"Ready": storequeue_ready(queue, found, views, fault)}, now) | figures
+    verdicts = {"Ready": storequeue_ready(queue, found, views, fault)}
+    subject = ("StoreQueue", queue["metadata"]["name"])
+    problems = [each for view in answering(views) for each in view.degradations if (each.kind, each.name) == subject]
+    if problems:
+        verdicts["Degraded"] = Verdict(TRUE, problems[0].reason, "; ".join(each.message for each in problems))
+    return settled(queue, verdicts, now) | figures
 
 
 def storequeue_ready(

@@ -51,7 +51,7 @@ async def consume_messages(
             print_delivery(delivery, output)
             _SETTLE[ending](delivery)
         if not await consumption.flush():
-            raise UndoneError("the connection was lost at the end: the last messages may be delivered again")
+            raise UndoneError("the connection was lost, or dead letters are blocked: messages may be delivered again")
 
 
 async def meal(consumption: Consumption, appetite: Appetite) -> AsyncIterator[Delivery]:

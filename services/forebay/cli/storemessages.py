@@ -1,6 +1,7 @@
 """Messages of a store as people and programs see them."""
 
 import base64
+from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Any
 
@@ -67,9 +68,28 @@ def delivery_row(delivery: pb.Delivery) -> tuple[object, ...]:
 
 def shown(body: bytes) -> str:
     """The beginning of a body as one line of text; what cannot be printed is escaped."""
-    text = body[: 4 * SHOWN].decode(errors="backslashreplace")
-    text = "".join(each if each.isprintable() else repr(each)[1:-1] for each in text)
+    text = _printable(body[: 4 * SHOWN])
     return text if len(text) <= SHOWN and len(body) <= 4 * SHOWN else f"{text[: SHOWN - 1]}…"
+
+
+def unabridged_table(deliveries: Sequence[pb.Delivery]) -> Iterator[str]:
+    """Yield the lines of a table with whole bodies, whatever the terminal's width: the store no longer has them."""
+    rows = [[column.removeprefix(">") for column in COLUMNS]]
+    for delivery in deliveries:
+        cells = [str(cell).encode() for cell in delivery_row(delivery)[:-1]]
+        # Backslashes are doubled to distinguish them from escapes.
+        rows.append([_printable(cell.replace(b"\\", b"\\\\")) for cell in (*cells, delivery.message.body)])
+    formats = [
+        f"{'>' if column.startswith('>') else '<'}{max(len(row[at]) for row in rows)}"
+        for at, column in enumerate(COLUMNS[:-1])
+    ]
+    for row in rows:
+        yield " ".join([*map(format, row, formats), row[-1]])
+
+
+def _printable(body: bytes) -> str:
+    text = body.decode(errors="backslashreplace")
+    return text if text.isprintable() else "".join(each if each.isprintable() else repr(each)[1:-1] for each in text)
 
 
 def time_of(milliseconds: int) -> str:

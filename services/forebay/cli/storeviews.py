@@ -7,7 +7,7 @@ from typing import Any
 from forebay.cli.options import Output
 from forebay.cli.plainmessage import plain, short_name
 from forebay.cli.printing import print_json, print_table
-from forebay.cli.storemessages import COLUMNS, delivery_row, plain_delivery
+from forebay.cli.storemessages import COLUMNS, delivery_row, plain_delivery, unabridged_table
 from forebay.client import QueueStatus, Store
 from forebay.pb.store.v1 import store_pb2 as pb
 
@@ -28,6 +28,12 @@ async def show_queues(address: str, tls: Path | None, output: Output) -> None:
     for queue in queues:
         if queue.reason:
             print(f"{queue.name}: {queue.reason}")
+        if queue.delayed:
+            print(f"{queue.name}: {queue.delayed} waiting for redelivery")
+        if queue.dead_letter_problem:
+            print(f"{queue.name}: {queue.dead_letters_pending} dead letters retained: {queue.dead_letter_problem}")
+        if queue.counters.lost or queue.counters.index_damage:
+            print(f"{queue.name}: data is missing or damaged on disk; see `forebay store queue {queue.name}`")
 
 
 def queue_row(queue: QueueStatus) -> tuple[object, ...]:
@@ -93,7 +99,11 @@ async def show_store(address: str, tls: Path | None, output: Output) -> None:
 async def get_messages(queue: str, count: int, address: str, tls: Path | None, output: Output) -> None:
     """Take messages from a queue, and print them."""
     async with Store.connect(address, tls) as store:
-        print_deliveries(await store.get(queue, count), output)
+        deliveries = await store.get(queue, count)
+    if output is Output.JSON:
+        print_deliveries(deliveries, output)
+    else:
+        print("\n".join(unabridged_table(deliveries)))
 
 
 async def browse_messages(

@@ -4,7 +4,7 @@ import asyncio
 import heapq
 from itertools import count
 
-from forebay.client.errors import NotKeptError
+from forebay.client.errors import not_kept
 from forebay.pb.store.v1 import store_pb2 as pb
 
 KEPT = frozenset({pb.OUTCOME_CONFIRMED, pb.OUTCOME_DUPLICATE})
@@ -61,4 +61,4 @@ class Confirmations:
         unkept, first = self._unkept, self._first
         self._unkept, self._first = 0, None
         if first is not None:
-            raise NotKeptError(unkept, first)
+            raise not_kept(unkept, first)

@@ -2,8 +2,10 @@
 
 import asyncio
 from collections import deque
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Coroutine, Iterable
+from functools import partial
 from typing import Any, Self
+from weakref import WeakSet
 
 import grpc
 from grpc.aio import AioRpcError
@@ -16,7 +18,7 @@ from forebay.client.settings import ConsumeSettings
 from forebay.client.settlements import Settlements
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.runtime import Clock, SystemClock
+from forebay.runtime import Clock, SystemClock, from_rpc_error
 from forebay.runtime.closing import Closing
 
 Call = grpc.aio.StreamStreamCall[pb.ConsumeRequest, pb.ConsumeResponse]
@@ -57,6 +59,12 @@ class Consumption(Closing):
         self._timer: asyncio.TimerHandle | None = None
         self._missed = False
         """The store may not have what was settled since the last flush."""
+        self._missed_by: WeakSet[object] = WeakSet()
+        """Tasks whose settlements may be lost. Each learns it from its own next flush, whoever flushes first."""
+        self._wanted = asyncio.Event()
+        """The application is waiting for a delivery."""
+        self._received = 0
+        """Deliveries that the current stream has put into `_ready`."""
         self._settlements = Settlements(1, self._due.set, self._due.set, self._miss)
         self._ending = False
         self._running: asyncio.Task[None] | None = None
@@ -91,24 +99,42 @@ class Consumption(Closing):
                     self._running.result()
                 return False
             self._some.clear()
-            await self._some.wait()
+            self._wanted.set()
+            try:
+                await self._some.wait()
+            finally:
+                self._wanted.clear()
         return True
 
-    async def flush(self) -> bool:
+    def flush(self) -> Coroutine[Any, Any, bool]:
         """Wait until all that was settled is durable; then it is never delivered again, but for what was requeued.
 
-        False when a connection was lost with some of what was settled since the last flush: it may be delivered again.
+        Returns False if a settlement is not known to be durable, so that its message may be delivered again: the
+        connection was lost since the last flush, or the dead letter of a rejected message is waiting for its target.
         """
+        # The caller is looked up here because `wait_for` and `gather` run the coroutine in another task.
+        try:
+            return self._flush(asyncio.current_task())
+        except RuntimeError:  # Called outside the loop, e.g. for `run_coroutine_threadsafe`.
+            return self._flush(None)
+
+    async def _flush(self, caller: object) -> bool:
         settlements = self._settlements
+        missed, was_lost = self._missed, settlements.lost
         self._due.set()
-        while not settlements.lost and settlements.durable < settlements.given:
+        while settlements.unanswered:
             self._durable.clear()
             await self._durable.wait()
-        missed, self._missed = self._missed, False
+        missed |= self._missed or (not was_lost and settlements.durable < settlements.given)
+        self._missed = False
+        if caller in self._missed_by:
+            self._missed_by.remove(caller)
+            return False
         return not missed
 
-    def _miss(self) -> None:
+    def _miss(self, tasks: Iterable[object]) -> None:
         self._missed = True
+        self._missed_by.update(tasks)
 
     async def close(self) -> None:
         """Send what is settled, wait until it is durable, and end the stream."""
@@ -118,7 +144,6 @@ class Consumption(Closing):
         if not running.done() and not self._settlements.lost:
             try:
                 async with asyncio.timeout(CLOSE_SECONDS):
-                    await self.flush()
                     self._ending = True
                     self._due.set()
                     await asyncio.wait([running])
@@ -146,8 +171,13 @@ class Consumption(Closing):
                 return
             except AioRpcError as error:
                 self._lose()
+                if self._ending:
+                    return
                 turn = await self._route.failed(error, way)
                 await self._retrying.wait_after(error, led=turn is Turn.PRIMARY)
+                if from_rpc_error(error).reason == "ACK_TIMEOUT":
+                    # A stuck application must not take the messages away from other consumers again.
+                    await self._wanted.wait()
 
     def _lose(self) -> None:
         """The connection is gone: what it has brought comes again, but for what counts as acknowledged."""
@@ -160,7 +190,9 @@ class Consumption(Closing):
         """One connection, to its end."""
         call: Call = stub.Consume()
         enough = max(1, min(self._start.prefetch // 4, 256))
-        self._settlements = settlements = Settlements(enough, self._send_soon, self._due.set, self._miss)
+        current_task = partial(asyncio.current_task, asyncio.get_running_loop())
+        self._settlements = settlements = Settlements(enough, self._send_soon, self._due.set, self._miss, current_task)
+        self._received = 0
         writing = asyncio.ensure_future(self._write(call, settlements))
         try:
             async for response in call:
@@ -183,18 +215,24 @@ class Consumption(Closing):
         while not self._ending:
             await self._due.wait()
             self._due.clear()
-            if request := settlements.take():
+            if not self._ending and (request := settlements.take()):
                 await call.write(request)
+        last = settlements.take() or pb.ConsumeRequest()
+        if not start.no_ack:
+            last.last_seen = self._received - len(self._ready)
+            self._ready.clear()
+        await call.write(last)
         await call.done_writing()
 
     def _take(self, response: pb.ConsumeResponse, settlements: Settlements) -> None:
         self._retrying.heard()
         if response.HasField("active"):
             self.active = response.active
-        if response.settled:
-            settlements.durable += sum(run.count for run in response.settled)
+        if response.settled or response.deferred:
+            settlements.answer(response)
             self._durable.set()
-        if response.deliveries:
+        if response.deliveries and (self._start.no_ack or not self._ending):
+            self._received += len(response.deliveries)
             to_settle = None if self._start.no_ack else settlements
             self._ready += [Delivery(delivery, to_settle) for delivery in response.deliveries]
             self._some.set()

@@ -4,13 +4,14 @@ ForebayError
 └── ClientError
     ├── ArticleTooLargeError    an article that no message to the service can hold
     ├── NotKeptError            messages that were published and are not, or not everywhere, kept
+    │   └── OversizedError      a message above the maximum size; also an `InvalidArgumentError`
     ├── ClosedError             a publisher or a consumption that has ended was used
     ├── SettledError            a delivery was settled twice
     └── ProtocolError           the service answered what it may not answer
 """
 
 from forebay.pb.store.v1 import store_pb2
-from forebay.runtime import ForebayError
+from forebay.runtime import FieldViolation, ForebayError, InvalidArgumentError
 
 
 class ClientError(ForebayError):
@@ -41,6 +42,19 @@ class NotKeptError(ClientError):
         super().__init__(f"message {confirm.first} was not kept{others}: {reason}")
         self.count = count
         self.confirm = confirm
+
+
+class OversizedError(NotKeptError, InvalidArgumentError):
+    """A message exceeds the store's maximum size."""
+
+    def __init__(self, count: int, confirm: store_pb2.Confirm) -> None:
+        super().__init__(count, confirm)
+        self.violations = (FieldViolation("messages", confirm.reason),)
+
+
+def not_kept(count: int, confirm: store_pb2.Confirm) -> NotKeptError:
+    """Return the error for messages that were not kept, given the outcome of the first."""
+    return OversizedError(count, confirm) if confirm.too_large else NotKeptError(count, confirm)
 
 
 class ClosedError(ClientError):

@@ -11,7 +11,7 @@ import structlog
 from grpc.aio import AioRpcError
 
 from forebay.client.confirmations import KEPT, Confirmations
-from forebay.client.errors import ClosedError, NotKeptError, ProtocolError
+from forebay.client.errors import ClosedError, ProtocolError, not_kept
 from forebay.client.primaryroute import PrimaryRoute, Turn, cut_off
 from forebay.client.publishwindow import PublishWindow
 from forebay.client.retrying import Retrying
@@ -88,14 +88,15 @@ class Publisher:
         """Publish messages in their order, once there is room in the window; the number of the last.
 
         They are sent in requests of what has gathered meanwhile. `settled` or `flush` wait for the outcomes. Raises
-        `ServiceError` or `ClientError` when the publisher has failed.
+        `ServiceError` or `ClientError` when the publisher has failed. A message above 64 MiB, which no store accepts,
+        raises `NotKeptError` here: the messages before it are sent, the rest are not, and the publisher stays usable.
         """
         step = self._settings.batch_messages
         number = self._window.next - 1
         for place in range(0, len(messages), step):
             await self._until_room()
-            number = self._window.add(messages[place : place + step])
             self._some.set()
+            number = self._window.add(messages[place : place + step])
         return number
 
     async def publish(self, message: pb.Message) -> pb.Outcome:
@@ -109,7 +110,7 @@ class Publisher:
         confirm = await waiter
         assert confirm is not None  # noqa: S101 what `outcome_of` promises
         if confirm.outcome not in KEPT:
-            raise NotKeptError(1, confirm)
+            raise not_kept(1, confirm)
         return confirm.outcome
 
     async def settled(self, number: int) -> None:

@@ -4,12 +4,14 @@ from collections import deque
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from forebay.client.errors import ProtocolError
+from forebay.client.errors import OversizedError, ProtocolError
 from forebay.client.settings import PublishSettings
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import protowire
 
 MESSAGES = pb.PublishRequest.DESCRIPTOR.fields_by_name["messages"].number
+MAX_MESSAGE_BYTES = 64 << 20
+"""The highest `messages.maxSize` of any store. Sending more could break the stream that other messages share."""
 
 
 class Request(NamedTuple):
@@ -68,11 +70,20 @@ class PublishWindow:
         return self._sent < len(self._requests) or bool(self._waiting)
 
     def add(self, messages: Sequence[pb.Message]) -> int:
-        """Number messages, and keep them; the number of the last."""
+        """Number messages, and keep them; the number of the last. Stops with `OversizedError` at one above 64 MiB."""
         contents = [message.SerializeToString() for message in messages]
+        size = sum(map(len, contents))
+        for at, content in enumerate(contents if size > MAX_MESSAGE_BYTES else ()):
+            if len(content) > MAX_MESSAGE_BYTES:
+                self.add(messages[:at])
+                reason = f"it has {len(content)} bytes, and no store takes more than {MAX_MESSAGE_BYTES}: split it"
+                refusal = pb.Confirm(
+                    first=self.next, count=1, outcome=pb.OUTCOME_REFUSED, reason=reason, too_large=True
+                )
+                raise OversizedError(1, refusal)
         self._waiting += contents
         self.next += len(contents)
-        self.octets += sum(map(len, contents))
+        self.octets += size
         return self.next - 1
 
     def take(self) -> bytes:

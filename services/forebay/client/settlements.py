@@ -1,6 +1,7 @@
 """What became of the deliveries of one stream, gathered into runs for the store."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from weakref import WeakSet
 
 from forebay.pb.store.v1 import store_pb2 as pb
 
@@ -9,16 +10,27 @@ class Settlements:
     """Numbers of deliveries by what became of them, until they are taken for a request."""
 
     def __init__(
-        self, enough: int, first: Callable[[], None], many: Callable[[], None], missed: Callable[[], None]
+        self,
+        enough: int,
+        first: Callable[[], None],
+        many: Callable[[], None],
+        missed: Callable[[Iterable[object]], None],
+        current_task: Callable[[], object] = lambda: None,
     ) -> None:
         """`first` is called when the first is given after a request, `many` when `enough` have gathered.
 
-        `missed` is called when it is known that the store may not have some of them.
+        `missed` is called when it is known that the store may not have some of them, with the tasks that gave them.
         """
         self._enough = enough
         self._first = first
         self._many = many
         self._missed = missed
+        self._current_task = current_task
+        self._tasks: WeakSet[object] = WeakSet()
+        """The tasks that have settled since everything was last durable."""
+        self._last_task: object = None
+        self._deferred: set[int] = set()
+        """Rejected deliveries whose dead letters are waiting in the store."""
         self._acked: list[int] = []
         self._requeued: list[int] = []
         self._rejected: list[int] = []
@@ -49,13 +61,40 @@ class Settlements:
     def lose(self) -> None:
         """The stream is gone."""
         if not self.lost and self.durable < self.given:
-            self._missed()
+            self._report_missed()
         self.lost = True
+
+    @property
+    def unanswered(self) -> bool:
+        """The store has yet to report some settlements as durable or deferred."""
+        return not self.lost and self.durable + len(self._deferred) < self.given
+
+    def answer(self, response: pb.ConsumeResponse) -> None:
+        """Note the settlements that the store reports."""
+        for run in response.deferred:
+            self._deferred.update(range(run.first, run.first + run.count))
+        for run in response.settled:
+            self.durable += run.count
+            if self._deferred:
+                self._deferred.difference_update(range(run.first, run.first + run.count))
+        if self.durable == self.given:
+            self._forget_tasks()
+
+    def _report_missed(self) -> None:
+        self._missed(list(self._tasks))
+        self._forget_tasks()
+
+    def _forget_tasks(self) -> None:
+        self._tasks.clear()
+        self._last_task = None
 
     def _count(self) -> None:
         self.given += 1
+        if (task := self._current_task()) is not self._last_task and task is not None:
+            self._last_task = task
+            self._tasks.add(task)
         if self.lost:
-            self._missed()
+            self._report_missed()
         self._gathered += 1
         if self._gathered == 1:
             self._first()

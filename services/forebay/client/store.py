@@ -132,13 +132,20 @@ class Store(Closing):
         count as acknowledged when the store sends them.
         """
         start = pb.ConsumeStart(
-            queue=queue, consumer=consumer, prefetch=prefetch, exclusive=exclusive, no_ack=no_ack, priority=priority
+            queue=queue,
+            consumer=consumer,
+            prefetch=prefetch,
+            exclusive=exclusive,
+            no_ack=no_ack,
+            priority=priority,
+            max_response_bytes=LARGE_MESSAGE_LIMIT,
         )
         return Consumption(self._route, start, settings)
 
     async def get(self, queue: str, count: int = 1) -> list[pb.Delivery]:
         """Take up to `count` messages, 1 to 1000, from the head of a queue; they count as acknowledged."""
-        response = await self._ask(lambda stub: stub.Get(pb.GetRequest(queue=queue, count=count), timeout=TIMEOUT))
+        request = pb.GetRequest(queue=queue, count=count, max_response_bytes=LARGE_MESSAGE_LIMIT)
+        response = await self._ask(lambda stub: stub.Get(request, timeout=TIMEOUT))
         return list(response.deliveries)
 
     async def browse(self, queue: str, position: int = 0) -> AsyncIterator[pb.Delivery]:

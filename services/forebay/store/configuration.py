@@ -1,7 +1,8 @@
 """What one store reads out of a configuration document: itself and its queues."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
+from datetime import timedelta
 from importlib.metadata import entry_points
 
 from forebay.api import Reading, read_objects
@@ -33,8 +34,6 @@ class Selection:
     store: Store | None = None
     """None when it has a fault."""
     queues: list[QueueSpec] = field(default_factory=list)
-    faulty: set[str] = field(default_factory=set)
-    """Identities of queues whose resources have faults: what is in force of them stays so."""
     results: list[ResourceResult] = field(default_factory=list)
 
     def not_running(self) -> list[ResourceResult]:
@@ -53,8 +52,6 @@ def select(document: ConfigDocument, identity: Identity) -> Selection:
         faults = [FieldViolation(fault.field, fault.description) for fault in reading.violations]
         if not faults:
             faults = _taken(reading, identity, selection)
-        if reading.kind == "StoreQueue" and faults:
-            selection.faulty.add(reading.uid)
         selection.results.append(result_of(reading, faults))
     return selection
 
@@ -96,8 +93,8 @@ def queue_spec(queue: StoreQueue) -> QueueSpec:
         uid=queue.metadata.uid,
         durable=wanted.durable,
         bindings=tuple(wanted.bindings) or (queue.metadata.name,),
-        ttl_ms=None if wanted.ttl is None else round(wanted.ttl.total_seconds() * 1000),
-        expires_ms=None if wanted.expires is None else round(wanted.expires.total_seconds() * 1000),
+        ttl_ms=None if wanted.ttl is None else _milliseconds(wanted.ttl),
+        expires_ms=None if wanted.expires is None else _milliseconds(wanted.expires),
         max_length=wanted.max_length,
         max_octets=wanted.max_length_bytes,
         overflow=_OVERFLOWS[wanted.overflow],
@@ -107,9 +104,11 @@ def queue_spec(queue: StoreQueue) -> QueueSpec:
         delivery_limit=wanted.delivery_limit or 0,
         single_active_consumer=wanted.single_active_consumer,
         implementation=wanted.implementation,
+        ack_timeout_ms=_milliseconds(wanted.ack_timeout) if wanted.ack_timeout else 0,
+        redelivery_delay_ms=_milliseconds(wanted.redelivery.delay) if wanted.redelivery else 0,
+        max_redelivery_delay_ms=_milliseconds(wanted.redelivery.max_delay) if wanted.redelivery else 0,
     )
 
 
-def kept(before: Iterable[QueueSpec], selection: Selection) -> list[QueueSpec]:
-    """The queues that are to be there: those of the selection, and of those in force the ones with faults now."""
-    return [*selection.queues, *(queue for queue in before if queue.uid in selection.faulty)]
+def _milliseconds(duration: timedelta) -> int:
+    return round(duration.total_seconds() * 1000)

@@ -67,3 +67,6 @@ class ConsumeStream:
                 session.settle(request.settlements)
             if request.credit:
                 session.allow(request.credit)
+            if request.HasField("last_seen"):
+                session.leave(request.last_seen)
+                return

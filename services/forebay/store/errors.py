@@ -2,6 +2,7 @@
 
 StoreError
 ├── UnknownDeliveryError   a consumer settles deliveries that are not outstanding
+├── StoredQueueConflictError   the settings of a queue do not match its stored messages
 ├── DeposedError           this pod is primary no more
 └── BackingError           a backing queue was asked for what it cannot do; the queue above it has a fault
     ├── UnknownSpanError   messages were settled that nobody holds
@@ -34,3 +35,7 @@ class UnknownSpanError(BackingError):
 
 class BrokenQueueError(BackingError):
     """An invariant of a queue does not hold: this is a fault of the program, the message says which it is."""
+
+
+class StoredQueueConflictError(StoreError):
+    """The settings of a queue do not match its stored messages."""

@@ -5,6 +5,9 @@ from collections.abc import AsyncGenerator, AsyncIterator
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import UnavailableError
+from forebay.runtime.responsesize import (
+    split,
+)
 from forebay.store.queueing.messages import PublishBatch
 from forebay.store.sessions import PublisherSession
 
@@ -64,7 +67,8 @@ class PublishStream:
                 self._news.clear()
                 response = self._due()
                 if response.confirms or response.HasField("blocked"):
-                    yield response
+                    for part in split(response):
+                        yield part
                     self._written += sum(confirm.count for confirm in response.confirms)
                     self._room.set()
                 else:

@@ -14,6 +14,8 @@ KINDS = ("MEMORY", "DISK")
 _GAUGES = {
     "ready": "Messages that may be delivered.",
     "unacked": "Messages that consumers hold.",
+    "delayed": "Messages that are waiting for their redelivery delay to pass.",
+    "dead_letters_pending": "Messages that are retained until their dead letters are durable.",
     "ready_bytes": "Octets of the ready messages.",
     "unacked_bytes": "Octets of the messages that consumers hold.",
     "consumers": "Consumers.",
@@ -33,6 +35,12 @@ _COUNTERS = {
     "duplicates": "Messages passed over, which the queue had.",
     "dead_lettered": "Messages that went on as dead letters.",
     "purged": "Messages that were purged.",
+    "timed_out": "Deliveries that exceeded the acknowledgement timeout.",
+    "lost": "Messages whose stored data is missing or damaged.",
+}
+_OTHER_COUNTERS = {
+    "dead_letters_dropped": "Dead letters dropped because of a cycle, or because deadLetter was removed.",
+    "index_damage": "Missing or damaged parts of the queue's index.",
 }
 _STATES = {
     pb.QUEUE_STATE_RECOVERING: "recovering",
@@ -48,7 +56,7 @@ def service_metrics(figures: Figures, queues: Sequence[pb.QueueStatus]) -> Itera
 
 def _queues(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
     for name, documentation in _GAUGES.items():
-        full = f"{PREFIX}_messages_{name}" if name in ("ready", "unacked") else f"{PREFIX}_{name}"
+        full = f"{PREFIX}_messages_{name}" if name in ("ready", "unacked", "delayed") else f"{PREFIX}_{name}"
         gauge = GaugeMetricFamily(full, documentation, labels=["queue"])
         for queue in queues:
             gauge.add_metric([queue.name], getattr(queue, name))
@@ -59,8 +67,9 @@ def _queues(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
         for state, text in _STATES.items():
             states.add_metric([queue.name, text], float(queue.state == state))
     yield states
-    for name, documentation in _COUNTERS.items():
-        counter = CounterMetricFamily(f"{PREFIX}_messages_{name}", documentation, labels=["queue"])
+    for name, documentation in (_COUNTERS | _OTHER_COUNTERS).items():
+        full = f"{PREFIX}_messages_{name}" if name in _COUNTERS else f"{PREFIX}_{name}"
+        counter = CounterMetricFamily(full, documentation, labels=["queue"])
         for queue in queues:
             counter.add_metric([queue.name], getattr(queue.counters, name))
         yield counter
@@ -105,6 +114,7 @@ def _storage(figures: Figures) -> Iterable[Metric]:
     yield _counter("io_sync_time_seconds", "Seconds spent in them.", seconds)
     yield _counter("gc_bytes", "Octets copied to give back those of messages that nobody needs.", stats.gc_bytes)
     yield _counter("damaged", "Records that were set aside.", stats.damaged)
+    yield _gauge("missing_bodies", "Message bodies that were missing at the start, of any queue.", stats.missing)
 
 
 def _gauge(name: str, documentation: str, value: float) -> Metric:

@@ -94,7 +94,7 @@ class StoreServicer(GeneratedServicer):
 
     async def Get(self, request: pb.GetRequest, context: Context) -> pb.GetResponse:
         """Take messages at once."""
-        return await self._open().get(request.queue, bounded("count", request.count, 1))
+        return await self._open().get(request.queue, bounded("count", request.count, 1), request.max_response_bytes)
 
     async def Browse(self, request: pb.BrowseRequest, context: Context) -> pb.BrowseResponse:
         """Show messages."""
@@ -169,7 +169,7 @@ def check_start(opening: pb.ConsumeRequest) -> None:
     """See that a consumption begins as it has to. Raises `InvalidArgumentError`."""
     if not opening.HasField("start"):
         raise invalid("start", "is missing: the first request says what to consume")
-    if opening.settlements or opening.credit:
+    if opening.settlements or opening.credit or opening.HasField("last_seen"):
         raise invalid("start", "goes alone: credit to begin with is a field of it, and there is nothing to settle yet")
     check_name("start.consumer", opening.start.consumer)
     if opening.start.prefetch > MOST_PREFETCH:

@@ -1,7 +1,7 @@
 """What the service needs of the queues: sessions of publishers and consumers, calls, figures, and an opener of all."""
 
 import builtins
-from collections.abc import Callable, Coroutine, Sequence, Set
+from collections.abc import Callable, Coroutine, Sequence
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -28,7 +28,7 @@ class PublisherSession(Protocol):
     def publish(self, first: int, messages: Messages) -> None:
         """Take messages in, of which the first has that number.
 
-        Raises `InvalidArgumentError` for a number that is not the next, and for a message that is too large; then none
+        Raises `InvalidArgumentError` for a number that is not the next, and for a message that is malformed; then none
         of them was taken.
         """
         ...
@@ -68,7 +68,7 @@ class ConsumerSession(Protocol):
         """
         ...
 
-    def leave(self) -> None:
+    def leave(self, last_seen: int | None = None) -> None:
         """No more deliveries: what is outstanding goes back to the queue. What was settled is still reported."""
         ...
 
@@ -105,7 +105,7 @@ class QueueHub(Protocol):
         """
         ...
 
-    async def get(self, queue: str, count: int) -> pb.GetResponse:
+    async def get(self, queue: str, count: int, max_response_bytes: int = 0) -> pb.GetResponse:
         """Take messages. Raises `NotFoundError` or `UnavailableError`, as the others."""
         ...
 
@@ -129,9 +129,7 @@ class QueueHub(Protocol):
         """The figures of this moment."""
         ...
 
-    async def apply(
-        self, spec: StoreSpec, queues: Sequence[QueueSpec], spared: Set[str] = frozenset()
-    ) -> dict[str, FieldViolation]:
+    async def apply(self, spec: StoreSpec, queues: Sequence[QueueSpec]) -> dict[str, FieldViolation]:
         """Apply the settings and the list of queues; return the violations by uid.
 
         A queue that is not listed is detached: it is closed and its durable messages stay on disk. Listing its uid

@@ -91,6 +91,7 @@ async def test_the_start_tells_how_to_consume(store, scripted):
         await eventually(lambda: some.active)
     (start,) = scripted.starts
     expected = pb.ConsumeStart(queue="orders", consumer="me", prefetch=7, exclusive=True, priority=-2, credit=14)
+    expected.max_response_bytes = 65 << 20
     assert start == expected
 
 

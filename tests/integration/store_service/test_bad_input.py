@@ -74,11 +74,11 @@ async def test_too_large_a_message_is_told_with_both_sizes_and_the_remedy(stub):
     call = stub.Publish()
     await call.write(batch(1, b"small"))
     await call.write(batch(2, bytes(17 * MEBIBYTE)))
-    await confirms_of(call, 1)
-    failure = await refusal(call)
-    assert isinstance(failure, InvalidArgumentError)
-    assert str(16 * MEBIBYTE) in failure.message
-    assert "spec.messages.maxSize" in failure.message
+    _, refused = await confirms_of(call, 2)
+    call.cancel()
+    assert (refused.outcome, refused.too_large) == (pb.OUTCOME_REFUSED, True)
+    assert str(16 * MEBIBYTE) in refused.reason
+    assert "spec.messages.maxSize" in refused.reason
 
 
 async def test_a_request_that_grpc_does_not_take_is_an_error_too(stub, client):

@@ -16,6 +16,9 @@ class Forwarder:
         self.address = ""
         self.connections = 0
         """How many were made so far."""
+        self.flowing = asyncio.Event()
+        """While it is cleared, connections stay open and carry nothing."""
+        self.flowing.set()
         self._tasks: set[asyncio.Task[None]] = set()
 
     def take(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -34,7 +37,7 @@ class Forwarder:
             host, _, port = self.target.rpartition(":")
             back, forth = await asyncio.open_connection(host, int(port))
             try:
-                await asyncio.gather(pump(reader, forth), pump(back, writer))
+                await asyncio.gather(pump(reader, forth, self.flowing), pump(back, writer, self.flowing))
             finally:
                 forth.close()
 
@@ -44,10 +47,11 @@ class Forwarder:
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
 
-async def pump(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def pump(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, flowing: asyncio.Event) -> None:
     """Carry all that comes; when one way ends, so does the other."""
     try:
         while octets := await reader.read(1 << 16):
+            await flowing.wait()
             writer.write(octets)
             await writer.drain()
     finally:

@@ -10,6 +10,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.backoff import BackoffSettings
 from forebay.runtime.clock import Clock, SystemClock
 from forebay.runtime.tasks import Supervisor
+from forebay.store.degradations import degradations
 from forebay.store.queueing import queueprocess
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.messages import Messages
@@ -79,6 +80,7 @@ class Tap:
         self.session = hub.attach(pb.ConsumeStart(queue=queue, credit=credit, **start), "test")
         self.got: list[pb.Delivery] = []
         self.settled: list[int] = []
+        self.deferred: list[int] = []
         self.active: bool | None = None
         self.news = asyncio.Event()
         self.session.wake = self.news.set
@@ -90,6 +92,7 @@ class Tap:
             response = pb.ConsumeResponse.FromString(octets)
             self.got += response.deliveries
             self.settled += [n for run in response.settled for n in range(run.first, run.first + run.count)]
+            self.deferred += [n for run in response.deferred for n in range(run.first, run.first + run.count)]
             if response.HasField("active"):
                 self.active = response.active
 
@@ -163,6 +166,14 @@ class Queues:
         await self.abandon()
         self.disk = disk
         return await self.open(*self.specs)
+
+    async def restart(self, *, clean: bool) -> QueueHub:
+        """Reopen a hub on a `PowerLossDisk` after a clean stop or a power loss."""
+        return await (self.reopen() if clean else self.lose_power(self.disk.after_power_loss()))  # type: ignore[attr-defined]
+
+    def problems(self) -> set[tuple[str, str]]:
+        """Return the reason and the queue of each degradation."""
+        return {(each.reason, each.name) for each in degradations(self.hub)}
 
     async def abandon(self) -> None:
         """End everything without writing anything."""

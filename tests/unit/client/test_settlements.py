@@ -14,7 +14,7 @@ class Calls:
     def __init__(self):
         self.count = 0
 
-    def __call__(self):
+    def __call__(self, *_):
         self.count += 1
 
 

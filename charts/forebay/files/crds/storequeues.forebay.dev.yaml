@@ -172,6 +172,54 @@ spec:
                 type: integer
                 minimum: 1
                 maximum: 65535
+              ackTimeout:
+                description: 'Time that a consumer has to settle its oldest delivery. After that it is disconnected and its
+                  messages return to the queue. Default: no timeout.'
+                type: string
+                minLength: 2
+                maxLength: 40
+                x-kubernetes-validations:
+                - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                    + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                    >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                    + '0s').getMilliseconds()) <= 604800000
+                  message: does not fit; give 1s to 7d, as a number with its unit, such as 500ms, 5m or 10d
+              redelivery:
+                description: 'Delays a message that was requeued or whose consumer failed. Default: it is redelivered immediately.'
+                type: object
+                properties:
+                  delay:
+                    description: Delay after the first failed delivery. It doubles with each further failure.
+                    type: string
+                    minLength: 2
+                    maxLength: 40
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                        + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                        >= 10 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                        + '0s').getMilliseconds()) <= 86400000
+                      message: does not fit; give 10ms to 1d, as a number with its unit, such as 500ms, 5m or 10d
+                    default: 1s
+                  maxDelay:
+                    description: Maximum delay. Set it to `delay` for a constant delay.
+                    type: string
+                    minLength: 2
+                    maxLength: 40
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                        + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                        >= 10 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                        + '0s').getMilliseconds()) <= 86400000
+                      message: does not fit; give 10ms to 1d, as a number with its unit, such as 500ms, 5m or 10d
+                    default: 1h
+                x-kubernetes-validations:
+                - rule: '!(has(self.delay) && has(self.maxDelay) && self.delay.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$")
+                    && self.maxDelay.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$"))
+                    || (int(''0'' + self.delay.find(''^[0-9]+d'').replace(''d'', '''')) * 86400000 + duration(self.delay.find(''([0-9]+[hms]+)*$'')
+                    + ''0s'').getMilliseconds()) <= (int(''0'' + self.maxDelay.find(''^[0-9]+d'').replace(''d'', '''')) *
+                    86400000 + duration(self.maxDelay.find(''([0-9]+[hms]+)*$'') + ''0s'').getMilliseconds())'
+                  message: is above maxDelay; lower it, or raise maxDelay
+                  fieldPath: .delay
               singleActiveConsumer:
                 description: One consumer gets all messages, in order; another takes over when it is gone.
                 type: boolean

@@ -5,7 +5,7 @@ from enum import StrEnum
 from typing import Annotated, ClassVar, Literal
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Distinct, GivenFor, Immutable, Rule, Transition
+from forebay.api.rules import Distinct, GivenFor, Immutable, NotAbove, Rule, Transition
 from forebay.api.v1alpha1.metadata import BLANKS, Reference, Resource
 from forebay.api.values import Flag, Size, Span, Text, Whole
 
@@ -45,6 +45,17 @@ class DeadLetterAddress(Model):
 
     address: Address
     """The address that they are published to; queues of the same Store that are bound to it get them."""
+
+
+class Redelivery(Model):
+    """Exponential back-off between the deliveries of a message."""
+
+    rules: ClassVar[tuple[Rule, ...]] = (NotAbove("delay", "maxDelay"),)
+
+    delay: Annotated[timedelta, Span("10ms", "1d")] = timedelta(seconds=1)
+    """Delay after the first failed delivery. It doubles with each further failure."""
+    max_delay: Annotated[timedelta, Span("10ms", "1d")] = timedelta(hours=1)
+    """Maximum delay. Set it to `delay` for a constant delay."""
 
 
 class StoreQueueSpec(Model):
@@ -89,6 +100,11 @@ class StoreQueueSpec(Model):
     """Where messages go that expire, are rejected, make room or were delivered too often. Left out: nowhere."""
     delivery_limit: Annotated[int, Whole(1, 65_535, "deliveries")] | None = None
     """Deliveries of a message after which it is dead-lettered in place of another. Left out: no limit."""
+    ack_timeout: Annotated[timedelta, Span("1s", "7d")] | None = None
+    """Time that a consumer has to settle its oldest delivery. After that it is disconnected and its messages return to
+    the queue. Default: no timeout."""
+    redelivery: Redelivery | None = None
+    """Delays a message that was requeued or whose consumer failed. Default: it is redelivered immediately."""
     single_active_consumer: Flag = False
     """One consumer gets all messages, in order; another takes over when it is gone."""
     implementation: Implementation = "variable"

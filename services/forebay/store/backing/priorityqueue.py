@@ -6,6 +6,7 @@ from math import inf
 from typing import TypeVar
 
 from forebay.msgstore import Taken
+from forebay.store.backing.optional import QueueDamage, damage_of, set_deliveries
 from forebay.store.backing.protocol import BackingQueue, Batch, Browsed, Insides
 from forebay.store.backing.run import Arrival, Run, Span, total
 
@@ -80,7 +81,7 @@ class PriorityQueue:
         """See `BackingQueue`."""
         fetched: list[Run] = []
         for level, queue in self._from_the_top():
-            while count > 0 and (octets > 0 or not fetched):
+            while count > 0 and (not fetched or ((head := queue.head()) and head.octets <= octets)):
                 runs = queue.fetch(count, max(octets, 0), counted=counted)
                 if not runs:
                     break
@@ -120,6 +121,15 @@ class PriorityQueue:
         self.held(spans)
         for queue, part in self._by_level(spans):
             queue.requeue(part)
+
+    def set_deliveries(self, span: Span, times: int, *, on_disk_only: bool) -> None:
+        """See `optional.set_deliveries`."""
+        set_deliveries(self._levels[span.level], _bare(span), times, on_disk_only=on_disk_only)
+
+    @property
+    def damage(self) -> QueueDamage:
+        """See `optional.damage_of`."""
+        return QueueDamage(*map(sum, zip(*map(damage_of, self._levels), strict=True)))
 
     def held(self, spans: Sequence[Span]) -> list[Run]:
         """See `BackingQueue`."""
@@ -184,6 +194,8 @@ class PriorityQueue:
             if count <= 0 or octets <= 0:
                 return Browsed(shown, rank << RANK | first)
             browsed = await self._levels[level].browse(first, count, octets)
+            if shown and sum(run.octets for run in browsed.runs) > octets:
+                return Browsed(shown, rank << RANK | first)
             shown += [run.at_level(level) for run in browsed.runs]
             count -= total(browsed.runs)
             octets -= sum(run.octets for run in browsed.runs)

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
+from forebay.store.backing.optional import QueueDamage, damage_of, set_deliveries
 from forebay.store.backing.protocol import BackingQueue, Batch, Browsed, Insides
 from forebay.store.backing.run import Arrival, Run, Span
 
@@ -62,6 +63,15 @@ class QueueProxy:
     def requeue(self, spans: Sequence[Span]) -> None:
         """Handed on."""
         self._under.requeue(spans)
+
+    def set_deliveries(self, span: Span, times: int, *, on_disk_only: bool) -> None:
+        """See `optional.set_deliveries`."""
+        set_deliveries(self._under, span, times, on_disk_only=on_disk_only)
+
+    @property
+    def damage(self) -> QueueDamage:
+        """See `optional.damage_of`."""
+        return damage_of(self._under)
 
     def held(self, spans: Sequence[Span]) -> list[Run]:
         """Handed on."""

@@ -28,6 +28,13 @@ def levels_in(disk: Disk, folder: str) -> list[str]:
     return [name for name in disk.names(folder) if LEVEL.fullmatch(name)]
 
 
+def index_directories(disk: Disk, folder: str) -> list[str]:
+    """Return the directories of a stored queue that hold an index: its priority levels, its own, or both."""
+    levels = [f"{folder}/{name}" for name in levels_in(disk, folder)]
+    has_files = len(disk.names(folder)) > len(levels)
+    return [*levels, folder] if has_files or not levels else levels
+
+
 def max_priority_of(names: Iterable[str]) -> int:
     """Return the `maxPriority` of a queue whose directory has these entries."""
     return max((int(name[1:]) for name in names if LEVEL.fullmatch(name)), default=0)

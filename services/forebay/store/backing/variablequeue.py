@@ -1,6 +1,7 @@
 """A queue that is in memory as far as there is room, and on disk beyond that."""
 
 import logging
+from array import array
 from collections.abc import Iterator, Sequence
 from math import inf
 
@@ -13,6 +14,7 @@ from forebay.store.backing.indexpager import IndexPager, count_delivery, deliver
 from forebay.store.backing.insides import check_insides, insides_of
 from forebay.store.backing.intake import Intake
 from forebay.store.backing.loader import Loader
+from forebay.store.backing.optional import QueueDamage
 from forebay.store.backing.paging import Paging
 from forebay.store.backing.pending import Pending
 from forebay.store.backing.protocol import Batch, Bodies, Browsed, Insides
@@ -58,6 +60,8 @@ class VariableQueue:
         self._expiring = Expiring(self._stages, self._pager, self._warming)
         self.lost = 0
         """Messages whose content turned out to be damaged since the start."""
+        self._lost_entries = 0
+        """Those of them that the index has counted too."""
 
     @classmethod
     async def open(
@@ -162,6 +166,19 @@ class VariableQueue:
                 self._stages.place(run.with_deliveries(deliveries_of(run)))
                 self._stages.move_up()
         self._done()
+
+    def set_deliveries(self, span: Span, times: int, *, on_disk_only: bool) -> None:
+        """See `optional.set_deliveries`."""
+        for run in self._pending.take(span):
+            if run.filed:
+                self._index.deliver(run.seqs, times)
+            self._pending.add(run if on_disk_only else run.with_deliveries(array("H", (times,)) * len(run)))
+
+    @property
+    def damage(self) -> QueueDamage:
+        """See `optional.damage_of`."""
+        messages = self.lost - self._lost_entries + self._index.stats.damaged
+        return QueueDamage(messages, self._index.report.damaged + self._index.incomplete)
 
     def held(self, spans: Sequence[Span]) -> list[Run]:
         """See `BackingQueue`."""
@@ -331,6 +348,8 @@ class VariableQueue:
         """Messages whose contents cannot be read are set aside."""
         log.error("%d messages from %d on are damaged and set aside", len(run), run.first)
         self.lost += len(run)
+        if run.filed:
+            self._lost_entries += len(run) - sum(map(len, self._index.holding(run.seqs)))
         self._finish([run])
 
     # Order

@@ -85,11 +85,12 @@ def delivered(uid: str, runs: Iterable[Run]) -> Iterator[pb.QueueChange]:
         first = run.first
         for times, group in groupby(handed_out(run)):
             count = sum(1 for _ in group)
-            yield _delivered(uid, Span(run.level, first, count), times)
+            yield delivery_count(uid, Span(run.level, first, count), times)
             first += count
 
 
-def _delivered(uid: str, span: Span, times: int) -> pb.QueueChange:
+def delivery_count(uid: str, span: Span, times: int) -> pb.QueueChange:
+    """Set the delivery count of messages."""
     change = pb.MirrorDelivered(first=span.first, count=span.count, deliveries=times)
     return pb.QueueChange(uid=uid, level=span.level, delivered=change)
 

@@ -75,6 +75,11 @@ class MirrorQueue(QueueProxy):
             self._told.extend(changes.delivered(self.uid, runs))
         return runs
 
+    def set_deliveries(self, span: Span, times: int, *, on_disk_only: bool) -> None:
+        """See `optional.set_deliveries`."""
+        super().set_deliveries(span, times, on_disk_only=on_disk_only)
+        self._told.append(changes.delivery_count(self.uid, span, times))
+
     def ack(self, spans: Sequence[Span]) -> None:
         """See `BackingQueue`."""
         held = self._under.held(spans)

@@ -24,6 +24,8 @@ class Admission:
     """Why they are refused."""
     broken: bool = False
     """The queue is not at work: another try may go well."""
+    overdue: Set[int] = frozenset()
+    """Those of `kept` that have expired on arrival. They are stored so that their dead letters cannot be lost."""
 
 
 def admit(
@@ -40,7 +42,11 @@ def admit(
         admission.kept = [position for position in positions if position not in known]
     hurried = at_once(spec.ttl_ms, intake.ttls, admission.kept)
     if hurried:
-        _expire(admission, hurried[max(0, takers - standing.ready) :])
+        late = hurried[max(0, takers - standing.ready) :]
+        if spec.dead_letter_address:
+            admission.overdue = set(late)
+        else:
+            _expire(admission, late)
     if spec.overflow != "drop-head" and limits.limited(spec):
         _refuse(admission, spec, intake, standing)
     return admission

@@ -4,6 +4,7 @@ from itertools import count
 from typing import TYPE_CHECKING
 
 from forebay.runtime.errors import FailedPreconditionError, ServiceError
+from forebay.runtime.responsesize import receive_limit
 from forebay.store.backing.run import Run
 from forebay.store.queueing.outstanding import Outstanding
 
@@ -31,6 +32,7 @@ class Consumer:
         exclusive: bool = False,
         no_ack: bool = False,
         priority: int = 0,
+        max_response_bytes: int = 0,
     ) -> None:
         """`peer` is who it is, for people; the rest as in ConsumeStart."""
         self.name = name
@@ -40,6 +42,9 @@ class Consumer:
         self.exclusive = exclusive
         self.no_ack = no_ack
         self.priority = priority
+        self.receive_limit = receive_limit(max_response_bytes)
+        self.oldest_since = 0.0
+        """Monotonic time at which its oldest unsettled delivery became the oldest."""
         self.wake: Callable[[], None] = lambda: None
         """Called when there is something new for it."""
         self.active = False
@@ -52,6 +57,8 @@ class Consumer:
         """Settlements that are not safe yet."""
         self.settled: list[range] = []
         """Settlements that are safe and that it was not told of."""
+        self.deferred: list[range] = []
+        """Rejections whose dead letters have to wait, not yet reported to it."""
         self.left = False
         self.failure: ServiceError | None = None
 
@@ -80,7 +87,7 @@ class Consumer:
         self.wake()
 
     def fail(self, error: ServiceError) -> None:
-        """It ends: its queue is gone."""
+        """It ends: its queue is gone, or has dismissed it."""
         self.left = True
         self.failure = error
         self.wake()

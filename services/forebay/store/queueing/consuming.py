@@ -4,8 +4,9 @@ from collections.abc import Callable, Sequence
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, ServiceError, UnavailableError
+from forebay.runtime.responsesize import BATCH_BYTES
 from forebay.store.errors import UnknownDeliveryError
-from forebay.store.queueing.consumers import Consumer
+from forebay.store.queueing.consumers import MOST_OUTSTANDING, Consumer
 from forebay.store.queueing.livequeue import LiveQueue
 from forebay.store.queueing.queueprocess import QueueProcess
 from forebay.store.queueing.responses import deliveries
@@ -27,6 +28,7 @@ class Consuming:
             exclusive=start.exclusive,
             no_ack=start.no_ack,
             priority=start.priority,
+            max_response_bytes=start.max_response_bytes,
         )
         self._told: bool | None = None
         """What it was told last of whether it is active."""
@@ -82,12 +84,17 @@ class Consuming:
         if not consumer.turn and not consumer.left:
             self._want()
         delivered = self._deliver() if consumer.turn else b""
+        if len(delivered) > BATCH_BYTES // 2:
+            return delivered  # Settlements could push it over the receive limit; they follow in the next response.
         return delivered + self._news().SerializeToString() or None
 
     def _news(self) -> pb.ConsumeResponse:
         """What there is beside deliveries."""
         consumer, news = self._consumer, pb.ConsumeResponse()
-        settled, consumer.settled = consumer.settled, []
+        deferred, consumer.deferred = consumer.deferred, []
+        for numbers in deferred:
+            news.deferred.add(first=numbers.start, count=len(numbers))
+        settled, consumer.settled = consumer.settled[:MOST_OUTSTANDING], consumer.settled[MOST_OUTSTANDING:]
         for numbers in settled:
             news.settled.add(first=numbers.start, count=len(numbers))
         if self._told is not consumer.active and not consumer.left:
@@ -113,12 +120,12 @@ class Consuming:
         except UnavailableError:
             return b""
 
-    def leave(self) -> None:
+    def leave(self, last_seen: int | None = None) -> None:
         """No more deliveries: what is outstanding goes back to the queue. What was settled is still reported."""
         if not self._consumer.left:
             try:
                 with self._queue.at(self._consumer) as live:
-                    live.delivering.leave(self._consumer)
+                    live.delivering.leave(self._consumer, last_seen)
                     live.use()
             except UnavailableError:
                 self._consumer.left = True
@@ -127,7 +134,9 @@ class Consuming:
     def idle(self) -> bool:
         """It has left, and all that was settled is durable and was taken."""
         consumer = self._consumer
-        return consumer.left and (consumer.failure is not None or not (consumer.unsettled or consumer.settled))
+        return consumer.left and (
+            consumer.failure is not None or not (consumer.unsettled or consumer.settled or consumer.deferred)
+        )
 
     def close(self) -> None:
         """The stream is gone; leaves if it has not."""

@@ -27,6 +27,10 @@ class Counters:
     duplicates: int = 0
     dead_lettered: int = 0
     purged: int = 0
+    dead_letters_dropped: int = 0
+    timed_out: int = 0
+    lost: int = 0
+    index_damage: int = 0
 
     def shown(self) -> pb.QueueCounters:
         """For the API."""

@@ -1,55 +1,89 @@
 """Which messages of a named publisher a queue has had already."""
 
-from collections.abc import Sequence, Set
+from collections.abc import Callable, Mapping, Sequence, Set
 
-NAMES = 10_000
-"""Publishers a queue remembers; beyond it the one that was not heard of for longest is forgotten."""
-REFUSED = 10_000
-"""Messages it refused that it remembers; beyond it the oldest counts as one that it has had."""
+from forebay.msgstore.queuemarks import NAMES, PINNED
+from forebay.msgstore.queuerecord import ranges
+from forebay.store.queueing.gaps import Gaps
 
 
 class Numbers:
-    """The highest number taken from each publisher, which of them are not noted on disk yet, and what was refused.
+    """The highest number taken from each publisher, and the gaps below it.
 
-    A refused message may come again under its number. The disk does not know of it: once a later one was taken, the
-    refused one is passed over after a restart.
+    Skipped numbers become a gap unless they are known to have gone to other queues, that is, unless they passed in the
+    current stream while this queue was running and refused nothing. mark: writes a mark to the queue's index.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, mark: Callable[[bytes, int], None]) -> None:
         self._highest: dict[bytes, int] = {}
         self._news: dict[bytes, int] = {}
-        self._refused: dict[tuple[bytes, int], None] = {}
+        self._gaps = Gaps(mark)
+        self._refused: dict[bytes, int] = {}
+        """Highest refused number, or -1, of each publisher that was seen since `interrupt` or the start."""
 
-    def restore(self, name: bytes, number: int) -> None:
-        """The disk says so."""
-        self._highest[name] = max(number, self._highest.get(name, -1))
+    def restore(self, marks: Mapping[bytes, int], unmarked: Sequence[tuple[bytes, int]]) -> None:
+        """Load the marks, and the publisher and number of each message that was stored after them."""
+        for name, number in (*marks.items(), *unmarked):
+            if not name.startswith(PINNED):
+                self._highest[name] = max(number, self._highest.pop(name, -1))
+        self._gaps.restore(marks, self._highest)
+        for name, number in unmarked:
+            self._gaps.fill(name, range(number, number + 1))
+            self._news[name] = self._highest[name]
 
     def known(self, name: bytes, first: int, positions: Sequence[int]) -> Set[int]:
         """Those of a batch that were taken before. first: number of the message at position 0."""
         highest = self._highest.get(name, -1)
         if highest < first:
             return frozenset()
-        refused = self._refused
-        return {at for at in positions if first + at <= highest and (name, first + at) not in refused}
+        return {at for at in positions if first + at <= highest and not self._gaps.contains(name, first + at)}
 
-    def refuse(self, name: bytes, numbers: Sequence[int]) -> None:
-        """These were not taken."""
-        self._refused.update(dict.fromkeys((name, number) for number in numbers))
-        while len(self._refused) > REFUSED:
+    def interrupt(self) -> None:
+        """Note that the queue may have missed messages that it would take now."""
+        self._refused.clear()
+
+    def refuse(self, name: bytes, number: int) -> None:
+        """Note the highest refused number of a batch; call it before `take`."""
+        if number > self._highest.get(name, -1):
+            self._note_refused(name, number)
+
+    def take(self, name: bytes, first: int, positions: Sequence[int], stream_first: int) -> None:
+        """Note messages of a batch, in order, before they are written to the index.
+
+        first: number of the message at position 0. stream_first: number that the publisher's stream began with.
+        """
+        if not positions:
+            return
+        highest = self._highest.pop(name, -1)
+        doubtful = max(self._refused.get(name, highest + 1), stream_first - 1)
+        if doubtful > highest or first + positions[0] <= highest:
+            self._update_gaps(name, [first + at for at in positions], highest, doubtful)
+        if first + positions[-1] > highest:
+            highest = first + positions[-1]
+            self._note_refused(name, -1)
+        # The index must forget publishers in the same order, or it would keep a highest number without its gaps.
+        self._news.pop(name, None)
+        self._highest[name] = self._news[name] = highest
+        if len(self._highest) > NAMES:
+            oldest = next(iter(self._highest))
+            del self._highest[oldest]
+            self._refused.pop(oldest, None)
+            self._gaps.forget(oldest)
+
+    def _update_gaps(self, name: bytes, numbers: Sequence[int], highest: int, doubtful: int) -> None:
+        for run in ranges(numbers):
+            if run.start <= highest:
+                self._gaps.fill(name, run)
+            elif highest < min(doubtful, run.start - 1):
+                self._gaps.add(name, range(highest + 1, run.start))
+            highest = max(highest, run.stop - 1)
+
+    def _note_refused(self, name: bytes, number: int) -> None:
+        self._refused[name] = max(number, self._refused.pop(name, -1))
+        if len(self._refused) > NAMES:
             del self._refused[next(iter(self._refused))]
 
-    def take(self, name: bytes, first: int, positions: Sequence[int]) -> None:
-        """These of a batch, in order, were taken. first: number of the message at position 0."""
-        if self._refused:
-            for position in positions:
-                self._refused.pop((name, first + position), None)
-        highest = max(first + positions[-1] if positions else -1, self._highest.pop(name, -1))
-        if highest >= 0:
-            self._highest[name] = self._news[name] = highest
-        if len(self._highest) > NAMES:
-            del self._highest[next(iter(self._highest))]
-
     def news(self) -> dict[bytes, int]:
-        """What has to be noted on disk; once."""
+        """Return the marks to write after the messages, once."""
         news, self._news = self._news, {}
-        return news
+        return self._gaps.take_removals() | news

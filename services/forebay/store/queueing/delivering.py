@@ -1,27 +1,45 @@
 """Messages on their way from a queue to its consumers, and what those say of them."""
 
-from collections.abc import Callable, Sequence
-from itertools import groupby
-from typing import NamedTuple
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from math import inf
+
+import structlog
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError
-from forebay.store.backing.run import Run, Span, total
+from forebay.runtime.errors import ServiceError, UnavailableError
+from forebay.runtime.responsesize import exceeds_receive_limit
+from forebay.store.backing.run import Run, spans_of, total
 from forebay.store.queueing import deadletters
 from forebay.store.queueing.capacity import Capacity
 from forebay.store.queueing.consumers import TURN_OCTETS, Consumer, Consumers
 from forebay.store.queueing.letterbox import Letterbox
 from forebay.store.queueing.queuecore import QueueCore
+from forebay.store.queueing.redelivery import Redelivery
+from forebay.store.queueing.responses import ENVELOPE_BYTES
+
+log = structlog.stdlib.get_logger(__name__)
 
 
-class SettledRun(NamedTuple):
+@dataclass(slots=True)
+class SettledRun:
     """A settlement that waits for the disk."""
 
     consumer: Consumer
     numbers: range
+    deferred: bool = False
+
+    def defer(self) -> None:
+        """See `Rejection`. The consumer's stream may now end without waiting for it."""
+        if not self.deferred:
+            self.deferred = True
+            self.consumer.unsettled -= 1
+            self.consumer.deferred.append(self.numbers)
+            self.consumer.wake()
 
     def kept(self) -> None:
         """See `Waiter`."""
+        self.consumer.unsettled += self.deferred
         self.consumer.note_settled(self.numbers)
 
     def failed(self, reason: str) -> None:
@@ -34,7 +52,7 @@ class Delivering:
     def __init__(self, core: QueueCore, letterbox: Letterbox, returned: Callable[[], None]) -> None:
         self._core = core
         self._letterbox = letterbox
-        self._returned = returned
+        self.redelivery = Redelivery(core, letterbox, returned)
         self.consumers = Consumers(single=core.spec.single_active_consumer)
         self.capacity = Capacity(core.clock)
 
@@ -53,7 +71,11 @@ class Delivering:
             if not runs:
                 break
             core.touch_soon()
-            if fresh := self.within_limit(runs):
+            fresh = self.redelivery.within_limit(runs)
+            if fresh and consumer.no_ack and not _receivable(fresh[0], consumer):
+                core.backing.requeue(spans_of(fresh))
+                self._dismiss(consumer, exceeds_receive_limit(fresh[0].octets + ENVELOPE_BYTES, consumer.receive_limit))
+            elif fresh:
                 self._hand(consumer, fresh)
         if core.backing.cooling or core.backing.cold:
             core.stir()
@@ -61,6 +83,12 @@ class Delivering:
 
     def _hand(self, consumer: Consumer, runs: Sequence[Run]) -> None:
         counters = self._core.counters
+        if consumer.outstanding.count:
+            self.redelivery.prefetched(runs)
+        else:
+            consumer.oldest_since = self._core.clock.monotonic()
+            if self._core.spec.delivery_limit:
+                self.redelivery.prefetched([runs[0].part(1, len(runs[0])), *runs[1:]])
         for run in runs:
             consumer.hand(run)
             counters.delivered += len(run)
@@ -77,22 +105,8 @@ class Delivering:
             runs = core.backing.expire(now)
             core.counters.expired += total(runs)
             self._letterbox.lose(runs, deadletters.EXPIRED)
-            if 0 < core.backing.next_expiry() <= now:
+            if 0 < core.backing.next_expiry() <= now and not self._letterbox.busy:
                 core.stir()
-
-    def within_limit(self, runs: Sequence[Run]) -> list[Run]:
-        """Those that were not delivered too often before; the others leave."""
-        limit = self._core.spec.delivery_limit
-        if not limit:
-            return list(runs)
-        fine, spent = parted(runs, limit)
-        self._spent(spent)
-        return fine
-
-    def _spent(self, runs: Sequence[Run]) -> None:
-        if runs:
-            self._core.counters.delivery_limited += total(runs)
-            self._letterbox.lose(runs, deadletters.DELIVERY_LIMIT)
 
     # In
     def settle(self, consumer: Consumer, numbers: range, disposition: int) -> None:
@@ -102,6 +116,8 @@ class Delivering:
         """
         core = self._core
         spans = consumer.outstanding.take(numbers.start, len(numbers))
+        if numbers.start < consumer.outstanding.oldest:
+            consumer.oldest_since = core.clock.monotonic()
         consumer.unsettled += 1
         waiter = SettledRun(consumer, numbers)
         if disposition == pb.DISPOSITION_REJECT:
@@ -109,58 +125,78 @@ class Delivering:
             self._letterbox.lose(core.backing.held(spans), deadletters.REJECTED, waiter)
         else:
             if disposition == pb.DISPOSITION_REQUEUE:
-                self.give_back(spans)
+                self.redelivery.failed(spans)
             else:
                 core.counters.acked += len(numbers)
                 core.ack(spans)
             core.wait_patiently(waiter)
-
-    def give_back(self, spans: Sequence[Span]) -> None:
-        """Messages were delivered for nothing: back to their places, but for those that were delivered too often."""
-        core = self._core
-        limit = core.spec.delivery_limit
-        if limit:
-            fine, spent = parted(core.backing.held(spans), limit - 1)
-            self._spent(spent)
-            spans = [run.span for run in fine]
-        core.counters.requeued += sum(span.count for span in spans)
-        core.backing.requeue(spans)
-        core.touch_soon()
-        self._returned()
 
     def sent(self, consumer: Consumer, numbers: range) -> None:
         """Deliveries that need no settlement have gone out."""
         self._core.counters.acked += len(numbers)
         self._core.ack(consumer.outstanding.take(numbers.start, len(numbers)))
 
-    def leave(self, consumer: Consumer) -> None:
-        """A consumer takes no more: what it holds goes back."""
+    def leave(self, consumer: Consumer, last_seen: int | None = None) -> None:
+        """Remove a consumer and take back what it holds. last_seen: as in ConsumeRequest; None if unknown."""
         if not consumer.left:
-            consumer.left = True
-            consumer.turn = []
-            self.consumers.remove(consumer)
-            if spans := consumer.outstanding.take_all():
-                self.give_back(spans)
+            self._remove(consumer, last_seen)
             self.serve()
-            self._core.stir()
 
     def dismiss_all(self, error: ServiceError) -> None:
-        """End every consumer with an error and requeue what they hold."""
+        """End every consumer with an error. That is no failure of the messages that they hold."""
         for consumer in self.consumers.all():
-            consumer.turn = []
-            self.consumers.remove(consumer)
-            self._core.backing.requeue(consumer.outstanding.take_all())
-            consumer.fail(error)
+            self.redelivery.uncertain(consumer.outstanding.take_all())
+            self._dismiss(consumer, error)
+
+    def _dismiss(self, consumer: Consumer, error: ServiceError) -> None:
+        self._remove(consumer, None)
+        consumer.fail(error)
+
+    def _remove(self, consumer: Consumer, last_seen: int | None) -> None:
+        outstanding, redelivery = consumer.outstanding, self.redelivery
+        self.consumers.remove(consumer)
+        if consumer.turn:
+            redelivery.unseen(outstanding.take_from(consumer.turn_first))
+        consumer.left, consumer.turn = True, []
+        if last_seen is not None:
+            redelivery.unseen(outstanding.take_from(last_seen + 1))
+            redelivery.failed(outstanding.take_all())
+        elif outstanding.count:
+            # Applications take deliveries in order, so only the oldest can be blamed.
+            redelivery.uncertain(outstanding.take_from(outstanding.oldest + 1))
+            (oldest,) = self._core.backing.held(outstanding.take_all())
+            (redelivery.failed if _receivable(oldest, consumer) else redelivery.uncertain)([oldest.span])
+        self._core.stir()
+
+    # Timers
+    def run_timers(self) -> None:
+        """Dismiss the consumers that exceeded the acknowledgement timeout, and end redelivery delays."""
+        core = self._core
+        late = [consumer for consumer, seconds in self._timeouts() if seconds <= 0]
+        for consumer in late:
+            core.counters.timed_out += 1
+            log.warning("acknowledgement timed out", queue=core.spec.name, consumer=consumer.name, peer=consumer.peer)
+            problem = (
+                f"delivery {consumer.outstanding.oldest} was not settled within {core.spec.ack_timeout_ms / 1000:g} s: "
+                f"settle sooner, or raise spec.ackTimeout of queue {core.spec.name}"
+            )
+            self._dismiss(consumer, UnavailableError(problem, reason="ACK_TIMEOUT"))
+        if self.redelivery.release(core.clock.monotonic() if core.spec.redelivery_delay_ms else inf) or late:
+            self.serve()
+
+    def due_in(self) -> float | None:
+        """Return the seconds until `run_timers` should be called, or None if it need not."""
+        times = (self.redelivery.due_in(), *(seconds for _, seconds in self._timeouts()))
+        return min((seconds for seconds in times if seconds is not None), default=None)
+
+    def _timeouts(self) -> Iterator[tuple[Consumer, float]]:
+        """Yield the time left to each consumer. An idle one has all of it, so a delivery need not set a timer."""
+        if timeout := self._core.spec.ack_timeout_ms / 1000:
+            now = self._core.clock.monotonic()
+            for consumer in self.consumers.all():
+                yield consumer, consumer.oldest_since + timeout - now if consumer.outstanding.count else timeout
 
 
-def parted(runs: Sequence[Run], most: int) -> tuple[list[Run], list[Run]]:
-    """Messages that were delivered less than so often before now, and the others."""
-    fine: list[Run] = []
-    spent: list[Run] = []
-    for run in runs:
-        at = 0
-        for over, group in groupby(times >= most for times in run.deliveries or bytes(len(run))):
-            count = sum(1 for _ in group)
-            (spent if over else fine).append(run.part(at, at + count))
-            at += count
-    return fine, spent
+def _receivable(run: Run, consumer: Consumer) -> bool:
+    """Return whether the first message fits the consumer's receive limit. A large message is always sent alone."""
+    return run.sizes[0] + ENVELOPE_BYTES <= consumer.receive_limit

@@ -1,24 +1,21 @@
 """Leads batches of messages to the queues that their addresses reach, each content kept once."""
 
 import os
-from collections.abc import Callable, Mapping, Sequence, Set
+from collections.abc import Callable, Mapping, Sequence
 from itertools import repeat
 from struct import Struct
-
-import structlog
 
 from forebay.msgstore import Put
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing import deadletters
 from forebay.store.queueing.admission import Admission
 from forebay.store.queueing.intake import Intake
+from forebay.store.queueing.letterbox import Accepted, Forwarded
 from forebay.store.queueing.messages import Messages
 from forebay.store.queueing.queueprocess import QueueProcess
 from forebay.store.queueing.rounds import Rounds
 from forebay.store.queueing.routing import Routes
-from forebay.store.queueing.ticket import UNROUTED, Ticket
-
-log = structlog.stdlib.get_logger(__name__)
+from forebay.store.queueing.ticket import TOO_LARGE, UNROUTED, Ticket
 
 _ID = Struct(">8sQ")
 """Octets of this start, and a number of this start's."""
@@ -32,38 +29,48 @@ class Exchange:
     def __init__(self, rounds: Rounds) -> None:
         self.routes = Routes()
         self.queues: Mapping[str, QueueProcess] = {}
+        self.reconfiguring = True
+        """Routes and queues are incomplete, so dead letters wait: they could miss one of their targets."""
         self._rounds = rounds
         self._start = os.urandom(8)
         self._ids = 0
 
-    def publish(self, intake: Intake, ticket: Ticket, name: bytes) -> None:
+    def publish(self, intake: Intake, ticket: Ticket, name: bytes, stream_first: int) -> None:
         """Take a batch in; the ticket gets the outcomes. name: publisher, whose numbers count from the ticket's."""
         intake.ids = self._new_ids(len(intake))
         shares = self._shares(intake)
+        if oversized := intake.oversized:
+            shares = [(queue, [at for at in positions if at not in oversized]) for queue, positions in shares]
+            for at, reason in oversized.items():
+                ticket.note([at], TOO_LARGE, reason)
         admitted = [(queue, queue.admit(intake, positions, name, ticket.first)) for queue, positions in shares]
-        self._enter(intake, ticket, admitted, widths(shares, len(intake)))
         if name:
             for queue, admission in admitted:
-                queue.number(name, ticket.first, admission)
-        ticket.close()
-
-    def forward(self, letters: Sequence[pb.Message], taken_ms: int, done: Callable[[Set[int]], None]) -> None:
-        """Publish dead letters of one address; `done` gets the positions of those that a crash may have lost."""
-        intake = Intake(Messages.of(letters), taken_ms, letters=True)
-        intake.ids = self._new_ids(len(letters))
-        ticket = Ticket(0, len(letters), 0, lambda ticket: self._forwarded(ticket, letters, done))
-        allowed = ((queue, _without_cycles(queue, intake)) for queue in self._reached(letters[0].address))
-        shares = [(queue, positions) for queue, positions in allowed if positions]
-        admitted = [(queue, queue.admit(intake, positions, b"", 0)) for queue, positions in shares]
+                queue.number(name, ticket.first, stream_first, admission, oversized)
         self._enter(intake, ticket, admitted, widths(shares, len(intake)))
         ticket.close()
 
-    def _forwarded(self, ticket: Ticket, letters: Sequence[pb.Message], done: Callable[[Set[int]], None]) -> None:
-        dropped = sum(run.count for run in ticket.outcomes() if run.outcome == UNROUTED)
-        if dropped:
-            reason = "no queue is bound there, or they would go round for ever"
-            log.warning("dead letters are dropped", address=letters[0].address, count=dropped, reason=reason)
-        done(ticket.broken)
+    def forward(self, letters: Sequence[pb.Message], taken_ms: int, done: Callable[[Forwarded], None]) -> Accepted:
+        """Publish the leading dead letters that all queues at their address accept; see `letterbox.Forward`."""
+        if self.reconfiguring:
+            return Accepted(0, "")
+        address = letters[0].address
+        targets = self._reached(address)
+        if not targets:
+            return Accepted(0, f"no queue is bound to the dead-letter address {address}: create or reattach one")
+        intake = Intake(Messages.of(letters), taken_ms, letters=True)
+        allowed = ((queue, _without_cycles(queue, intake)) for queue in targets)
+        shares = [(queue, positions) for queue, positions in allowed if positions]
+        admitted = [(queue, queue.admit(intake, positions, b"", 0)) for queue, positions in shares]
+        if refusal := _first_refusal(admitted):
+            if refusal.letters:
+                self.forward(letters[: refusal.letters], taken_ms, done)
+            return refusal
+        intake.ids = self._new_ids(len(letters))
+        ticket = Ticket(0, len(letters), 0, lambda ticket: done(_forwarded(ticket)))
+        self._enter(intake, ticket, admitted, widths(shares, len(intake)))
+        ticket.close()
+        return Accepted(len(letters), "")
 
     def _shares(self, intake: Intake) -> list[tuple[QueueProcess, Sequence[int]]]:
         """For each queue that gets some of a batch the positions of its messages, in order."""
@@ -95,6 +102,7 @@ class Exchange:
                 ttl_ms=spec.ttl_ms,
                 durable=spec.durable,
                 priorities=spec.max_priority > 0,
+                overdue=admission.overdue,
             )
             queue.enter(arrivals, admission, intake, ticket)
 
@@ -138,3 +146,18 @@ def _without_cycles(queue: QueueProcess, intake: Intake) -> Sequence[int]:
     name = queue.spec.name
     letters = enumerate(intake.messages.read)
     return [position for position, letter in letters if not deadletters.cycles(letter.deaths, name)]
+
+
+def _first_refusal(admitted: Admitted) -> Accepted | None:
+    """Find the first dead letter that has to wait. No target gets it, or each retry would give them another copy."""
+    if len(admitted) == 1:
+        queue, admission = admitted[0]
+        if queue.spec.overflow == "reject-publish-dead-letter" and not admission.broken:
+            return None  # It forwards what it refuses.
+    return min((Accepted(each.refused[0], each.reason) for _, each in admitted if each.refused), default=None)
+
+
+def _forwarded(ticket: Ticket) -> Forwarded:
+    runs = list(ticket.outcomes())
+    cycled = sum(run.count for run in runs if run.outcome == UNROUTED)
+    return Forwarded(ticket.count, ticket.broken, cycled, next((run.reason for run in runs if run.reason), ""))

@@ -2,7 +2,7 @@
 
 import asyncio
 import builtins
-from collections.abc import Callable, Sequence, Set
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import structlog
@@ -20,6 +20,7 @@ from forebay.runtime.errors import (
     Resource,
     UnavailableError,
 )
+from forebay.runtime.responsesize import receive_limit
 from forebay.runtime.tasks import Supervisor
 from forebay.store.alarms import PressureAlarms
 from forebay.store.mirroring.followers import Followers
@@ -28,6 +29,7 @@ from forebay.store.queueing.consuming import Consuming
 from forebay.store.queueing.exchange import Exchange
 from forebay.store.queueing.figures import Figures
 from forebay.store.queueing.intake import Intake
+from forebay.store.queueing.letterbox import Accepted, Forwarded
 from forebay.store.queueing.messages import Messages
 from forebay.store.queueing.pressure import Alarms, Unwatched
 from forebay.store.queueing.publishing import Publishing
@@ -107,8 +109,7 @@ class QueueHub:
             tasks.spawn("syncs", hub._rounds.run_syncs),
             tasks.spawn("watch over memory and disk", hub._watch),
         ]
-        await asyncio.gather(*(process.ready.wait() for process in hub._queues.values()))
-        hub._bind()
+        await hub._bind_when_ready()
         return hub
 
     async def _recount(self) -> None:
@@ -121,9 +122,12 @@ class QueueHub:
             log.error("not all queues could be read: no space is given back before the next start of the service")
             return
         try:
-            await self._storage.recount(opened, [uid for uid in self.stored() if uid not in self._queues])
+            missing = await self._storage.recount(opened, [uid for uid in self.stored() if uid not in self._queues])
         except (MessageStoreError, OSError) as error:
             log.error("a queue cannot be read: no disk space is reclaimed until the next start", problem=str(error))
+        else:
+            for process, count in zip(processes, missing, strict=True):
+                process.missing = count
 
     # Publishing
     @property
@@ -138,14 +142,13 @@ class QueueHub:
         return session
 
     def _intake(self, messages: Messages, publisher: str, first: int) -> Intake:
-        sizes, limit = [len(content) for content in messages.contents], self._spec.messages.max_size
-        if max(sizes) > limit:
-            at = next(at for at, size in enumerate(sizes) if size > limit)
-            raise _too_large(at, sizes[at], limit)
         try:
             intake = Intake(messages, self._now_ms, publisher=publisher, first=first)
         except DecodeError:
             raise _unsound() from None
+        if intake.largest > (limit := self._spec.messages.max_size):
+            sizes = enumerate(map(len, messages.contents))
+            intake.oversized = {at: _too_large(size, limit) for at, size in sizes if size > limit}
         self._unseen += intake.octets
         if self._unseen >= LOOK_OCTETS:
             self._look()
@@ -155,8 +158,8 @@ class QueueHub:
     def _now_ms(self) -> int:
         return int(self._clock.wall() * 1000)
 
-    def _forward(self, letters: Sequence[pb.Message], done: Callable[[Set[int]], None]) -> None:
-        self._exchange.forward(letters, self._now_ms, done)
+    def _forward(self, letters: Sequence[pb.Message], done: Callable[[Forwarded], None]) -> Accepted:
+        return self._exchange.forward(letters, self._now_ms, done)
 
     # Consuming
     def attach(self, start: pb.ConsumeStart, peer: str) -> Consuming:
@@ -168,9 +171,9 @@ class QueueHub:
         return Consuming(self._named(start.queue), start, peer)
 
     # Calls
-    async def get(self, queue: str, count: int) -> pb.GetResponse:
+    async def get(self, queue: str, count: int, max_response_bytes: int = 0) -> pb.GetResponse:
         """Take messages. Raises `NotFoundError` or `UnavailableError`, as the others."""
-        return await self._named(queue).get(count)
+        return await self._named(queue).get(count, receive_limit(max_response_bytes))
 
     async def browse(self, queue: str, position: int, count: int) -> pb.BrowseResponse:
         """Look at messages from a position on; 0: from the head."""
@@ -211,9 +214,7 @@ class QueueHub:
         return process
 
     # Configuration
-    async def apply(
-        self, spec: StoreSpec, queues: Sequence[QueueSpec], spared: Set[str] = frozenset()
-    ) -> dict[str, FieldViolation]:
+    async def apply(self, spec: StoreSpec, queues: Sequence[QueueSpec]) -> dict[str, FieldViolation]:
         """Apply the settings and the list of queues; return the violations by uid.
 
         A queue that is not listed is detached: it is closed and its durable messages stay on disk. Listing its uid
@@ -222,7 +223,8 @@ class QueueHub:
         async with self._lifecycle:
             self._set(spec)
             wanted = {queue.uid: queue for queue in queues}
-            removed = [self._queues.pop(uid) for uid in list(self._queues) if uid not in wanted]
+            removed = [self._queues.pop(uid) for uid in list(self._queues) if self._must_close(uid, wanted.get(uid))]
+            self._exchange.reconfiguring = True
             self._bind()
             await asyncio.gather(*(process.detach() for process in removed))
             violations: dict[str, FieldViolation] = {}
@@ -232,9 +234,13 @@ class QueueHub:
                 else:
                     self._detached.pop(uid, None)
                     self._start(queue)
-            await asyncio.gather(*(process.ready.wait() for process in self._queues.values()))
-            self._bind()
+            await self._bind_when_ready()
             return violations
+
+    def _must_close(self, uid: str, wanted: QueueSpec | None) -> bool:
+        """Return whether a queue is no longer listed, or has failed to open and gets other settings to try."""
+        process = self._queues[uid]
+        return wanted is None or (process.backing is None and wanted != process.spec)
 
     def stored(self) -> builtins.list[str]:
         """Return the uids of all queues with a directory on disk, running or detached."""
@@ -281,6 +287,14 @@ class QueueHub:
         process.go = go
         self._queues[queue.uid] = process
         process.start(self._tasks)
+
+    async def _bind_when_ready(self) -> None:
+        await asyncio.gather(*(process.ready.wait() for process in self._queues.values()))
+        self._bind()
+        self._exchange.reconfiguring = False
+        for process in self._queues.values():
+            if process.live and process.live.core.losing:
+                process.live.letterbox.retry_now()
 
     def _bind(self) -> None:
         self._exchange.queues = {process.spec.name: process for process in self._queues.values()}
@@ -363,10 +377,8 @@ def _unsound() -> InvalidArgumentError:
     return InvalidArgumentError(f"messages {problem}", violations=[FieldViolation("messages", problem)])
 
 
-def _too_large(at: int, size: int, limit: int) -> InvalidArgumentError:
-    field = f"messages[{at}]"
-    problem = f"has {size} octets, the store takes {limit}: split it, or raise spec.messages.maxSize of the Store"
-    return InvalidArgumentError(f"{field} {problem}", violations=[FieldViolation(field, problem)])
+def _too_large(size: int, limit: int) -> str:
+    return f"it has {size} bytes, the store takes {limit}: split it, or raise spec.messages.maxSize of the Store"
 
 
 async def open_hub(

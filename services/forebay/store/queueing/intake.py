@@ -1,7 +1,7 @@
 """A batch of messages as columns, as it is taken in: what is kept of each, and what queues need to know of it."""
 
 from array import array
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from typing import TypeVar
 
 from forebay.msgstore import embeds
@@ -30,6 +30,9 @@ class Intake:
         """
         self.taken_ms = taken_ms
         self.messages = messages
+        self.letters = letters
+        self.oversized: dict[int, str] = {}
+        """Why each message above the maximum size is refused, by position."""
         count = len(messages)
         address = messages.plain_address
         contents = messages.contents
@@ -66,11 +69,19 @@ class Intake:
         return list(map(embeds, self.sizes, queues))
 
     def arrivals(
-        self, positions: Sequence[int], embedded: Sequence[bool], *, ttl_ms: int | None, durable: bool, priorities: bool
+        self,
+        positions: Sequence[int],
+        embedded: Sequence[bool],
+        *,
+        ttl_ms: int | None,
+        durable: bool,
+        priorities: bool,
+        overdue: Set[int] = frozenset(),
     ) -> Arrivals:
         """These messages as a queue takes them.
 
         embedded: for all messages, as `embedded` says. ttl_ms: time that the queue gives them to live.
+        overdue: positions of those that enter already expired.
         """
         count = len(positions)
         return Arrivals(
@@ -78,7 +89,7 @@ class Intake:
             self._chosen(self.ids, positions),
             self.sizes if count == len(self) else array("I", [self.sizes[position] for position in positions]),
             stored=self._stored(positions, embedded),
-            expiries=self._expiries(positions, ttl_ms),
+            expiries=self._expiries(positions, ttl_ms, overdue),
             priorities=[self.messages.read[position].priority for position in positions] if priorities else None,
             persistent=self._persistent(positions, durable=durable),
         )
@@ -88,10 +99,13 @@ class Intake:
             return None
         return bytes([not embedded[position] for position in positions])
 
-    def _expiries(self, positions: Sequence[int], ttl_ms: int | None) -> "array[int] | None":
+    def _expiries(self, positions: Sequence[int], ttl_ms: int | None, overdue: Set[int]) -> "array[int] | None":
         if ttl_ms is None and self.ttls is None:
             return None
-        return array("Q", expiry.expiries(self.taken_ms, ttl_ms, self.ttls, positions))
+        times = expiry.expiries(self.taken_ms, ttl_ms, self.ttls, positions)
+        if overdue:
+            times = [self.taken_ms if at in overdue else time for at, time in zip(positions, times, strict=True)]
+        return array("Q", times)
 
     def _persistent(self, positions: Sequence[int], *, durable: bool) -> bool | bytes:
         transients = self.transients

@@ -1,12 +1,14 @@
 """A queue at work: messages in, to consumers, and out; its part in the rounds; and its chores."""
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence, Set
 from math import inf
 
 import structlog
 
 from forebay.runtime.clock import Clock
+from forebay.runtime.errors import UnavailableError
+from forebay.runtime.responsesize import exceeds_receive_limit
 from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.protocol import BackingQueue, Batch
 from forebay.store.backing.run import Run, spans_of, total
@@ -18,6 +20,7 @@ from forebay.store.queueing.delivering import Delivering
 from forebay.store.queueing.intake import Intake
 from forebay.store.queueing.letterbox import Forward, Letterbox
 from forebay.store.queueing.queuecore import QueueCore
+from forebay.store.queueing.responses import ENVELOPE_BYTES
 from forebay.store.queueing.rounds import Rounds
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.ticket import CONFIRMED, DUPLICATE, REFUSED, Share, Ticket
@@ -26,6 +29,9 @@ from forebay.store.queueing.trimming import Trimming
 from forebay.store.queueing.waiting import Call, Waiter
 
 log = structlog.stdlib.get_logger(__name__)
+
+MAX_GET_BYTES = 16 << 20
+"""Bytes of a response to Get, whatever the client accepts; a single message may be larger."""
 
 
 class LiveQueue:
@@ -48,7 +54,9 @@ class LiveQueue:
         self._stirred = asyncio.Event()
         self._failure: Exception | None = None
         self._ended = False
-        self._numbers = Numbers()
+        self._numbers = Numbers(backing.mark)
+        self._letters_arrived = self._letters_taken = False
+        """Dead letters are synced in every fsync mode, because their source is about to delete the originals."""
         self._round: list[Waiter] = []
         self._taken = (0, 0)
         """Messages and octets that the round has, of those that arrived."""
@@ -64,24 +72,22 @@ class LiveQueue:
             touched_soon=lambda: rounds.add_soon(self),
             stirred=self._stirred.set,
         )
-        self._letterbox = Letterbox(self.core, forward, self._guarded)
-        self._trimming = Trimming(self.core, self._letterbox)
-        self.delivering = Delivering(self.core, self._letterbox, self._trimming.trim)
+        self.letterbox = Letterbox(self.core, forward, self._guarded)
+        self._trimming = Trimming(self.core, self.letterbox)
+        self.delivering = Delivering(self.core, self.letterbox, self._trimming.trim)
 
     async def recover(self) -> None:
         """Learn from the disk which messages of named publishers it has."""
         backing = self.core.backing
-        for name, number in backing.marks().items():
-            self._numbers.restore(name, number)
-        for content in (content for run in await backing.unmarked() for content in run.contents or ()):
-            name, number = deadletters.origin(content)
-            if name:
-                self._numbers.restore(name, number)
+        origins = [deadletters.origin(content) for run in await backing.unmarked() for content in run.contents or ()]
+        self._numbers.restore(backing.marks(), [(name, number) for name, number in origins if name])
         self._trimming.largest = backing.octets
         self._stirred.set()
 
     def change(self, spec: QueueSpec) -> None:
         """It is to be another from now on; what came in keeps its expiry."""
+        if spec.bindings != self.core.spec.bindings:
+            self._numbers.interrupt()
         self.core.spec = spec
         self.delivering.consumers.set_single(spec.single_active_consumer)
         self._trimming.trim()
@@ -104,6 +110,7 @@ class LiveQueue:
             self.use()
         if arrivals:
             core.backing.publish(arrivals)
+            self._letters_arrived |= intake.letters
             core.arriving += len(arrivals)
             core.arriving_octets += sum(arrivals.sizes)
             self._trimming.largest = max(self._trimming.largest, intake.largest)
@@ -116,21 +123,19 @@ class LiveQueue:
             counters.published += len(admitted.expired)
             counters.expired += len(admitted.expired)
             ticket.note(admitted.expired, CONFIRMED)
-            self._pass_on(intake, admitted.expired, deadletters.EXPIRED, ticket)
         if admitted.refused:
             counters.refused += len(admitted.refused)
             ticket.note(admitted.refused, REFUSED, admitted.reason)
             if core.spec.overflow == "reject-publish-dead-letter":
-                self._pass_on(intake, admitted.refused, deadletters.MAXLEN, ticket)
+                self._pass_on(intake, admitted.refused, ticket)
 
-    def number(self, name: bytes, first: int, admitted: Admission) -> None:
-        """Note which messages of a named publisher were admitted; first: number of that at position 0."""
-        if not admitted.broken:
-            if admitted.refused:
-                self._numbers.refuse(name, [first + position for position in admitted.refused])
-            for taken in (admitted.kept, admitted.expired):
-                self._numbers.take(name, first, taken)
-            self.core.touch()
+    def number(self, name: bytes, first: int, stream_first: int, admitted: Admission, oversized: Iterable[int]) -> None:
+        """Note which messages of a named publisher were admitted, before they enter; see `Numbers.take`."""
+        if refused := [*admitted.refused[-1:], *oversized]:
+            self._numbers.refuse(name, first + max(refused))
+        taken = sorted([*admitted.kept, *admitted.expired]) if admitted.expired else admitted.kept
+        self._numbers.take(name, first, taken, stream_first)
+        self.core.touch()
 
     def _promise(self, ticket: Ticket, positions: Sequence[int], outcome: int) -> None:
         """An outcome that is true after the next round. A duplicate waits too: the first may not be safe yet."""
@@ -138,9 +143,15 @@ class LiveQueue:
         ticket.wait()
         self.core.wait(Share(ticket, positions))
 
-    def _pass_on(self, intake: Intake, positions: Sequence[int], reason: deadletters.Reason, ticket: Ticket) -> None:
+    def _pass_on(self, intake: Intake, positions: Sequence[int], ticket: Ticket) -> None:
+        """Dead-letter refused messages. Where that fails, their sender still has them."""
+
+        def done(failed: Set[int]) -> None:
+            ticket.broken.update(positions[at] for at in failed)
+            ticket.close()
+
         ticket.wait()
-        self._letterbox.lose_contents([intake.contents[position] for position in positions], reason, ticket.close)
+        self.letterbox.forward_refused([intake.contents[position] for position in positions], done)
 
     # Rounds
     def take(self) -> Batch | None:
@@ -155,6 +166,8 @@ class LiveQueue:
             self._round += core.waiting
             core.waiting = []
             self._taken = (core.arriving, core.arriving_octets)
+            self._letters_taken |= self._letters_arrived
+            self._letters_arrived = False
             batch = core.backing.take()
 
         self._guarded(work)
@@ -162,7 +175,7 @@ class LiveQueue:
 
     def write(self, batch: Batch, *, sync: bool) -> None:
         """See `Member`."""
-        self.core.backing.write(batch, sync=sync)
+        self.core.backing.write(batch, sync=sync or self._letters_taken)
 
     def settle(self, batch: Batch | None) -> None:
         """See `Member`."""
@@ -176,10 +189,12 @@ class LiveQueue:
         core.arriving -= count
         core.arriving_octets -= octets
         self._taken = (0, 0)
+        self._letters_taken = False
         told, self._round = self._round, []
         for waiter in told:
             waiter.kept()
         if became_ready:
+            self.delivering.expire()
             self._trimming.trim()
             self.delivering.serve()
             self._arm()
@@ -256,8 +271,12 @@ class LiveQueue:
             self.core.wait(call)
         await call.future
 
-    async def get(self, count: int, octets: int) -> list[Run]:
-        """Take messages from the head; they are acknowledged, which is safe after the next round."""
+    async def get(self, count: int, receive_limit: int) -> list[Run]:
+        """Take messages from the head; they are acknowledged, which is safe after the next round.
+
+        Raises `FailedPreconditionError` if the first message exceeds the client's receive limit, in bytes.
+        """
+        octets = min(receive_limit, MAX_GET_BYTES) - count * ENVELOPE_BYTES
         self.use()
         core, taken = self.core, list[Run]()
         try:
@@ -265,21 +284,32 @@ class LiveQueue:
                 self.delivering.expire()
                 if core.backing.cold:
                     await core.backing.warm()
+                    continue
+                size = head.octets if (head := core.backing.head()) else 0
+                if taken and size > octets:
+                    break
+                if size + ENVELOPE_BYTES > receive_limit:
+                    raise exceeds_receive_limit(size + ENVELOPE_BYTES, receive_limit)
                 runs = core.backing.fetch(count - total(taken), octets, counted=False)
                 octets -= sum(run.octets for run in runs)
-                taken += self.delivering.within_limit(runs)
+                taken += self.delivering.redelivery.within_limit(runs)
         except asyncio.CancelledError:
             core.backing.requeue(spans_of(taken))
             self.delivering.serve()
             raise
+        if self._ended or self._failure:
+            raise self._failure or UnavailableError(f"queue {core.spec.name} stopped: try again")
         core.counters.delivered += total(taken)
         core.counters.acked += total(taken)
         core.ack(spans_of(taken))
         return taken
 
     async def purge(self) -> int:
-        """Remove what is ready; how many messages."""
+        """Remove the messages that no consumer holds; return their number."""
         removed = await self.core.backing.purge()
+        delayed = self.delivering.redelivery.take_delayed(inf)
+        self.core.ack(delayed)
+        removed += sum(span.count for span in delayed) + self.letterbox.purge()
         self.core.counters.purged += removed
         self.core.touch()
         return removed
@@ -292,9 +322,10 @@ class LiveQueue:
             self._stirred.clear()
             if self._failure:
                 raise self._failure
+            self.delivering.run_timers()
             await self._expire_deep()
             await self._trimming.trim_deep()
-            await self._letterbox.send()
+            await self.letterbox.send()
             await self._warm()
             await self._empty_unused()
             self._arm()
@@ -303,10 +334,10 @@ class LiveQueue:
         core = self.core
         self.delivering.expire()
         now = core.now_ms
-        if 0 < core.backing.next_expiry() <= now and not self._letterbox.busy:
+        if 0 < core.backing.next_expiry() <= now and not self.letterbox.busy:
             runs = await core.backing.expire_deep(now)
             core.counters.expired += total(runs)
-            self._letterbox.lose(runs, deadletters.EXPIRED)
+            self.letterbox.lose(runs, deadletters.EXPIRED)
             self._stirred.set()
 
     async def _warm(self) -> None:
@@ -334,9 +365,10 @@ class LiveQueue:
     def _arm(self) -> None:
         """Wake up when the next thing is due."""
         core = self.core
-        if next_expiry := core.backing.next_expiry():
+        if (next_expiry := core.backing.next_expiry()) and not self.letterbox.busy:
             self._timer.set((next_expiry + 1) / 1000 - core.clock.wall())
-        if (again := self._letterbox.retry_in()) is not None:
-            self._timer.set(again)
+        for seconds in (self.letterbox.retry_in(), self.delivering.due_in()):
+            if seconds is not None:
+                self._timer.set(seconds)
         if core.spec.expires_ms is not None and len(core.backing) and not len(self.delivering.consumers):
             self._timer.set(max(0.0, -self._unused_for()))

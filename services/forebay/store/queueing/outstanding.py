@@ -54,6 +54,19 @@ class Outstanding:
         self.count -= count
         return taken
 
+    @property
+    def oldest(self) -> int:
+        """Number of the oldest delivery; `next` if there is none."""
+        return self._firsts[0] if self._firsts else self.next
+
+    def take_from(self, number: int) -> list[Span]:
+        """Remove the deliveries with that number or a higher one, and return their messages."""
+        taken: list[Span] = []
+        while self._spans and (stop := self._firsts[-1] + self._spans[-1].count) > number:
+            start = max(number, self._firsts[-1])
+            taken += self.take(start, stop - start)
+        return taken[::-1]
+
     def take_all(self) -> list[Span]:
         """The messages of all deliveries, which are no longer outstanding."""
         spans, self._spans, self._firsts, self.count = self._spans, [], [], 0

@@ -7,7 +7,7 @@ from forebay.runtime.errors import FieldViolation, InvalidArgumentError
 from forebay.store.queueing.confirmwindow import ConfirmWindow
 from forebay.store.queueing.intake import Intake
 from forebay.store.queueing.messages import Messages
-from forebay.store.queueing.ticket import CONFIRMED, DUPLICATE, REFUSED, UNROUTED, Outcomes, Ticket
+from forebay.store.queueing.ticket import CONFIRMED, DUPLICATE, REFUSED, TOO_LARGE, UNROUTED, Outcomes, Ticket
 
 HIGHEST = (1 << 64) - 1
 """Number of a message."""
@@ -17,10 +17,11 @@ _OUTCOMES = {
     DUPLICATE: pb.OUTCOME_DUPLICATE,
     CONFIRMED: pb.OUTCOME_CONFIRMED,
     REFUSED: pb.OUTCOME_REFUSED,
+    TOO_LARGE: pb.OUTCOME_REFUSED,
 }
 
-Publish = Callable[[Intake, Ticket, bytes], None]
-"""Leads a batch to its queues, under the name of its publisher."""
+Publish = Callable[[Intake, Ticket, bytes, int], None]
+"""Leads a batch to its queues, under the name of its publisher and with the first number of its stream."""
 
 
 class Publishing:
@@ -43,6 +44,7 @@ class Publishing:
         self._closed = closed
         self._window = ConfirmWindow()
         self._next: int | None = None
+        self._first = 0
 
     @property
     def unconfirmed(self) -> int:
@@ -52,16 +54,18 @@ class Publishing:
     def publish(self, first: int, messages: Messages) -> None:
         """Take messages in, of which the first has that number.
 
-        Raises `InvalidArgumentError` for a number that is not the next, and for a message that is too large; then none
+        Raises `InvalidArgumentError` for a number that is not the next, and for a message that is malformed; then none
         of them was taken.
         """
         self._check(first, len(messages))
         intake = self._read(messages, self._name, first)
+        if self._next is None:
+            self._first = first
         self._next = first + len(intake)
         ticket = Ticket(first, len(intake), intake.octets, self._done)
         self.octets += ticket.octets
         self._window.add(ticket)
-        self._publish(intake, ticket, self._name.encode())
+        self._publish(intake, ticket, self._name.encode(), self._first)
 
     def _check(self, first: int, count: int) -> None:
         if self._next is not None and first != self._next:
@@ -84,7 +88,13 @@ class Publishing:
 
 
 def _confirm(run: Outcomes) -> pb.Confirm:
-    return pb.Confirm(first=run.first, count=run.count, outcome=_OUTCOMES[run.outcome], reason=run.reason)
+    return pb.Confirm(
+        first=run.first,
+        count=run.count,
+        outcome=_OUTCOMES[run.outcome],
+        reason=run.reason,
+        too_large=run.outcome == TOO_LARGE,
+    )
 
 
 def _wrong(problem: str) -> InvalidArgumentError:

@@ -1,7 +1,7 @@
 """The process of one queue: it decides what it is, becomes it, and after a crash decides again. Others go on."""
 
 import asyncio
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
@@ -11,9 +11,11 @@ from forebay.msgstore import MessageStoreError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.backoff import BackoffSettings
 from forebay.runtime.errors import NotFoundError, Resource, ServiceError, UnavailableError
+from forebay.runtime.responsesize import BATCH_BYTES
 from forebay.runtime.tasks import Supervisor
 from forebay.store.backing import queuefolder
 from forebay.store.backing.arrivals import Arrivals
+from forebay.store.backing.optional import QueueDamage, damage_of
 from forebay.store.backing.queuefolder import in_thread
 from forebay.store.backing.registry import Site
 from forebay.store.errors import UnknownDeliveryError
@@ -37,8 +39,6 @@ log = structlog.stdlib.get_logger(__name__)
 
 RESTART = BackoffSettings(first=0.1, longest=30.0)
 RETRY_SECONDS = 1.0
-GET_OCTETS = 16 << 20
-"""Octets of a response to Get or Browse, but for the last message."""
 
 
 class QueueProcess:
@@ -55,6 +55,8 @@ class QueueProcess:
         self.live: LiveQueue | None = None
         """None while it is not at work."""
         self.counters = counting.Counters()
+        self.missing = 0
+        """Messages whose bodies were missing at the start. The queue itself notices only when it reads them."""
         self.opened = asyncio.Event()
         """It has been tried to open it."""
         self.ready = asyncio.Event()
@@ -66,6 +68,8 @@ class QueueProcess:
         self._forward = forward
         self._followers = followers
         self._task: asyncio.Task[None] | None = None
+        self._restarting = asyncio.Lock()
+        """Held while files are opened, or closed after a crash. Cancelling that would leave a thread writing them."""
         self._calls: set[asyncio.Future[None]] = set()
         """One future for each Get, Browse or Purge in progress."""
         self.go: asyncio.Event | None = None
@@ -78,7 +82,8 @@ class QueueProcess:
 
     async def _run(self) -> None:
         try:
-            await self._open()
+            async with self._restarting:
+                await self._open()
         except Exception as error:
             self.reason = described(error)
             self.ready.set()
@@ -121,7 +126,8 @@ class QueueProcess:
             consumer.fail(gone)
         live.end(f"queue {self.spec.name} crashed meanwhile: publish again")
         if self.reason:
-            await self._let_go(live)
+            async with self._restarting:
+                await self._let_go(live)
 
     async def _let_go(self, live: LiveQueue) -> None:
         """After a crash or a detach: write what has happened so far, if possible, and close the files.
@@ -150,6 +156,9 @@ class QueueProcess:
     async def _close(self) -> None:
         backing, self.backing = self.backing, None
         if backing is not None:
+            damage = damage_of(backing)
+            self.counters.lost += damage.messages
+            self.counters.index_damage += damage.index_parts
             try:
                 await in_thread(backing.close)
             except (MessageStoreError, OSError, ValueError) as error:
@@ -163,7 +172,8 @@ class QueueProcess:
         # Pending publishers get their outcomes from this commit.
         with suppress(UnavailableError), self._guard() as live:
             await live.committed()
-        running = self.live
+        async with self._restarting:
+            running = self.live
         await self._end()
         if running:
             await self._let_go(running)
@@ -212,10 +222,10 @@ class QueueProcess:
         ticket.note(lost, REFUSED, reason)
         return ticket.broken.update(lost)
 
-    def number(self, name: bytes, first: int, admitted: Admission) -> None:
-        """Note which messages of a named publisher were admitted; first: number of that at position 0."""
+    def number(self, name: bytes, first: int, stream_first: int, admitted: Admission, oversized: Iterable[int]) -> None:
+        """Note which messages of a named publisher were admitted, before they enter; see `Numbers.take`."""
         with suppress(UnavailableError), self._guard() as live:
-            live.number(name, first, admitted)
+            live.number(name, first, stream_first, admitted, oversized)
 
     # Consuming
     def attach(self, consumer: Consumer) -> None:
@@ -223,6 +233,7 @@ class QueueProcess:
         with self._guard() as live:
             live.delivering.consumers.add(consumer)
             live.use()
+            live.core.stir()
 
     @contextmanager
     def at(self, consumer: Consumer) -> Iterator[LiveQueue]:
@@ -231,11 +242,11 @@ class QueueProcess:
             yield live
 
     # Calls
-    async def get(self, count: int) -> pb.GetResponse:
+    async def get(self, count: int, receive_limit: int) -> pb.GetResponse:
         """Remove and return messages; the removal is durable on return."""
         with self._call() as live:
             live.delivering.consumers.check(exclusive=False)
-            runs = await live.get(count, GET_OCTETS)
+            runs = await live.get(count, receive_limit)
             response = pb.GetResponse.FromString(deliveries(runs, 1, live.core.backing.position))
             response.left = len(live.core.backing)
             await live.committed()
@@ -244,7 +255,7 @@ class QueueProcess:
     async def browse(self, position: int, count: int) -> pb.BrowseResponse:
         """Return messages without removing them."""
         with self._call() as live:
-            runs, following = await live.core.backing.browse(position, count, GET_OCTETS)
+            runs, following = await live.core.backing.browse(position, count, BATCH_BYTES)
             response = pb.BrowseResponse.FromString(deliveries(runs, 0, live.core.backing.position))
             response.next = following
             return response
@@ -315,10 +326,15 @@ class QueueProcess:
             durable=spec.durable,
         )
         status.counters.CopyFrom(self.counters.shown())
+        damage = QueueDamage() if self.backing is None else damage_of(self.backing)
+        status.counters.lost = max(self.counters.lost + damage.messages, self.missing)
+        status.counters.index_damage += damage.index_parts
         if live := self.live:
             counting.show_contents(status, live.core.backing)
-            status.unacked -= live.core.losing
-            status.unacked_bytes -= live.core.losing_octets
+            status.delayed, status.dead_letters_pending = live.delivering.redelivery.delayed, live.core.losing
+            status.dead_letter_problem = live.letterbox.problem
+            status.unacked -= status.delayed + status.dead_letters_pending
+            status.unacked_bytes -= live.delivering.redelivery.delayed_bytes + live.core.losing_octets
             status.consumers = len(live.delivering.consumers)
             status.consumer_capacity = live.delivering.capacity.part()
         return status

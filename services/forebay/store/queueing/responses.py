@@ -10,6 +10,8 @@ from forebay.store.backing.run import Run, Span
 
 DELIVERIES = 1
 """Number of the field `deliveries` in ConsumeResponse, GetResponse and BrowseResponse."""
+ENVELOPE_BYTES = 64
+"""Upper bound on the bytes that a response needs for each message, beyond the message itself."""
 
 _FIELDS = {name: field.number for name, field in pb.Delivery.DESCRIPTOR.fields_by_name.items()}
 _NUMBER, _REPEATS, _POSITION = (

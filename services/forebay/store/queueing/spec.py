@@ -36,3 +36,7 @@ class QueueSpec:
     single_active_consumer: bool = False
     implementation: str = "variable"
     """Name of what keeps its messages."""
+    ack_timeout_ms: int = 0
+    redelivery_delay_ms: int = 0
+    """Delay after the first failed delivery; 0 for none."""
+    max_redelivery_delay_ms: int = 0

@@ -4,7 +4,7 @@ import asyncio
 import shutil
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
@@ -15,12 +15,14 @@ from forebay.api.v1alpha1.store import IndexPlace
 from forebay.msgstore import (
     Disk,
     DiskIndex,
+    FormatError,
     MessageIndex,
     MessageStore,
     MessageStoreError,
     RealDisk,
     SlabIndex,
 )
+from forebay.msgstore.indexfile import Kind
 from forebay.runtime.clock import Clock
 from forebay.store.backing import queuefolder
 from forebay.store.backing.protocol import BackingQueue
@@ -47,6 +49,27 @@ class StoredQueue(NamedTuple):
         return cls(messages, sum(queue.octets + queue.unacked_octets for queue in queues), max_priority)
 
 
+class CountedBodies:
+    """The persistent message store as queues use it: references are released only while their counts are known.
+
+    After an unclean stop every count is 0 until the recount, which an unreadable queue prevents. A release would then
+    drop a body that other queues share.
+    """
+
+    def __init__(self, store: MessageStore) -> None:
+        self._store = store
+        self.counted = store.report.clean or not store.report.files
+
+    async def fetch(self, ids: Sequence[bytes]) -> list[bytes | None]:
+        """See `Bodies`."""
+        return await self._store.fetch(ids)
+
+    def remove(self, ids: Sequence[bytes]) -> None:
+        """See `Bodies`."""
+        if self.counted:
+            self._store.remove(ids)
+
+
 @dataclass(frozen=True)
 class Storage:
     """Opened by `open`."""
@@ -54,6 +77,7 @@ class Storage:
     disk: Disk
     persistent: MessageStore
     transient: MessageStore
+    bodies: CountedBodies
     site: Site
     """What queues are opened with."""
 
@@ -80,22 +104,28 @@ class Storage:
         await in_thread(lambda: disk.make_folder(queuefolder.FOLDER))
         persistent = await in_thread(lambda: MessageStore.open(disk, index=lambda: index("persistent")))
         transient = await in_thread(lambda: MessageStore.open(disk, transient=True, index=lambda: index("transient")))
-        return cls(disk, persistent, transient, Site(disk, "", persistent, transient, clock, checked=checked))
+        bodies = CountedBodies(persistent)
+        return cls(disk, persistent, transient, bodies, Site(disk, "", bodies, transient, clock, checked=checked))
 
     @property
     def recount_needed(self) -> bool:
         """The last stop was not clean: references have to be counted before anything is published."""
-        return bool(self.persistent.report.files) and not self.persistent.report.clean
+        return not self.persistent.report.clean
 
-    async def recount(self, queues: Sequence[BackingQueue], detached: Sequence[str]) -> None:
+    async def recount(self, queues: Sequence[BackingQueue], detached: Sequence[str]) -> list[int]:
         """Count the references of the open queues and of the detached ones, which are given by uid.
 
+        Returns the number of missing bodies for each open queue.
         Raises `MessageStoreError` or `OSError` if a queue cannot be read.
         """
         async with self._opened(detached) as others:
             references = chain.from_iterable(queue.references() for queue in (*queues, *others))
-            missing = await in_thread(lambda: self.persistent.recount(references))
+            missing = set(await in_thread(lambda: self.persistent.recount(references)))
+        self.bodies.counted = True
         log.info("references are counted", queues=len(queues), missing=len(missing))
+        if not missing:
+            return [0] * len(queues)
+        return await in_thread(lambda: [sum(id in missing for id, _ in queue.references()) for queue in queues])
 
     async def inspect(self, uid: str) -> StoredQueue:
         """Read the index of a detached queue. Raises `MessageStoreError` or `OSError`."""
@@ -130,15 +160,11 @@ class Storage:
 
     def _levels(self, uid: str) -> Iterator[Site]:
         """Where the levels of a queue are that is not at work."""
-        folder = queuefolder.folder_of(uid)
-        for name in queuefolder.levels_in(self.disk, folder) or [""]:
-            yield Site(
-                self.disk,
-                f"{folder}/{name}" if name else folder,
-                self.persistent,
-                self.transient,
-                self.site.clock,
-            )
+        for directory in queuefolder.index_directories(self.disk, queuefolder.folder_of(uid)):
+            names = self.disk.names(directory)
+            if names and not any(name.endswith(kind.value) for name in names for kind in Kind):
+                raise FormatError(f"{directory} was written by another queue implementation")
+            yield replace(self.site, folder=directory)
 
     async def close(self) -> None:
         """Commit what was put and end the threads."""

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
-UNROUTED, DUPLICATE, CONFIRMED, REFUSED = range(4)
+UNROUTED, DUPLICATE, CONFIRMED, REFUSED, TOO_LARGE = range(5)
 """Outcomes of a message. Where queues differ the higher one counts."""
 
 
@@ -29,7 +29,7 @@ class Ticket:
         self.count = count
         self.octets = octets
         self.broken: set[int] = set()
-        """Positions of messages that a queue has lost by a crash: another try may go well."""
+        """Positions of messages that a queue has lost by a crash, or could not dead-letter: another try may go well."""
         self._codes = bytearray(count)
         self._reasons: dict[int, str] = {}
         self._waiting = 1

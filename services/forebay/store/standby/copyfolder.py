@@ -4,13 +4,12 @@ import shutil
 from pathlib import Path
 
 from forebay.api.v1alpha1 import IndexPlace
-from forebay.msgstore import RealDisk, replace
+from forebay.lifecycle import catalogfile
 from forebay.runtime.clock import Clock
 from forebay.store.backing.queuefolder import DATA, in_thread
 from forebay.store.mirroring.replica import Replica
 from forebay.store.queueing.storage import Storage
 
-CATALOG = "catalog.json"
 UNFINISHED = "copying"
 """Name of the file that says that the folder has not everything: no store may be started on it."""
 
@@ -41,7 +40,7 @@ class CopyFolder:
 
     async def write_catalog(self, content: bytes) -> None:
         """Store the primary's catalog durably."""
-        await in_thread(lambda: replace(RealDisk(self._folder), CATALOG, content))
+        await in_thread(lambda: catalogfile.write(self._folder, content))
 
     def finish(self) -> None:
         """Everything is there."""
@@ -59,6 +58,6 @@ class CopyFolder:
     def _empty(self) -> None:
         self._folder.mkdir(parents=True, exist_ok=True)
         self._unfinished.touch()
-        (self._folder / CATALOG).unlink(missing_ok=True)
+        (self._folder / catalogfile.NAME).unlink(missing_ok=True)
         if (self._folder / DATA).exists():
             shutil.rmtree(self._folder / DATA)

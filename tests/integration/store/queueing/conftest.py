@@ -4,6 +4,7 @@ import pytest
 
 from forebay.msgstore import RealDisk
 from support.common.fakeclock import FakeClock
+from support.common.powerloss import PowerLossDisk
 from support.store.hub import Queues
 
 
@@ -19,5 +20,13 @@ async def queues(tmp_path):
 async def timed(tmp_path):
     """The same, with a clock that the test moves."""
     queues = Queues(RealDisk(tmp_path), FakeClock())
+    yield queues
+    await queues.close()
+
+
+@pytest.fixture
+async def volatile():
+    """A hub with a fake clock, on a simulated disk that can lose power."""
+    queues = Queues(PowerLossDisk(), FakeClock())
     yield queues
     await queues.close()

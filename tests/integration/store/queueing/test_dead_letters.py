@@ -144,6 +144,8 @@ async def test_a_round_without_a_rejection_ends(timed):
     await timed.until(lambda: timed.status("b").counters.dead_lettered == 1)
     await timed.until(lambda: timed.status("b").unacked == 0)
     assert (timed.status("a").ready, timed.status("b").ready) == (0, 0)
+    assert timed.status("b").counters.dead_letters_dropped == 1
+    assert timed.problems() == {("DeadLettersDropped", "b")}
 
 
 async def test_one_copy_for_all_that_take_the_letters(queues):
@@ -155,15 +157,6 @@ async def test_one_copy_for_all_that_take_the_letters(queues):
     await tap.settle_safely(1, disposition=REJECT)
     await queues.until(lambda: queues.hub.figures().persistent.messages == 1)
     assert all(queues.status(each.name).ready == 1 for each in dead)
-
-
-async def test_where_nobody_takes_them_they_are_gone(queues):
-    await queues.open(queue("q", dead_letter_address="nowhere"))
-    await queues.publish("q", b"x")
-    tap = Tap(queues.hub, "q")
-    await tap.deliveries(1)
-    await tap.settle_safely(1, disposition=REJECT)
-    assert (queues.status("q").ready, queues.status("q").unacked) == (0, 0)
 
 
 async def test_the_address_changes_live(queues):

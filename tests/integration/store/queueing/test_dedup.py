@@ -1,6 +1,9 @@
 """Messages of a named publisher are taken once by each queue."""
 
-from support.store.hub import CONFIRMED, DUPLICATE, REFUSED, Source, message, queue
+import pytest
+
+from forebay.api.v1alpha1 import StoreSpec
+from support.store.hub import CONFIRMED, DUPLICATE, REFUSED, UNROUTED, Source, message, queue
 
 
 def numbered(first, count, address="q"):
@@ -98,3 +101,34 @@ async def test_a_queue_of_many_addresses_takes_a_mixed_batch_in_its_order(queues
     assert [body[:1] for body in await queues.contents("all")] == [b"0", b"1", b"2", b"3", b"4", b"5"]
     assert [body[:1] for body in await queues.contents("a")] == [b"0", b"2", b"4"]
     assert [body[:1] for body in await queues.contents("few")] == [b"4", b"5"]
+
+
+@pytest.mark.parametrize("clean", [True, False])
+async def test_a_refusal_outlives_restarts(volatile, clean):
+    await volatile.open(queue("q", max_length=1, overflow="reject-publish", max_priority=1))
+    assert await send(volatile, "p", 1, 4) == [CONFIRMED] + [REFUSED] * 3
+    for number in (5, 3, 2, 4):
+        await volatile.hub.purge("q")
+        await volatile.restart(clean=clean)
+        assert await send(volatile, "p", number, 1) == [CONFIRMED]
+    await volatile.restart(clean=clean)
+    assert await send(volatile, "p", 1, 5) == [DUPLICATE] * 5
+
+
+async def test_numbers_that_passed_while_the_queue_was_not_running_are_no_duplicates(queues):
+    await queues.open()
+    source = Source(queues.hub, "p")
+    for number, specs in enumerate(([queue("q")], [], [queue("q")]), 1):
+        await queues.apply(*specs)
+        source.send(numbered(number, 1))
+    assert await source.outcomes(3) == [CONFIRMED, UNROUTED, CONFIRMED]
+    assert await send(queues, "p", 1, 3) == [DUPLICATE, CONFIRMED, DUPLICATE]
+
+
+async def test_an_oversized_message_is_refused_alone_and_its_number_stays_free(queues):
+    queues.store = StoreSpec.model_validate({"messages": {"maxSize": "1KB"}})
+    await queues.open(queue("q"))
+    source = Source(queues.hub, "p")
+    source.send([message("q", bytes(size)) for size in (1, 2000, 1)])
+    assert await source.outcomes(3) == [CONFIRMED, REFUSED, CONFIRMED]
+    assert await send(queues, "p", 1, 3) == [DUPLICATE, CONFIRMED, DUPLICATE]

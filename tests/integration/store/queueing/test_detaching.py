@@ -59,7 +59,7 @@ async def test_shared_bodies_stay_until_the_detached_queue_is_erased(clean):
     await queues.open(a, b)
     await queues.publish("x", *BODIES)
     await queues.apply(a)
-    await (queues.reopen() if clean else queues.lose_power(queues.disk.after_power_loss()))
+    await queues.restart(clean=clean)
     await queues.hub.purge("a")
     await queues.apply(a, b)
     assert await queues.contents("b") == BODIES
@@ -85,3 +85,20 @@ async def test_stored_queues_are_listed_without_a_hub(tmp_path):
     await queues.open(queue("q"), queue("p", max_priority=10))
     await queues.close()
     assert stored_queues(tmp_path) == {"uid-p": 10, "uid-q": 0}
+
+
+@pytest.mark.parametrize(
+    ("stored", "change"),
+    [(0, {"durable": False}), (0, {"max_priority": 2}), (2, {"max_priority": 0}), (2, {"max_priority": 1})],
+)
+async def test_conflicting_settings_stop_the_queue_and_keep_its_messages(volatile, stored, change):
+    spec, sibling = queue("q", max_priority=stored), queue("sibling", bindings=("q",))
+    await volatile.open(spec, sibling)
+    await volatile.publish("q", *BODIES, priority=2)
+    volatile.specs = [replace(spec, **change), sibling]
+    await volatile.restart(clean=False)
+    assert f"spec.maxPriority {stored}" in volatile.status("q").reason
+    assert ("DeletionHeld", "") in volatile.problems()
+    await volatile.hub.purge("sibling")
+    await volatile.apply(spec, sibling)
+    assert await volatile.contents("q") == BODIES

@@ -118,19 +118,6 @@ async def test_a_body_that_looks_like_records_is_a_body(queues, tmp_path):
     assert await queues.contents("q") == [b"first", *bodies]
 
 
-async def test_a_message_that_is_too_large_is_refused_with_all_of_its_batch(queues):
-    queues.store = StoreSpec.model_validate({"messages": {"maxSize": "10KB"}})
-    await queues.open(queue("q"))
-    source = Source(queues.hub)
-    with pytest.raises(InvalidArgumentError, match=r"messages\[1\].*maxSize") as caught:
-        source.send([message("q", b"x"), message("q", bytes(10_001))])
-    assert caught.value.violations[0].field == "messages[1]"
-    assert source.session.unconfirmed == 0
-    source.session.publish(1, Messages.of([message("q", b"good")]))
-    assert await source.outcomes(1) == [CONFIRMED]
-    assert await queues.contents("q") == [b"good"]
-
-
 async def test_the_largest_size_changes_live(queues):
     queues.store = StoreSpec.model_validate({"messages": {"maxSize": "10KB"}})
     await queues.open(queue("q"))

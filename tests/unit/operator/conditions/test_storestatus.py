@@ -167,3 +167,9 @@ def test_a_malformed_queue_is_told_by_its_field():
     assert said(status, "Ready").message == (
         "spec.maxLength: 0 is below 1; give 1 to 1000000000000; what was applied before stays in force"
     )
+
+
+def test_a_loss_degrades_only_its_queue():
+    pod = replace(ANSWER, degradations=(Degradation("MessagesLost", "2 messages", "StoreQueue", "orders"),))
+    assert said(storequeue_status(ORDERS, [pod], NOW), "Degraded") == ("True", "MessagesLost", "2 messages")
+    assert [each["type"] for each in storequeue_status(RETURNS, [pod], NOW)["conditions"]] == ["Ready"]

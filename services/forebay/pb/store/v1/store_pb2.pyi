@@ -127,29 +127,33 @@ class PublishResponse(_message.Message):
     def __init__(self, confirms: _Optional[_Iterable[_Union[Confirm, _Mapping]]] = ..., blocked: _Optional[str] = ...) -> None: ...
 
 class Confirm(_message.Message):
-    __slots__ = ("first", "count", "outcome", "reason")
+    __slots__ = ("first", "count", "outcome", "reason", "too_large")
     FIRST_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
+    TOO_LARGE_FIELD_NUMBER: _ClassVar[int]
     first: int
     count: int
     outcome: Outcome
     reason: str
-    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., reason: _Optional[str] = ...) -> None: ...
+    too_large: bool
+    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., reason: _Optional[str] = ..., too_large: _Optional[bool] = ...) -> None: ...
 
 class ConsumeRequest(_message.Message):
-    __slots__ = ("start", "credit", "settlements")
+    __slots__ = ("start", "credit", "settlements", "last_seen")
     START_FIELD_NUMBER: _ClassVar[int]
     CREDIT_FIELD_NUMBER: _ClassVar[int]
     SETTLEMENTS_FIELD_NUMBER: _ClassVar[int]
+    LAST_SEEN_FIELD_NUMBER: _ClassVar[int]
     start: ConsumeStart
     credit: int
     settlements: _containers.RepeatedCompositeFieldContainer[Settlement]
-    def __init__(self, start: _Optional[_Union[ConsumeStart, _Mapping]] = ..., credit: _Optional[int] = ..., settlements: _Optional[_Iterable[_Union[Settlement, _Mapping]]] = ...) -> None: ...
+    last_seen: int
+    def __init__(self, start: _Optional[_Union[ConsumeStart, _Mapping]] = ..., credit: _Optional[int] = ..., settlements: _Optional[_Iterable[_Union[Settlement, _Mapping]]] = ..., last_seen: _Optional[int] = ...) -> None: ...
 
 class ConsumeStart(_message.Message):
-    __slots__ = ("queue", "consumer", "prefetch", "exclusive", "no_ack", "priority", "credit")
+    __slots__ = ("queue", "consumer", "prefetch", "exclusive", "no_ack", "priority", "credit", "max_response_bytes")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     CONSUMER_FIELD_NUMBER: _ClassVar[int]
     PREFETCH_FIELD_NUMBER: _ClassVar[int]
@@ -157,6 +161,7 @@ class ConsumeStart(_message.Message):
     NO_ACK_FIELD_NUMBER: _ClassVar[int]
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
     CREDIT_FIELD_NUMBER: _ClassVar[int]
+    MAX_RESPONSE_BYTES_FIELD_NUMBER: _ClassVar[int]
     queue: str
     consumer: str
     prefetch: int
@@ -164,7 +169,8 @@ class ConsumeStart(_message.Message):
     no_ack: bool
     priority: int
     credit: int
-    def __init__(self, queue: _Optional[str] = ..., consumer: _Optional[str] = ..., prefetch: _Optional[int] = ..., exclusive: _Optional[bool] = ..., no_ack: _Optional[bool] = ..., priority: _Optional[int] = ..., credit: _Optional[int] = ...) -> None: ...
+    max_response_bytes: int
+    def __init__(self, queue: _Optional[str] = ..., consumer: _Optional[str] = ..., prefetch: _Optional[int] = ..., exclusive: _Optional[bool] = ..., no_ack: _Optional[bool] = ..., priority: _Optional[int] = ..., credit: _Optional[int] = ..., max_response_bytes: _Optional[int] = ...) -> None: ...
 
 class Settlement(_message.Message):
     __slots__ = ("first", "count", "disposition")
@@ -177,14 +183,16 @@ class Settlement(_message.Message):
     def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., disposition: _Optional[_Union[Disposition, str]] = ...) -> None: ...
 
 class ConsumeResponse(_message.Message):
-    __slots__ = ("deliveries", "settled", "active")
+    __slots__ = ("deliveries", "settled", "active", "deferred")
     DELIVERIES_FIELD_NUMBER: _ClassVar[int]
     SETTLED_FIELD_NUMBER: _ClassVar[int]
     ACTIVE_FIELD_NUMBER: _ClassVar[int]
+    DEFERRED_FIELD_NUMBER: _ClassVar[int]
     deliveries: _containers.RepeatedCompositeFieldContainer[Delivery]
     settled: _containers.RepeatedCompositeFieldContainer[Settled]
     active: bool
-    def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., settled: _Optional[_Iterable[_Union[Settled, _Mapping]]] = ..., active: _Optional[bool] = ...) -> None: ...
+    deferred: _containers.RepeatedCompositeFieldContainer[Settled]
+    def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., settled: _Optional[_Iterable[_Union[Settled, _Mapping]]] = ..., active: _Optional[bool] = ..., deferred: _Optional[_Iterable[_Union[Settled, _Mapping]]] = ...) -> None: ...
 
 class Settled(_message.Message):
     __slots__ = ("first", "count")
@@ -207,12 +215,14 @@ class Delivery(_message.Message):
     def __init__(self, number: _Optional[int] = ..., deliveries: _Optional[int] = ..., position: _Optional[int] = ..., message: _Optional[_Union[Message, _Mapping]] = ...) -> None: ...
 
 class GetRequest(_message.Message):
-    __slots__ = ("queue", "count")
+    __slots__ = ("queue", "count", "max_response_bytes")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
+    MAX_RESPONSE_BYTES_FIELD_NUMBER: _ClassVar[int]
     queue: str
     count: int
-    def __init__(self, queue: _Optional[str] = ..., count: _Optional[int] = ...) -> None: ...
+    max_response_bytes: int
+    def __init__(self, queue: _Optional[str] = ..., count: _Optional[int] = ..., max_response_bytes: _Optional[int] = ...) -> None: ...
 
 class GetResponse(_message.Message):
     __slots__ = ("deliveries", "left")
@@ -279,7 +289,7 @@ class GetQueueResponse(_message.Message):
     def __init__(self, status: _Optional[_Union[QueueStatus, _Mapping]] = ..., insides: _Optional[_Iterable[_Union[QueueInsides, _Mapping]]] = ..., consumers: _Optional[_Iterable[_Union[ConsumerStatus, _Mapping]]] = ...) -> None: ...
 
 class QueueStatus(_message.Message):
-    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable")
+    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem")
     NAME_FIELD_NUMBER: _ClassVar[int]
     UID_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
@@ -293,6 +303,9 @@ class QueueStatus(_message.Message):
     HEAD_TIME_FIELD_NUMBER: _ClassVar[int]
     COUNTERS_FIELD_NUMBER: _ClassVar[int]
     DURABLE_FIELD_NUMBER: _ClassVar[int]
+    DELAYED_FIELD_NUMBER: _ClassVar[int]
+    DEAD_LETTERS_PENDING_FIELD_NUMBER: _ClassVar[int]
+    DEAD_LETTER_PROBLEM_FIELD_NUMBER: _ClassVar[int]
     name: str
     uid: str
     state: QueueState
@@ -306,10 +319,13 @@ class QueueStatus(_message.Message):
     head_time: _timestamp_pb2.Timestamp
     counters: QueueCounters
     durable: bool
-    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ...) -> None: ...
+    delayed: int
+    dead_letters_pending: int
+    dead_letter_problem: str
+    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ...) -> None: ...
 
 class QueueCounters(_message.Message):
-    __slots__ = ("published", "delivered", "redelivered", "acked", "requeued", "rejected", "expired", "dropped", "refused", "delivery_limited", "duplicates", "dead_lettered", "purged")
+    __slots__ = ("published", "delivered", "redelivered", "acked", "requeued", "rejected", "expired", "dropped", "refused", "delivery_limited", "duplicates", "dead_lettered", "purged", "dead_letters_dropped", "timed_out", "lost", "index_damage")
     PUBLISHED_FIELD_NUMBER: _ClassVar[int]
     DELIVERED_FIELD_NUMBER: _ClassVar[int]
     REDELIVERED_FIELD_NUMBER: _ClassVar[int]
@@ -323,6 +339,10 @@ class QueueCounters(_message.Message):
     DUPLICATES_FIELD_NUMBER: _ClassVar[int]
     DEAD_LETTERED_FIELD_NUMBER: _ClassVar[int]
     PURGED_FIELD_NUMBER: _ClassVar[int]
+    DEAD_LETTERS_DROPPED_FIELD_NUMBER: _ClassVar[int]
+    TIMED_OUT_FIELD_NUMBER: _ClassVar[int]
+    LOST_FIELD_NUMBER: _ClassVar[int]
+    INDEX_DAMAGE_FIELD_NUMBER: _ClassVar[int]
     published: int
     delivered: int
     redelivered: int
@@ -336,7 +356,11 @@ class QueueCounters(_message.Message):
     duplicates: int
     dead_lettered: int
     purged: int
-    def __init__(self, published: _Optional[int] = ..., delivered: _Optional[int] = ..., redelivered: _Optional[int] = ..., acked: _Optional[int] = ..., requeued: _Optional[int] = ..., rejected: _Optional[int] = ..., expired: _Optional[int] = ..., dropped: _Optional[int] = ..., refused: _Optional[int] = ..., delivery_limited: _Optional[int] = ..., duplicates: _Optional[int] = ..., dead_lettered: _Optional[int] = ..., purged: _Optional[int] = ...) -> None: ...
+    dead_letters_dropped: int
+    timed_out: int
+    lost: int
+    index_damage: int
+    def __init__(self, published: _Optional[int] = ..., delivered: _Optional[int] = ..., redelivered: _Optional[int] = ..., acked: _Optional[int] = ..., requeued: _Optional[int] = ..., rejected: _Optional[int] = ..., expired: _Optional[int] = ..., dropped: _Optional[int] = ..., refused: _Optional[int] = ..., delivery_limited: _Optional[int] = ..., duplicates: _Optional[int] = ..., dead_lettered: _Optional[int] = ..., purged: _Optional[int] = ..., dead_letters_dropped: _Optional[int] = ..., timed_out: _Optional[int] = ..., lost: _Optional[int] = ..., index_damage: _Optional[int] = ...) -> None: ...
 
 class QueueInsides(_message.Message):
     __slots__ = ("priority", "q1", "q2", "delta", "q3", "q4", "next_seq", "target_ram_count", "ram_count", "ram_bytes", "ingress_rate", "egress_rate", "ack_ingress_rate", "ack_egress_rate")

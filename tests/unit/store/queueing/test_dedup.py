@@ -1,0 +1,67 @@
+"""Publisher numbers: what a queue never took is never a duplicate."""
+
+import random
+
+import pytest
+
+from forebay.msgstore import queuemarks
+from forebay.msgstore.queuemarks import QueueMarks
+from forebay.store.queueing import dedup, gaps
+from forebay.store.queueing.dedup import Numbers
+
+
+def commit(numbers, marks):
+    for name, value in numbers.news().items():
+        marks.set(name, value)
+
+
+def restarted(marks, unmarked=()):
+    numbers = Numbers(marks.set)
+    numbers.restore(marks.values(), unmarked)
+    return numbers
+
+
+@pytest.mark.parametrize("max_gaps", [3, 1000])
+@pytest.mark.parametrize("seed", range(10))
+def test_random_refusals_retries_and_crashes(monkeypatch, seed, max_gaps):
+    monkeypatch.setattr(gaps, "MAX_GAPS", max_gaps)
+    rng, marks, stored = random.Random(seed), QueueMarks(), set()
+    numbers, first, stream = restarted(marks), 0, 0
+    for _ in range(60):
+        if rng.random() < 0.3:
+            first = stream = max(0, first + rng.randint(-20, 10))
+        new = sorted(set(range(5)) - numbers.known(b"p", first, range(5)))
+        taken = [at for at in new if rng.random() < 0.6]
+        if refused := set(new) - set(taken):
+            numbers.refuse(b"p", first + max(refused))
+        numbers.take(b"p", first, taken, stream)
+        if rng.random() < 0.2:
+            taken = taken[: rng.randint(0, len(taken))]
+            numbers = restarted(marks, [(b"p", first + at) for at in taken])
+        commit(numbers, marks)
+        stored.update(first + at for at in taken)
+        first += 5
+        known = numbers.known(b"p", 0, range(1000))
+        assert known <= stored if max_gaps == 3 else known == stored
+        assert len(marks.values()) <= max_gaps + 2
+
+
+def test_messages_for_other_queues_cost_no_marks():
+    marks = QueueMarks()
+    numbers = restarted(marks)
+    for first in range(0, 100, 4):
+        numbers.take(b"p", first, [0, 2], 0)
+    assert (marks.values(), numbers.news(), numbers.news()) == ({}, {b"p": 98}, {})
+
+
+def test_the_least_recent_publisher_is_forgotten_with_its_gaps(monkeypatch):
+    for module in (dedup, queuemarks):
+        monkeypatch.setattr(module, "NAMES", 2)
+    marks = QueueMarks()
+    numbers = restarted(marks)
+    for number, name in enumerate((b"a", b"b", b"a", b"c"), 1):
+        numbers.take(name, number, [0], number)
+    commit(numbers, marks)
+    for each in (numbers, restarted(marks)):
+        assert [each.known(name, 0, range(5)) for name in (b"a", b"b", b"c")] == [{1, 3}, set(), {4}]
+    assert not any(name.endswith(b"b") for name in marks.values())
