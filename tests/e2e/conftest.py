@@ -21,6 +21,7 @@ from support.kube.access import KubectlError, program
 from support.kube.operatorsite import QUICKSTART
 
 RELEASE, NEWS, SCRATCH = "forebay-e2e", "forebay-e2e-news", "forebay-e2e-scratch"
+RESTORED = "forebay-e2e-restored"
 LONGEST = 1200
 """Seconds for a test, its waits in all."""
 CLUSTER = pytest.StashKey[Cluster]()
@@ -53,9 +54,9 @@ def cluster(pytestconfig: pytest.Config) -> Cluster:
 
 @pytest.fixture(scope="session")
 def release(cluster: Cluster) -> Iterator[Release]:
-    """The installed chart, which runs resources of two namespaces."""
+    """The installed chart, which runs resources of three namespaces."""
     image = os.environ.get("FOREBAY_IMAGE", "localhost/forebay:test")
-    release = Release(cluster, RELEASE, [NEWS, SCRATCH], image)
+    release = Release(cluster, RELEASE, [NEWS, SCRATCH, RESTORED], image)
     release.remove()
     release.create_namespaces()
     release.install()
@@ -86,7 +87,7 @@ def pytest_runtest_makereport(item, call):
     report = yield
     cluster = item.config.stash.get(CLUSTER, None)
     if report.failed and cluster:
-        report.sections += [(namespace, told_by(cluster, namespace)) for namespace in (RELEASE, NEWS, SCRATCH)]
+        report.sections += [(name, told_by(cluster, name)) for name in (RELEASE, NEWS, SCRATCH, RESTORED)]
     return report
 
 

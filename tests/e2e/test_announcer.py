@@ -239,6 +239,7 @@ def snapshot(swarm: News) -> float:
 def test_what_a_deleted_announcer_left_on_its_spill_is_purged(swarm: News):
     uid = swarm.get("announcer", "swarm")["metadata"]["uid"]
     assert uid in users(swarm)
+    swarm.edit("spill", "main", detachedRetention="0s")
     swarm.cluster("delete", "announcer", "swarm", "-n", swarm.namespace, "--timeout=60s")
     until(lambda: uid not in users(swarm), within=240)
     assert condition(swarm.get("forwarder", "upstream"), "Ready")["reason"] == "ParentMissing"

@@ -12,12 +12,15 @@ GONE_SECONDS = 120
 """The goal is 60."""
 
 
-def test_a_deleted_outfeed_is_purged_and_leaves_its_volume(scratch: News):
+def test_a_deleted_outfeed_is_purged_on_request_and_leaves_its_volume(scratch: News):
     scratch.apply(*hub(), peerfeed("one"))
     scratch.until_ready()
     uid = scratch.get("outfeed", "hub")["metadata"]["uid"]
     assert uid in services(scratch)
     scratch.cluster("delete", "outfeed", "hub", "-n", scratch.namespace, "--timeout=60s")
+    until(lambda: "detachedAt" in scratch.get("spill", "main")["status"]["services"][0])
+    assert not scratch.cluster.items("jobs", scratch.namespace)
+    scratch.cluster("annotate", "spill", "main", f"forebay.dev/purge={uid}", "-n", scratch.namespace)
     until(lambda: uid not in services(scratch), within=240)
     (job,) = scratch.cluster.items("jobs", scratch.namespace)
     assert job["status"]["succeeded"] == 1

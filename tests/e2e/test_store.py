@@ -122,7 +122,7 @@ async def test_messages_outlive_their_pod(shop: News, grace: int):
     assert await taken(shop, "orders") == numbered(MESSAGES)
 
 
-async def test_a_deleted_queue_takes_its_messages_with_it(shop: News):
+async def test_a_queue_that_is_deleted_and_created_again_starts_empty(shop: News):
     shop.apply(storequeue("passing"))
     shop.until_ready()
     assert await published(shop, "passing", numbered(5)) == {pb.OUTCOME_CONFIRMED}

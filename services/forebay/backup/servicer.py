@@ -47,7 +47,7 @@ class BackupServicer(BackupServiceServicer):
         """Abort a running backup, because the service is shutting down."""
         self._stopping = True
 
-    async def Backup(self, request: pb.BackupRequest, context: Context) -> None:  # type: ignore[override]
+    async def Backup(self, request: pb.BackupRequest, context: Context) -> None:
         """Stream an archive; see the proto."""
         export = Export(self._directory, self._admit(request.kind))
         self._running = True

@@ -1,0 +1,138 @@
+"""Both recovery routes of docs/backup.md: into another namespace, with new UIDs and an empty Valkey."""
+
+import asyncio
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from e2e.cluster import Body, Cluster, until
+from e2e.conftest import RESTORED, SCRATCH
+from e2e.news import KINDS, News
+from e2e.release import Release
+from forebay.cli.kubectl.restoreobjects import DATA, RestoreTarget, restore_claim, restore_pod
+from forebay.pb.outfeed.v1.outfeed_pb2 import OUTCOME_ACCEPTED, OUTCOME_DUPLICATE
+from forebay.pb.store.v1.store_pb2 import OUTCOME_CONFIRMED
+from support.common.commands import Result, run_command
+from support.common.eventually import eventually
+from support.kube.operatorsite import hub, resource
+from support.outfeed.corpus import synthetic
+from support.store.calls import numbered, publish, take
+
+MESSAGES = [body * (1 + number % 2 * 1000) for number, body in enumerate(numbered(200))]
+ARTICLES = [article.content for article in synthetic(200, 2000)]
+SERVICES = (RestoreTarget("Store", "main"), RestoreTarget("Outfeed", "hub"))
+VOLUME = {"size": "1GiB"}
+
+
+def manifests(store: str = "main", mirrors: int = 0, **peer: object) -> list[Body]:
+    return [
+        resource("Store", store, storage=VOLUME, mirrors=mirrors),
+        resource("StoreQueue", "orders", storeRef={"name": store}),
+        *hub(),
+        resource("Peerfeed", "west", outfeedRef={"name": "hub"}, reconnect={"initial": "1s", "maximum": "1s"}, **peer),
+    ]
+
+
+def emptied_afterwards(news: News) -> Iterator[News]:
+    yield news
+    news.cluster("delete", f"{KINDS},pvc", "--all", "-n", news.namespace, "--timeout=120s")
+    news.cluster("delete", "leases", "--all", "-n", news.namespace)
+
+
+@pytest.fixture(scope="module")
+def source(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[News]:
+    """A Store with messages, and an Outfeed with a backlog for a peer that is down."""
+    news = News(cluster, SCRATCH, tmp_path_factory.mktemp("source"))
+    news.apply(*manifests(hosts=["127.0.0.1"], port=9))
+    news.until_ready()
+
+    async def fill() -> None:
+        async with news.store("main") as channel:
+            assert set(await publish(channel, "orders", MESSAGES)) == {OUTCOME_CONFIRMED}
+        assert await offer(news) == {OUTCOME_ACCEPTED}
+
+    asyncio.run(fill())
+    yield from emptied_afterwards(news)
+
+
+@pytest.fixture
+def target(release: Release, cluster: Cluster, tmp_path: Path) -> Iterator[News]:
+    """Another namespace, with a new Valkey and the Outfeed `sink` to deliver to."""
+    news = News(cluster, RESTORED, tmp_path)
+    news.apply(*hub("sink", listeners={"nntp": {"port": 7120}}))
+    yield from emptied_afterwards(news)
+
+
+async def plugin(news: News, *words: object, status: int = 0) -> Result:
+    environment = {"PATH": os.environ["PATH"], "KUBECONFIG": str(news.cluster.kubeconfig), "HOME": str(news.folder)}
+    result = await run_command(["kubectl-forebay", *words, "-n", news.namespace, "-o", "json"], environment, within=400)
+    assert result.status == status, result.err
+    return result
+
+
+async def offer(news: News) -> set[int]:
+    async with news.outfeed("hub") as client:
+        return {verdict.outcome async for verdict in client.offer(ARTICLES)}
+
+
+async def start_and_check(target: News, store: str, mirrors: int) -> None:
+    target.apply(*manifests(store, mirrors, target={"name": "sink"}))
+    target.until_ready()
+    async with target.store(store, f"{store}-store-0") as channel:
+        assert await take(channel, "orders") == MESSAGES
+    async with target.outfeed("hub") as client:
+
+        async def delivered() -> bool:
+            [west] = await client.peers()
+            return west.counters.accepted == len(ARTICLES)
+
+        await eventually(delivered, within=120, every=0.5)
+    assert await offer(target) == {OUTCOME_DUPLICATE}
+
+
+async def test_backups_are_restored_onto_new_volumes(source: News, target: News, tmp_path: Path):
+    store, outfeed = tmp_path / "store.tar", tmp_path / "outfeed.tar"
+    await asyncio.gather(plugin(source, "backup", "store/main", store), plugin(source, "backup", "hub", outfeed))
+    assert "never overwrites" in (await plugin(source, "restore", store, status=1)).err
+    await asyncio.gather(plugin(target, "restore", store, "--name", "copy"), plugin(target, "restore", outfeed))
+    await start_and_check(target, "copy", mirrors=1)
+    assert (await plugin(target, "backup", "store/copy", tmp_path / "copy.tar")).json()["name"] == "copy"
+
+
+async def test_copied_volumes_are_adopted_by_new_resources(source: News, target: News):
+    """The test cluster has no CSI driver, so a copy of the idle, running services' files stands in for a snapshot."""
+    image = source.get("pod", "main-store-0")["spec"]["containers"][0]["image"]
+    for service in SERVICES:
+        target.apply(restore_claim(service, 1 << 30, ""), restore_pod(service, {"image": {"name": image}}))
+    for service in SERVICES:
+        pack = ("sh", "-c", f"tar -C {DATA} -cz {service.kind.lower()} | base64")
+        contents = source.cluster("exec", "-n", SCRATCH, f"{service.stateful_set}-0", "--", *pack)
+        until(lambda pod=service.pod: target.pod_ready(pod))
+        unpack = ("sh", "-c", f"base64 -d | tar -C {DATA} -xz")
+        target.cluster("exec", "-i", "-n", RESTORED, service.pod, "--", *unpack, stdin=contents)
+    target.cluster("delete", "pods", *(service.pod for service in SERVICES), "-n", RESTORED)
+    await start_and_check(target, "main", mirrors=0)
+
+
+async def test_deleted_queues_are_listed_then_reattached_or_purged(source: News):
+    def queue(name: str) -> Body:
+        return resource("StoreQueue", name, storeRef={"name": "main"}, bindings=["both"])
+
+    async def detached() -> dict[str, int]:
+        listed = (await plugin(source, "detached", "list", "store/main")).json()
+        return {each["name"]: int(each["messages"]) for each in listed}
+
+    source.apply(queue("wanted"), queue("unwanted"))
+    source.until_ready()
+    async with source.store("main") as channel:
+        await publish(channel, "both", numbered(5))
+        source.cluster("delete", "storequeues", "wanted", "unwanted", "-n", SCRATCH)
+        source.apply(queue("renamed"))
+        source.until_ready()
+        assert await detached() == {"wanted": 5, "unwanted": 5}
+        await plugin(source, "detached", "reattach", "store/main", "wanted", "--to", "renamed")
+        await plugin(source, "detached", "purge", "store/main", "unwanted")
+        assert await detached() == {}
+        assert await take(channel, "renamed") == numbered(5)
