@@ -19,6 +19,7 @@ from forebay.store.queueing.storage import Storage
 from support.common.eventually import eventually
 
 if TYPE_CHECKING:
+    from forebay.store.mirroring.followers import Followers
     from forebay.store.queueing.pressure import Alarms
 
 SECONDS = 20.0
@@ -137,13 +138,14 @@ class Queues:
         self.tasks: Supervisor
         self.is_open = False
         self.alarms: Alarms | None = None
+        self.followers: Followers | None = None
         self.specs: list[QueueSpec] = []
 
     async def open(self, *specs: QueueSpec) -> QueueHub:
         self.specs = list(specs)
         self.tasks = Supervisor(self.clock)
         storage = await Storage.open_on(self.disk, self.clock, checked=self.checked)
-        self.hub = await QueueHub.open(storage, self.store, specs, self.tasks, self.clock, self.alarms)
+        self.hub = await QueueHub.open(storage, self.store, specs, self.tasks, self.clock, self.alarms, self.followers)
         self.is_open = True
         return self.hub
 
