@@ -110,7 +110,7 @@ async def test_a_lease_that_runs_out_while_a_command_is_on_its_way_changes_nothi
     appending = asyncio.create_task(spool.append(Kind.BACKLOG, [b"a"]))
     await asyncio.sleep(0.7)
     valkey.thaw()
-    with pytest.raises(LeaseLostError, match="its lease ran out"):
+    with pytest.raises(LeaseLostError, match="its lease expired"):
         await appending
     await spool.load()
     assert (await contents(spool))[Kind.BACKLOG] == []
