@@ -1,6 +1,7 @@
 """Backups of running services, restored and started under new UIDs."""
 
 import asyncio
+import signal
 from io import BytesIO
 from itertools import count
 
@@ -12,6 +13,7 @@ from forebay.backup.restore import restore
 from forebay.client.backup import BackupClient
 from forebay.pb.store.v1.store_pb2 import OUTCOME_CONFIRMED
 from support.common.commands import run_command
+from support.common.environment import FOREBAY
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.outfeed.corpus import synthetic
@@ -194,3 +196,19 @@ async def test_a_mirror_redirects_a_backup_to_the_primary(make_store, tmp_path):
     restore(ArchiveReader(BytesIO(file.read_bytes())), target.data)
     await target.start()
     assert await take_all(target, "orders") == [b"one"]
+
+
+async def test_a_terminated_backup_leaves_no_file(make_store, tmp_path):
+    source = make_store()
+    await source.start()
+    # A sparse file that takes far longer to send than the signal takes to arrive.
+    with (source.data / "large").open("wb") as large:
+        large.truncate(4 << 30)
+    command = ("backup", "store", tmp_path / "main.tar", "--address", source.address)
+    process = await asyncio.create_subprocess_exec(FOREBAY, *command)
+    try:
+        await eventually(lambda: any(file.stat().st_size for file in tmp_path.glob("main.tar*")))
+    finally:
+        process.terminate()
+    assert await process.wait() == 128 + signal.SIGTERM
+    assert not list(tmp_path.glob("main.tar*"))

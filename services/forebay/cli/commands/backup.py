@@ -15,6 +15,7 @@ from forebay.cli.options import (
     StoreAddressOption,
     TlsOption,
 )
+from forebay.cli.termination import exit_on_sigterm
 
 group = typer.Typer(no_args_is_help=True, help="Take a consistent, checksummed backup of a running Store or Outfeed.")
 
@@ -49,7 +50,8 @@ def _back_up(kind: str, file: Path, address: str, tls: Path | None, output: Outp
     from forebay.cli.backingup import back_up_primary
     from forebay.cli.calling import run_call
 
-    run_call(back_up_primary(kind, file, address, tls, output))
+    with exit_on_sigterm():
+        run_call(back_up_primary(kind, file, address, tls, output))
 
 
 def restore(
@@ -71,4 +73,5 @@ def restore(
     if verify_only:
         print_result("Verified", verify_file(file), str(file), output)
     else:
-        restore_file(file, data, name, output)
+        with exit_on_sigterm():
+            restore_file(file, data, name, output)

@@ -9,6 +9,7 @@ from forebay.cli.commands.backup import NewArchiveArgument
 from forebay.cli.errors import InputError
 from forebay.cli.kubectl.options import ClientOption, ContextOption, KubeconfigOption, NamespaceOption, ServiceArgument
 from forebay.cli.options import Output, OutputOption
+from forebay.cli.termination import exit_on_sigterm
 
 
 def backup(
@@ -62,4 +63,5 @@ def restore(
     from forebay.cli.kubectl.restoring import RestoreOptions, restore_volume
 
     options = RestoreOptions(name, size, storage_class, image)
-    restore_volume(Kubectl(namespace, context, kubeconfig), file, options, output)
+    with exit_on_sigterm():
+        restore_volume(Kubectl(namespace, context, kubeconfig), file, options, output)
