@@ -121,7 +121,9 @@ class Followers:
     def _send_catalog(self, link: Link) -> None:
         if self._catalog:
             self._step += 1
-            link.send([pb.FollowRequest(catalog=self._catalog, step=self._step)])
+            # New queues go with it, or a mirror promoted before the next round would report their data as missing.
+            opened = [change for change in self.told if change.HasField("opened")]
+            link.send([pb.FollowRequest(catalog=self._catalog, changes=opened, step=self._step)])
 
     async def _await_members(self) -> None:
         """Wait until each member has all that was sent to it, or is expelled."""
