@@ -94,7 +94,7 @@ class StoreWorkload(Workload):
             return await client.queues()
 
     def depth(self, status):
-        return status.ready + status.unacked
+        return status.ready + status.unacked + status.delayed + status.dead_letters_pending
 
 
 class OutfeedWorkload(Workload):
