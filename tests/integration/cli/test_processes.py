@@ -40,7 +40,7 @@ async def test_over_tls_the_operator_alone_applies_and_others_use_the_service(tm
         assert (await forebay("outfeed", "peers", *there, user)).status == 0
         refused = await forebay("apply", *files, *there, user)
         assert refused.status == 1
-        assert "ann.test may not call forebay.config.v1.ConfigService/Apply: only the operator may" in refused.err
+        assert "ann.test may not call forebay.config.v1.ConfigService/Plan: only the operator may" in refused.err
         applied = await forebay("apply", *files, *there, operator)
         assert applied.status == 0, applied.err
 

@@ -134,11 +134,12 @@ async def owners(redis):
     return len(await redis.command("SMEMBERS", registry)) if registry else 0
 
 
-async def test_a_deleted_peer_leaves_nothing_behind(outfeed, two_backlogs, redis):
+async def test_a_purged_peer_leaves_nothing_behind(outfeed, two_backlogs, redis):
     delete(outfeed, "west")
     await outfeed.apply()
+    await outfeed.purge_detached()
     assert set(await outfeed.peers()) == {"east"}
-    assert await owners(redis) == 1
+    await eventually(lambda: has_owners(redis, 1))
     assert await keeps_bodies(outfeed, 100)
     await two_backlogs["east"].start()
     await outfeed.drained("east")
@@ -146,9 +147,11 @@ async def test_a_deleted_peer_leaves_nothing_behind(outfeed, two_backlogs, redis
     await eventually(lambda: is_without_streams(redis))
 
 
-async def test_a_peer_made_again_under_the_same_name_inherits_nothing(outfeed, two_backlogs):
+async def test_a_peer_made_again_after_a_purge_inherits_nothing(outfeed, two_backlogs):
     port = two_backlogs["west"].port
     delete(outfeed, "west")
+    await outfeed.apply()
+    await outfeed.purge_detached()
     outfeed.peer("west", port)
     await outfeed.apply()
     assert (await outfeed.counters("west")).offered == 0
@@ -162,10 +165,11 @@ async def test_a_peer_made_again_under_the_same_name_inherits_nothing(outfeed, t
     await outfeed.emptied()
 
 
-async def test_a_peer_deleted_while_redis_is_away_leaves_nothing_once_it_is_back(outfeed, two_backlogs, redis):
+async def test_a_peer_purged_while_redis_is_away_leaves_nothing_once_it_is_back(outfeed, two_backlogs, redis):
     await redis.kill()
     delete(outfeed, "west")
     await outfeed.apply()
+    await outfeed.purge_detached()
     await redis.start()
     await eventually(lambda: has_owners(redis, 1))
     await two_backlogs["east"].start()
@@ -186,7 +190,7 @@ async def test_a_start_with_a_faulty_peer_keeps_what_waits_for_it(outfeed, two_b
     await outfeed.start()
     await two_backlogs["east"].start()
     assert (await outfeed.drained("east")).accepted == 100
-    assert set(await outfeed.peers()) == {"east"}
+    assert (await outfeed.counters("west")).queued == 100
     await two_backlogs["west"].start()
     outfeed.peer("west", port)
     assert not faults(await outfeed.apply())
@@ -197,10 +201,11 @@ async def test_a_start_with_a_faulty_peer_keeps_what_waits_for_it(outfeed, two_b
 
 @pytest.mark.parametrize("how", ["stop", "kill"])
 @pytest.mark.slow
-async def test_a_peer_deleted_while_the_service_is_down_leaves_nothing(outfeed, two_backlogs, redis, how):
+async def test_a_peer_deleted_while_the_service_is_down_can_be_purged(outfeed, two_backlogs, redis, how):
     await getattr(outfeed, how)()
     delete(outfeed, "west")
     await outfeed.start()
+    await outfeed.purge_detached()
     await eventually(lambda: has_owners(redis, 1))
     await two_backlogs["east"].start()
     assert (await outfeed.drained("east")).accepted == 100

@@ -211,6 +211,7 @@ async def test_a_peer_that_is_deleted_meanwhile_leaves_nothing(away, peer, redis
     compaction = stage(compactor, name, of_articles(), BYTES)
     del away.peer_options["away"]
     await away.apply()
+    await away.purge_detached()
     await eventually(lambda: is_without_streams(redis))
     assert not compactor.commit(*compaction).done
     compactor.abandon([*compaction.outputs, *compaction.dropped])

@@ -6,6 +6,7 @@ from contextlib import suppress
 import grpc
 import pytest
 
+from forebay.runtime import UnavailableError
 from support.common.eventually import eventually
 from support.common.prerequisites import missing
 from support.outfeed.corpus import synthetic
@@ -90,7 +91,10 @@ async def test_peers_change_on_a_full_disk_as_far_as_they_can(cramped, small_dis
     assert [(each.name, "disk" in each.violations[0].description) for each in faults] == [("east", True)]
     port = cramped.peer_options.pop("away")["port"]
     await cramped.apply()
+    with pytest.raises(UnavailableError, match="the disk is full"):
+        await cramped.purge_detached()
     (small_disk / "ballast").unlink()
+    await cramped.purge_detached()
     cramped.peer("north", port)
     assert not [each for each in (await cramped.apply()).values() if each.violations]
     await cramped.emptied()

@@ -106,7 +106,7 @@ async def test_a_peer_whose_password_is_missing_at_the_start_keeps_its_backlog(o
     await outfeed.stop()
     del outfeed.secrets["east"]
     await outfeed.start()
-    assert not await outfeed.peers()
+    assert (await outfeed.counters("east")).queued == 50
     outfeed.secrets["east"] = "right"
     assert not faults(await outfeed.apply())
     assert (await outfeed.drained("east")).accepted == 50

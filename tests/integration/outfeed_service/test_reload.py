@@ -97,6 +97,7 @@ async def test_peers_that_come_and_go_are_nothing_to_those_that_stay(outfeed, pe
     outfeed.peer("late", late.port)
     del outfeed.peer_options["middle"]
     await outfeed.apply()
+    await outfeed.purge_detached()
     assert (await offering).confirmed == ids(articles)
     for name in ("first", "last"):
         assert (await outfeed.drained(name)).accepted == COUNT

@@ -14,7 +14,7 @@ async def test_a_new_queue_takes_messages_at_once(server, client):
     assert [queue.name for queue in await client.queues()] == ["jobs", "orders"]
 
 
-async def test_a_removed_queue_is_gone_with_its_messages(server, client):
+async def test_a_removed_queue_is_not_served_and_returns_with_its_messages(server, client):
     await client.publish("orders.eu", b"x")
     orders = server.queues["orders"]
     server.forget("orders")
@@ -25,7 +25,7 @@ async def test_a_removed_queue_is_gone_with_its_messages(server, client):
         await client.publish("orders.eu", b"x")
     server.queues["orders"] = orders
     await server.apply()
-    assert (await client.queue("orders")).status.ready == 0
+    assert (await client.queue("orders")).status.ready == 1
 
 
 async def test_consumers_of_a_removed_queue_are_told(server, client):

@@ -22,7 +22,7 @@ import uvloop
 from prometheus_client.parser import text_string_to_metric_families
 from prometheus_client.samples import Sample
 
-from forebay.client import ConfigClient
+from forebay.client import ConfigClient, LifecycleClient
 from forebay.pb.config.v1 import config_pb2
 from forebay.runtime import DrainSettings, GrpcSettings, Host, HostSettings, Service, configure_logs, run
 from forebay.runtime.document import ConfigDocument, decode, encode
@@ -106,6 +106,12 @@ class ServiceHarness:
         """Send the current configuration, and assert that all of it was applied."""
         results = await self.apply()
         assert all(result.applied for result in results.values()), results
+
+    async def purge_detached(self) -> None:
+        """Delete the data of all removed queues or peers."""
+        async with LifecycleClient.connect(self.address) as client:
+            for data in await client.detached():
+                await client.purge(data.id)
 
     # Process
 

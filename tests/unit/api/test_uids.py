@@ -39,10 +39,10 @@ def test_they_stay(tmp_path, make):
     assert uids(with_uids(manifests(PEERFEED, OUTFEED, SPILL), tmp_path, make)) == ["uid-3", "uid-2", "uid-1"]
 
 
-def test_resource_that_was_away_gets_another(tmp_path, make):
+def test_resource_that_was_away_keeps_its_uid(tmp_path, make):
     with_uids(manifests(SPILL, OUTFEED), tmp_path, make)
     with_uids(manifests(SPILL), tmp_path, make)
-    assert uids(with_uids(manifests(SPILL, OUTFEED), tmp_path, make)) == ["uid-1", "uid-3"]
+    assert uids(with_uids(manifests(SPILL, OUTFEED), tmp_path, make)) == ["uid-1", "uid-2"]
 
 
 def test_kinds_and_namespaces_are_told_apart(tmp_path, make):

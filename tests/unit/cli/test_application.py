@@ -1,6 +1,7 @@
 from forebay.api.manifests import Manifests
 from forebay.api.v1alpha1 import API_VERSION, Spill
-from forebay.cli.application import Answer, known_uids, result_rows, with_known_uids
+from forebay.cli.application import ApplyMode, prepare
+from forebay.cli.applyreport import Answer, result_rows
 from forebay.pb.config.v1 import config_pb2 as pb
 
 
@@ -25,21 +26,23 @@ def spill(name, uid=""):
 
 def test_a_resource_is_applied_when_all_services_say_so():
     rows = result_rows([answer(result("east"), result()), answer(result("east", applied=False), result())])
-    assert rows == [("Peerfeed", "east", "no", ""), ("Peerfeed", "west", "yes", "")]
+    assert rows == [("Peerfeed", "east", "no", "", ""), ("Peerfeed", "west", "yes", "", "")]
 
 
 def test_the_same_remark_of_two_services_is_told_once():
     violation = pb.FieldViolation(field="spec.window", description="is 0")
     same = result(applied=False, violations=[violation], warnings=["spec.x is unknown"])
     assert result_rows([answer(same), answer(same)]) == [
-        ("Peerfeed", "west", "no", "spec.window: is 0\nspec.x is unknown")
+        ("Peerfeed", "west", "no", "", "spec.window: is 0\nspec.x is unknown")
     ]
 
 
-def test_a_resource_keeps_the_identity_that_services_know():
+def test_a_resource_keeps_the_identity_that_services_know(tmp_path):
     status = pb.GetStatusResponse(
         resources=[pb.ResourceResult(kind="Spill", namespace="default", name="main", uid="known")]
     )
     manifests = Manifests((spill("main"), spill("other"), spill("given", "its-own")))
-    found = with_known_uids(manifests, known_uids([status]))
-    assert [resource.metadata.uid for resource in found.resources] == ["known", "", "its-own"]
+    document = prepare(manifests, [status], tmp_path, ApplyMode(dry_run=True))
+    known, generated, given = (manifest["metadata"]["uid"] for manifest in document.manifests)
+    assert (known, len(generated), given) == ("known", 36, "its-own")
+    assert not list(tmp_path.iterdir())

@@ -76,7 +76,8 @@ class Peerfeed:
         self._spilled: set[int] = set()
         self._behind = asyncio.Event()
         self._settler = Settler(self, shared)
-        self.ledger.offer(self._log.count_owed(number))
+        # Articles beyond the front are counted when they are offered.
+        self.ledger.offer(self._log.count_owed(number) - self._log.count_owed(number, shared.front.head))
 
     @property
     def checkpoint(self) -> int:
