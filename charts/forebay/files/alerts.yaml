@@ -13,7 +13,7 @@ groups:
             A service is ready as soon as its own disk is read, whatever Redis and its peers do. Look at
             `kubectl logs` of the pod, and at the conditions of its resource by `kubectl describe`.
       - alert: ForebayServiceDegraded
-        expr: forebay_degraded{reason!~"SpillUnavailable|FeedLogFull|DiskFull|MemoryAlarm|DiskAlarm|QueueCrashed|ForwarderDisabled"} == 1
+        expr: forebay_degraded{reason!~"SpillUnavailable|FeedLogFull|DiskFull|MemoryAlarm|DiskAlarm|QueueCrashed|ForwarderDisabled|MessagesLost|DataMissing|SpillDataLost"} == 1
         for: 15m
         labels:
           severity: warning
@@ -24,7 +24,18 @@ groups:
             disk were set aside; look at the disk. CertificatesUnreadable: the last good ones are in use; look at the Secret.
             NotConfigured: the configuration was refused; the condition Ready has the field. DeletionHeld: wait, bodies are
             compared with what Redis owes. SnapshotFailed: the volume is full or broken; a restart would forget peers.
-            NotListening: the port of a tracker is taken; free it, or choose another.
+            NotListening: the port of a tracker is taken; free it, or choose another. DetachedData: reattach or purge it with
+            `kubectl forebay detached` before its retention ends.
+      - alert: ForebayDataLost
+        expr: forebay_degraded{reason=~"MessagesLost|DataMissing|SpillDataLost"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} has lost data: {{ $labels.reason }}."
+          runbook: >-
+            The Degraded condition and the log name what is affected. Check the volume or Redis, then restore a backup or
+            publish the messages again.
       - alert: ForebaySpillUnavailable
         expr: forebay_spill_available == 0
         for: 5m
