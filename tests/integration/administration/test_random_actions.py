@@ -20,12 +20,12 @@ pytestmark = pytest.mark.slow
 
 ACTIONS = int(os.environ.get("ADMIN_ACTIONS", 20 * SCALE))
 AUDIT_EVERY = 20
-NAMES = ("orders", "ordres", "bills", "expiring", "capped", "dead")
-# Counters do not survive SIGKILL, so these limits account for their messages by dead-lettering them.
-LIMITS = {
-    "expiring": {"ttl": "1s", "deadLetter": {"address": "dead"}},
-    "capped": {"maxLength": 20, "deadLetter": {"address": "dead"}},
-}
+SOURCES = ("orders", "ordres", "bills", "expiring", "capped")
+NAMES = (*SOURCES, "dead")
+LIMITS = {"expiring": {"ttl": "1s"}, "capped": {"maxLength": 20}}
+# Counters do not survive SIGKILL, so limits account for their messages by dead-lettering them. Every queue needs the
+# address, because a message keeps its expiry time when its data is reattached.
+QUEUE_FIELDS = {name: {"deadLetter": {"address": "dead"}, **LIMITS.get(name, {})} for name in SOURCES}
 
 
 class Saved(NamedTuple):
@@ -40,7 +40,7 @@ class Administrator:
     def __init__(self, site):
         self.site, self.workload = site, site.workload
         self.random = Random(SEED)
-        self.limits = LIMITS if self.workload.kind == "Store" else {}
+        self.fields = QUEUE_FIELDS if self.workload.kind == "Store" else {}
         self.saved = None
         self.moved = False
         """Whether data was given another name since the last audit."""
@@ -55,7 +55,7 @@ class Administrator:
             yield from self.random.sample(actions, len(actions))
 
     def configure(self, names):
-        self.site.children = {name: self.workload.child_spec(name) | self.limits.get(name, {}) for name in names}
+        self.site.children = {name: self.workload.child_spec(name) | self.fields.get(name, {}) for name in names}
         self.site.write()
 
     def some(self, names):
@@ -85,7 +85,7 @@ class Administrator:
         await self.site.apply()
 
     async def do_reattach(self):
-        pick, target, wanted = self.random.randrange(100), self.random.choice(NAMES), self.random.random() < 0.5
+        pick, target, wanted = self.random.randrange(100), self.random.choice(SOURCES), self.random.random() < 0.5
         if wanted and (detached := await self.site.detached()):
             self.moved = True
             await self.site.command(
@@ -200,7 +200,7 @@ class Administrator:
         missing = {n: name for n, name in workload.confirmed.items() if not workload.received[n]}
         assert len(missing) <= purged, missing
         for n, name in () if self.moved else workload.confirmed.items():
-            assert workload.received[n] <= {name, "dead" if name in self.limits else name}
+            assert workload.received[n] <= {name, "dead" if self.fields and name in LIMITS else name}
         self.audited.update(workload.confirmed)
         self.purged += len(missing)
         workload.confirmed, self.moved = {}, False
