@@ -25,6 +25,7 @@ from forebay.msgstore import (
 from forebay.msgstore.indexfile import Kind
 from forebay.runtime.clock import Clock
 from forebay.store.backing import queuefolder
+from forebay.store.backing.optional import damage_of
 from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.queuefolder import DATA, in_thread
 from forebay.store.backing.registry import Site, open_queue
@@ -131,6 +132,9 @@ class Storage:
         """Read the index of a detached queue. Raises `MessageStoreError` or `OSError`."""
         max_priority = queuefolder.max_priority_of(self.disk.names(queuefolder.folder_of(uid)))
         async with self._opened([uid]) as levels:
+            # Its count would be too low, and a queue that looks empty is erased.
+            if any(damage_of(level).index_parts for level in levels):
+                raise MessageStoreError("parts of its index are missing or damaged; reattach it to read the rest")
             return StoredQueue.of(levels, max_priority)
 
     @asynccontextmanager

@@ -69,3 +69,11 @@ async def test_a_temporary_read_error_discards_nothing(stopped, monkeypatch):
     monkeypatch.undo()
     await stopped.apply(queue("q", max_priority=1))
     assert len(await stopped.contents("q")) == 3
+
+
+async def test_a_damaged_detached_queue_does_not_look_empty(stopped, tmp_path):
+    await stopped.reopen()
+    await stopped.apply()
+    next(tmp_path.glob("queues/uid-q/p0/*.segment")).unlink()
+    with pytest.raises(UnavailableError, match="missing or damaged"):
+        await stopped.hub.inspect("uid-q")
