@@ -7,7 +7,7 @@ from pathlib import Path
 from uuid import uuid4
 
 from forebay.api import Manifests, read_files, with_uids
-from forebay.api.uids import identified, title
+from forebay.api.uids import NAME, identified, read_uids, title
 from forebay.cli.applyreport import Answer, identity_of, print_answers
 from forebay.cli.documents import document_of
 from forebay.cli.errors import CliError, InputError, UndoneError
@@ -57,15 +57,12 @@ def prepare(
     manifests: Manifests, statuses: Sequence[pb.GetStatusResponse], data: Path, mode: ApplyMode
 ) -> ConfigDocument:
     """Return the document to send, with UIDs and a revision. These are recorded in `data` if that exists."""
-    current, known = max(status.revision for status in statuses), known_uids(statuses)
-    record = not mode.dry_run and data.is_dir()
-    uids = {
-        title(each): each.metadata.uid or known.get(title(each), "" if record else str(uuid4()))
-        for each in manifests.resources
-    }
+    current = max(status.revision for status in statuses)
+    known = read_uids(data / NAME) | known_uids(statuses)
+    uids = {title(each): each.metadata.uid or known.get(title(each)) or str(uuid4()) for each in manifests.resources}
     manifests = replace(manifests, resources=tuple(identified(each, uids) for each in manifests.resources))
     revision = current + 1
-    if record:
+    if not mode.dry_run and data.is_dir():
         manifests, revision = with_uids(manifests, data), next_revision(data, current)
     if not mode.merge:
         return document_of(manifests, revision)

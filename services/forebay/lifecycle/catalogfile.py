@@ -41,7 +41,7 @@ def read(directory: Path, service: Identity) -> Catalog:
         content = json.loads(path.read_bytes())
         if (version := content["version"]) != VERSION:
             raise CatalogError(
-                f"{path} has format version {version}, and this release reads {VERSION}: upgrade Forebay"
+                f"{path} has format version {version!r}, and this release reads {VERSION}: upgrade Forebay"
             )
         if (kind := content["kind"]) != service[0]:
             raise CatalogError(f"{directory} holds {kind} data, not {service[0]} data: use another directory")

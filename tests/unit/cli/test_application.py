@@ -46,3 +46,5 @@ def test_a_resource_keeps_the_identity_that_services_know(tmp_path):
     known, generated, given = (manifest["metadata"]["uid"] for manifest in document.manifests)
     assert (known, len(generated), given) == ("known", 36, "its-own")
     assert not list(tmp_path.iterdir())
+    recorded = prepare(manifests, [status], tmp_path, ApplyMode())
+    assert prepare(manifests, [status], tmp_path, ApplyMode(dry_run=True)).manifests == recorded.manifests
