@@ -1,7 +1,6 @@
 """Leases, crashes and restarts, Redis away, full or unfit."""
 
 import asyncio
-import time
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
@@ -21,6 +20,7 @@ from forebay.spill import (
 )
 from integration.spill.conftest import QUICK, connect, contents, drain
 from support.common.eventually import eventually
+from support.common.fakeclock import settle
 from support.peers.valkey import Valkey, new_valkey, run_small_valkey, run_valkey
 
 pytestmark = pytest.mark.slow
@@ -237,10 +237,9 @@ async def test_away_is_told_at_once_and_ends_by_itself(spool: Spool, spill: Spil
     await (await spool.append(Kind.BACKLOG, [b"a"])).wait()
     await valkey.kill()
     await eventually(lambda: not spill.available)
-    began = time.monotonic()
-    with pytest.raises(SpillUnavailableError):
-        await spool.append(Kind.BACKLOG, [b"b"])
-    assert time.monotonic() - began < 0.5
+    appending = asyncio.ensure_future(spool.append(Kind.BACKLOG, [b"b"]))
+    await settle(50)
+    assert isinstance(appending.exception(), SpillUnavailableError)
     await asyncio.sleep(0.5 * scale)
     await valkey.start()
     await spill.ready()

@@ -322,9 +322,9 @@ def test_peerfeed_that_feeds_itself():
 
 
 def test_pattern_of_many_sets_is_refused_quickly():
-    began = time.perf_counter()
+    began = time.thread_time()
     assert problems(PEERFEED, "spec.groups", ["[]a]" * 120 + " "])
-    assert time.perf_counter() - began < 1
+    assert time.thread_time() - began < 1
 
 
 @pytest.mark.parametrize(

@@ -295,6 +295,6 @@ def test_plain_and_wire_form_are_judged_alike(content):
 )
 def test_takes_time_in_proportion_to_its_length(piece):
     large = plain(Subject=piece * 20_000, Date=piece * 20_000)
-    started = time.perf_counter()
+    started = time.thread_time()
     judged(large, False, ArticleLimits(header_octets=1_000_000))
-    assert time.perf_counter() - started < 2
+    assert time.thread_time() - started < 2

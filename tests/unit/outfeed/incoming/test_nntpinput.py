@@ -120,12 +120,12 @@ def test_the_article_behind_a_takethis_over_the_limit_is_still_an_article():
 
 def test_a_large_article_in_small_pieces_takes_time_in_proportion():
     article = b"x" * 40_000_000 + b"\r\n.\r\n"
-    started = time.perf_counter()
+    started = time.thread_time()
     (command,) = read(
         b"TAKETHIS <a@b>\r\n", *(article[at : at + 4096] for at in range(0, len(article), 4096)), limit=64 << 20
     )
     assert command.body == article
-    assert time.perf_counter() - started < 5
+    assert time.thread_time() - started < 5
 
 
 PIECES = st.sampled_from(

@@ -87,9 +87,9 @@ def test_what_was_compiled_is_kept():
 
 
 def test_many_stars_take_no_exponential_time():
-    started = time.perf_counter()
+    started = time.thread_time()
     assert compile_wildmat("*a" * 30 + "b").match(b"a" * 20_000) is NO
-    assert time.perf_counter() - started < 2
+    assert time.thread_time() - started < 2
 
 
 SIMPLE = st.text(alphabet="ab.*?", min_size=1, max_size=8)
