@@ -1,0 +1,22 @@
+"""Backups of archive version 1, with catalog version 1, keep restoring. Never record these files again.
+
+Each holds three messages for `bills`, and ten for `orders`, which was detached.
+"""
+
+import lzma
+
+import pytest
+
+from integration.cli.command import forebay
+from support.common.environment import DATA
+
+
+@pytest.mark.slow
+async def test_a_recorded_backup_restores_whole(site):
+    archive = lzma.decompress((DATA / "backup-v1" / f"{site.workload.kind.lower()}.tar.xz").read_bytes())
+    result = await forebay("restore", "-", "--data", site.data, stdin=archive)
+    assert result.status == 0, result
+    site.configure("orders", "bills")
+    await site.start()
+    await site.workload.drain()
+    assert site.workload.received == {number: {"orders" if number < 10 else "bills"} for number in range(13)}
