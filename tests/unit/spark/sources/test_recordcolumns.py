@@ -1,5 +1,6 @@
 """A message file in columns says what `Scanner` does, whatever is wrong with it."""
 
+import errno
 import random
 from collections.abc import Callable
 from pathlib import Path
@@ -84,7 +85,7 @@ def without_disk(file: ReadFile, at: int) -> Callable[[int, int], bytes]:
 
     def read(size: int, offset: int) -> bytes:
         if offset <= at < offset + size:
-            raise OSError("bad block")
+            raise OSError(errno.EIO, "bad block")
         return pread(size, offset)
 
     return read
