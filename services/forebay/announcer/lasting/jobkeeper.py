@@ -214,7 +214,9 @@ class JobKeeper:
 
         Raises `LeaseLostError` when another has taken over.
         """
-        found = bool(self._changes or self._stream.unsettled) or not (self._stream.is_empty and self._stream.usable)
+        # A waiter that arrived during the last round needs another one, even if that round left nothing to write.
+        pending = self._changes or self._stream.unsettled or self._settled
+        found = bool(pending) or not (self._stream.is_empty and self._stream.usable)
         if not found:
             self._work.clear()
             with suppress(TimeoutError):

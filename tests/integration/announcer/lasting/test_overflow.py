@@ -1,9 +1,12 @@
 """Jobs for which the queue has no room wait in Redis, and come back in their order."""
 
+import asyncio
+
 import pytest
 
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.refusal import Refusal, Why
+from forebay.announcer.lasting.overflowstream import OverflowStream
 from support.announcer.forwardings import ANSWER, failure, spec
 from support.announcer.keptjobs import life, loaded, name
 from support.common.eventually import eventually
@@ -180,6 +183,16 @@ async def test_overflow_jobs_of_an_absent_forwarder_are_retained(valkey, clock):
         await stored(first, 0)
     async with life(valkey.url, clock) as second:
         await eventually(lambda: len(second.queued()) == 25)
+
+
+async def test_a_waiter_is_released_though_nothing_is_left_to_write(valkey, clock, monkeypatch):
+    async with life(valkey.url, clock, overflow=True, **QUICK) as alive:
+        await eventually(loaded(alive))
+        with monkeypatch.context() as patch:  # as during a round that writes the last entries
+            patch.setattr(OverflowStream, "unsettled", True)
+            waiter = asyncio.create_task(alive.keeper.settle())
+            await asyncio.sleep(0)
+        assert await eventually(waiter.done)
 
 
 async def test_lost_overflow_jobs_are_counted_and_can_be_announced_again(valkey, clock):
