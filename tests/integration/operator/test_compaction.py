@@ -172,7 +172,11 @@ async def test_what_a_run_did_not_do_stands_beside_its_figures(site: Site):
     last = (await status_of(site))["lastRun"]
     assert (last["figures"], last["failures"], last["failuresLeft"]) == (FIGURES, failures, 3)
     ended = 'forebay_operator_compaction_runs_total{compaction="%s/nightly",state="Failed"} 1.0'
-    assert ended % site.namespace in await site.operator.page("/metrics")
+
+    async def counted():  # the status is written first
+        return ended % site.namespace in await site.operator.page("/metrics")
+
+    await eventually(counted, every=0.2)
     assert site.operator.faults() == []
 
 

@@ -67,6 +67,7 @@ async def test_each_right_is_used(service_monitors, make_site):
     await site.until_ready()
     await eventually(lambda: site.client.find("ServiceMonitor", site.namespace, "hub-outfeed"), within=90)
     await without_monitoring(site)
+    await site.edit("Spill", "main", detachedRetention="0s")
     await site.client.delete("Outfeed", site.namespace, "hub")
     await eventually(lambda: site.client.list("Job", site.namespace), within=90)
     await site.apply(shop("pair", mirrors=1))  # whose pods may keep a Lease

@@ -142,8 +142,7 @@ async def test_peers_that_turn_connections_away_are_tried_a_handful_of_times(out
         status = await eventually(lambda mode=mode: waits(outfeed, mode, seconds=2.5))
         assert reasons[mode] in status.last_error
         assert status.reason == status.last_error
-        await eventually(lambda peer=peer: peer.opened >= 3)
-        assert peer.opened <= 8
+        await eventually(lambda peer=peer: 3 <= sum(event.name == "open" for event in peer.events) <= 8)
 
 
 async def test_a_peer_that_opens_again_gets_what_it_missed(outfeed, fake_peer):

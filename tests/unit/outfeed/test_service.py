@@ -104,7 +104,7 @@ async def seconds(world, count):
     """Let time pass; the clockwork waits for threads, so until it sleeps again."""
     for _ in range(count):
         world.clock.advance(1)
-        while not world.clock.sleepers:
+        while len(world.clock.sleepers) < 2:  # the other one is the retention timer
             await settle(1)
         await settle(IDLE)
 
