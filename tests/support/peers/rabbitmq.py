@@ -54,7 +54,9 @@ class RabbitMq:
         await run("curl", "--silent", "--fail", "--user", LOGIN, "--request", "DELETE", url)
 
     async def _call(self, verb: str, *arguments: object) -> str:
-        return await run("sh", PEER_SCRIPTS / "rabbitmq.sh", verb, *arguments, environment=self._environment)
+        return await run(
+            "sh", PEER_SCRIPTS / "rabbitmq.sh", verb, *arguments, environment=self._environment, timeout=400
+        )
 
 
 def lacking() -> str:
