@@ -66,6 +66,7 @@ async def test_an_article_is_explained(site):
 
 
 async def test_a_paused_peer_keeps_its_articles_over_a_killed_valkey(site):
+    await eventually(lambda: is_drained(site))  # of the articles of earlier tests
     assert "paused" in (await site.outfeed("pause", "west")).out
     os.kill(int((site.data / "valkey" / "default.main" / "lock").read_text().split()[0]), signal.SIGKILL)
     await site.running.logged("valkey is up", times=2)
@@ -74,6 +75,11 @@ async def test_a_paused_peer_keeps_its_articles_over_a_killed_valkey(site):
     assert (await site.outfeed("flush", "west")).status == 0
     assert (await site.outfeed("resume", "west", "-o", "json")).status == 0
     await eventually(lambda: kept(site, 0))
+
+
+async def is_drained(site):
+    west = (await site.peers())["west"]
+    return not (west["counters"]["queued"] or west["counters"]["in_flight"] or west["backlog"]["entries"])
 
 
 async def kept(site, entries):
