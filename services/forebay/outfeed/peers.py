@@ -154,8 +154,10 @@ class Peers:
         """Delete the spools of peers that the feed log lacks. A spool only refers to articles in the feed log."""
         self._strays = False
         try:
-            for owner in await self._spill.owners():
-                if owner not in self._storeroom.feedlog.peers:
+            owners = await self._spill.owners()
+            known = self._storeroom.feedlog.peers
+            for owner in owners:
+                if owner not in known:
                     spool = self._spill.spool(owner)
                     await spool.load()
                     if owner in self._storeroom.feedlog.peers:
