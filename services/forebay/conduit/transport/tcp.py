@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+import time
 from typing import TYPE_CHECKING, Protocol, cast
 
 from forebay.conduit.core.wire.framing import FrameBuffer, frame
@@ -18,6 +19,8 @@ MOST_WAITING = 1 << 20
 """Octets that wait in one stream; datagrams beyond them are lost, and come again as those of UDP."""
 CONNECT_WITHIN = 10.0
 """Seconds."""
+CLOSE_TIMEOUT = 2.0
+"""Seconds that closing waits for buffered data to be sent. A peer that does not read is then disconnected."""
 
 
 class Owner(Protocol):
@@ -67,6 +70,7 @@ class TcpStreams:
         """Datagrams that no stream could take."""
         self._most = most
         self._server: asyncio.Server | None = None
+        self._closed = False
         self._open: dict[Locator, asyncio.Transport] = {}
         self._opening: dict[Locator, asyncio.Task[None]] = {}
 
@@ -86,7 +90,7 @@ class TcpStreams:
 
     def add(self, address: Locator, transport: asyncio.Transport) -> None:
         """A stream is open; one too many is closed at once."""
-        if len(self._open) >= self._most or address in self._open:
+        if self._closed or len(self._open) >= self._most or address in self._open:
             transport.abort()
         else:
             self._open[address] = transport
@@ -110,7 +114,8 @@ class TcpStreams:
             self._opening[address] = task
 
     async def close(self) -> None:
-        """End all streams, once what was sent has gone out."""
+        """Close all streams, after sending their buffered data for at most `CLOSE_TIMEOUT`."""
+        self._closed = True
         opening = list(self._opening.values())
         for task in opening:
             task.cancel()
@@ -121,8 +126,14 @@ class TcpStreams:
         self._open.clear()
         for transport in transports:
             transport.close()
-        if self._server:
-            await self._server.wait_closed()
+        # Not `Server.wait_closed`: it ignores outgoing streams, and from Python 3.12 waits without a limit.
+        deadline = time.monotonic() + CLOSE_TIMEOUT
+        while any(transport.get_write_buffer_size() for transport in transports) and time.monotonic() < deadline:  # noqa: ASYNC110
+            await asyncio.sleep(0.01)
+        for transport in transports:
+            if transport.get_write_buffer_size():
+                transport.abort()
+        await asyncio.sleep(0)  # asyncio closes the sockets in the next turn
 
     async def _connect(self, address: Locator) -> None:
         loop = asyncio.get_running_loop()

@@ -1,0 +1,46 @@
+"""Closing a node's TCP streams, on the standard event loop that programs at the edge use."""
+
+import asyncio
+import socket
+from unittest.mock import Mock
+
+import pytest
+
+from forebay.conduit.core.wire.locators import Locator
+from forebay.conduit.transport.places import Place
+from forebay.conduit.transport.tcp import TcpStreams
+from support.common.eventually import eventually
+
+
+@pytest.fixture
+async def connected():
+    """Streams with more buffered than the kernel takes, and the socket of the peer, which has read nothing."""
+    streams = TcpStreams(Mock(), 4)
+    await streams.listen(Place("tcp", "127.0.0.1", 0))
+    with socket.create_connection(streams.address) as peer:
+        peer.setblocking(False)
+        await eventually(lambda: streams._open)
+        (transport,) = streams._open.values()
+        sent = 0
+        while not transport.get_write_buffer_size():
+            streams.send(bytes(1000), Locator("tcp", *peer.getsockname()))
+            sent += 1000
+        yield streams, transport, peer, sent
+
+
+async def test_a_peer_that_does_not_read_is_disconnected(connected, monkeypatch):
+    streams, transport, _, _ = connected
+    monkeypatch.setattr("forebay.conduit.transport.tcp.CLOSE_TIMEOUT", 0.05)
+    await asyncio.wait_for(streams.close(), 30)
+    assert transport.get_extra_info("socket").fileno() == -1
+
+
+async def test_a_peer_that_reads_gets_the_buffered_data(connected, monkeypatch):
+    streams, _, peer, sent = connected
+    monkeypatch.setattr("forebay.conduit.transport.tcp.CLOSE_TIMEOUT", 60)
+    closing = asyncio.create_task(streams.close())
+    received = 0
+    while data := await asyncio.get_running_loop().sock_recv(peer, 1 << 20):
+        received += len(data)
+    await closing
+    assert received == sent // 1000 * 1002
