@@ -7,6 +7,8 @@ from dataclasses import dataclass, field
 from http import HTTPStatus
 from urllib.parse import parse_qsl, unquote_to_bytes
 
+from support.common.servers import stop_server
+
 V4 = bytes([192, 0, 2, 1]) + b"\x1a\xe1"
 V6 = bytes.fromhex("20010db8000000000000000000000001") + b"\x1a\xe1"
 ENDLESS = object()
@@ -136,7 +138,7 @@ class HttpTracker:
         self.gate = asyncio.Event()
         """Answers wait while it is closed."""
         self.gate.set()
-        self.tasks = set()
+        self.tasks = {}
 
     async def start(self, host="127.0.0.1", tls=None, port=0):
         self.scheme = "https" if tls else "http"
@@ -145,17 +147,19 @@ class HttpTracker:
         self.host = f"[{host}]" if ":" in host else host
 
     async def stop(self):
-        self.server.close()
-        for task in self.tasks:
-            task.cancel()
+        await stop_server(self.server, self._abort)
         await asyncio.gather(*self.tasks, return_exceptions=True)
-        await self.server.wait_closed()
+
+    def _abort(self):
+        for task, writer in self.tasks.items():
+            writer.transport.abort()
+            task.cancel()
 
     def url(self, path="/announce"):
         return f"{self.scheme}://{self.host}:{self.port}{path}"
 
     async def serve(self, reader, writer):
-        self.tasks.add(asyncio.current_task())
+        self.tasks[asyncio.current_task()] = writer
         self.connections += 1
         self.open += 1
         self.most_open = max(self.most_open, self.open)
@@ -166,7 +170,7 @@ class HttpTracker:
         finally:
             self.open -= 1
             writer.close()
-            self.tasks.discard(asyncio.current_task())
+            del self.tasks[asyncio.current_task()]
 
     async def answer_all(self, reader, writer, connection):
         while True:

@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 
 from support.common.fakeclock import settle
+from support.common.servers import stop_server
 
 
 class Forwarder:
@@ -27,7 +28,7 @@ class Forwarder:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         # One that is cancelled before it has begun closes nothing.
-        task.add_done_callback(lambda _: writer.close())
+        task.add_done_callback(lambda done: writer.transport.abort() if done.cancelled() else writer.close())
 
     async def _lead(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with suppress(OSError):
@@ -41,9 +42,12 @@ class Forwarder:
             finally:
                 forth.close()
 
-    async def close(self) -> None:
+    def abort(self) -> None:
         for task in self._tasks:
             task.cancel()
+
+    async def close(self) -> None:
+        self.abort()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
 
@@ -66,8 +70,6 @@ async def forwarder(target: str = "") -> AsyncIterator[Forwarder]:
     try:
         yield made
     finally:
-        server.close()
-        # Connections that are being taken come in yet, and are closed at once.
-        await settle()
+        await stop_server(server, made.abort)
         await made.close()
         await settle()

@@ -5,6 +5,8 @@ from collections.abc import Callable
 from itertools import count
 from typing import cast
 
+from support.common.servers import stop_server
+
 BYTE_PAUSE = 0.05
 """Seconds between two octets of a peer that answers octet by octet."""
 FLOOD = b"239 <nobody@asked.example>\r\n" * 2_000
@@ -194,7 +196,9 @@ class BadServer:
         return self._peers[-1]
 
     async def stop(self) -> None:
-        self._server.close()
+        await stop_server(self._server, self._abort)
+
+    def _abort(self) -> None:
         for peer in self._peers:
-            peer.transport.abort()
-        await self._server.wait_closed()
+            if hasattr(peer, "transport"):
+                peer.transport.abort()

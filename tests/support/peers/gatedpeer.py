@@ -3,6 +3,8 @@
 import asyncio
 from contextlib import suppress
 
+from support.common.servers import stop_server
+
 
 class GatedPeer:
     """Takes articles by streaming (RFC 4644). With `passwords` it does so after a login alone."""
@@ -25,12 +27,13 @@ class GatedPeer:
         self.port = self.server.sockets[0].getsockname()[1]
 
     async def stop(self) -> None:
-        self.server.close()
-        await self.drop()
-        await self.server.wait_closed()
+        await stop_server(self.server, self._abort)
 
     async def drop(self) -> None:
         """Break all connections."""
+        self._abort()
+
+    def _abort(self) -> None:
         for writer in list(self.writers):
             writer.transport.abort()
 

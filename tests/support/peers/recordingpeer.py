@@ -5,6 +5,7 @@ import zlib
 from typing import TYPE_CHECKING, Any, cast
 
 from support.common.ports import free_port
+from support.common.servers import stop_server
 
 if TYPE_CHECKING:
     import ssl
@@ -59,9 +60,7 @@ class RecordingPeer:
     async def stop(self) -> None:
         """Go away as a machine does that loses its power."""
         if self._server:
-            self._server.close()
-            self.cut()
-            await self._server.wait_closed()
+            await stop_server(self._server, self.cut)
         self._server = None
 
     @property
