@@ -1,6 +1,7 @@
 """A channel between lines and an outfeed, both of which the test plays."""
 
 import asyncio
+import time
 from types import SimpleNamespace
 
 import pytest
@@ -11,7 +12,7 @@ from forebay.cli.channel.program import Channel
 from forebay.cli.errors import ConfigurationError, UndoneError
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime import ServiceError
-from support.common.fakeclock import settle
+from support.common.fakeclock import FakeClock, settle
 
 FOREVER = 3600.0
 
@@ -207,9 +208,10 @@ async def test_an_instruction_that_fails_does_not_stop_the_feed(channel, client,
 async def test_without_a_journal_what_is_left_at_the_end_is_told_as_lost(channel, client, lines):
     task = await running(channel, grace=0.01)
     lines.write(*places(3))
-    lines.end()
     await settle(100)
     client.judge(1)
+    await settle(100)
+    lines.end()
     with pytest.raises(UndoneError, match="2 articles were not confirmed") as caught:
         await task
     assert "--journal" in caught.value.remedy
@@ -219,9 +221,10 @@ async def test_the_journal_keeps_what_is_left_and_the_next_channel_begins_with_i
     async with Journal(tmp_path / "j") as journal:
         task = await running(Channel(client, Spool(), lines, journal), grace=0.01)
         lines.write(*places(3), "!flush")
-        lines.end()
         await settle(100)
         client.judge(1)
+        await settle(100)
+        lines.end()
         with pytest.raises(UndoneError, match="2 articles were not confirmed"):
             await task
     assert (tmp_path / "j").read_text().splitlines() == places(2, first=1)
@@ -251,12 +254,16 @@ async def test_the_journal_keeps_what_a_spool_that_cannot_be_read_did_not_give(c
     assert (tmp_path / "j").read_text().splitlines() == places(3)
 
 
-async def test_while_verdicts_come_the_end_may_take_its_time(channel, client, lines):
+async def test_while_verdicts_come_the_end_may_take_its_time(channel, client, lines, monkeypatch):
+    clock = FakeClock(time.monotonic())
+    monkeypatch.setattr(asyncio.get_running_loop(), "time", clock.monotonic)
     task = await running(channel, grace=0.2)
     lines.write(*places(4))
     lines.end()
     for _ in range(4):
-        await asyncio.sleep(0.1)
+        await settle(100)
+        clock.advance(0.1)
+        await settle(100)
         client.judge(1)
     await task
 
