@@ -4,11 +4,12 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from forebay.client.router import Process, ProcessSettings
+from forebay.client.router import OutboxSettings, Process, ProcessSettings
 from support.router.routers import running_router
 from support.router.threads import thread_process
 
-SETTINGS = ProcessSettings(farewell=0.5)
+SETTINGS = ProcessSettings(farewell=0.5, outbox=OutboxSettings(repeat=30.0))
+"""A late receipt causes no repeat, which the router would count and trace."""
 
 
 @pytest.fixture

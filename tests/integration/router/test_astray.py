@@ -157,7 +157,8 @@ async def test_a_name_that_led_to_another_router_is_looked_up_again(place):
     place.lead(_0_1="2", _1_0="2")
     await place.start()
     await eventually(lambda: place.linked("0", "2") and place.linked("1", "2"))
-    await eventually(lambda: place.linking("0", "1").up and place.linking("1", "0").up)
+    # A call that is still in progress could replace a link.
+    await eventually(lambda: all(each.up or each.itself for name in "012" for each in place.node(name).linkings))
     conversation = await talk(place, "0", "2")
     links = [place.linked(name, "2").link for name in "01"]
     await conversation.go_on()

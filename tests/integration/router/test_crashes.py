@@ -2,6 +2,7 @@
 
 import asyncio
 import signal
+from unittest.mock import Mock
 
 import pytest
 
@@ -14,10 +15,13 @@ from forebay.client.router import (
     ProcessSettings,
     QueueLimits,
     ThreadEndedError,
+    attaching,
 )
+from forebay.router import servicer
+from forebay.router.attachstream import AttachStream
 from forebay.router.settings import RouterSettings
 from support.common.eventually import eventually
-from support.router.routers import running_router
+from support.router.routers import HEARTBEAT, running_router
 from support.router.threads import Inbox, thread_process
 
 PATIENT = ProcessSettings(
@@ -68,15 +72,36 @@ async def test_what_a_killed_process_has_not_received_is_told_to_its_sender(rout
         await asking
 
 
-async def test_a_process_that_gives_no_sign_of_life_counts_as_crashed():
+async def test_an_idle_process_and_its_router_give_signs_of_life(monkeypatch):
+    monkeypatch.setattr(attaching, "MISSED", 3000)
+    async with (
+        running_router(RouterSettings(grace=0.0, heartbeat=0.02, missed=3000)) as router,
+        Process.connect(router.address, "one") as one,
+    ):
+        [attachment] = router.node.processes
+        attachment.handle, one.receive = Mock(wraps=attachment.handle), Mock(wraps=one.receive)
+        await eventually(lambda: attachment.handle.call_count >= 3 and one.receive.call_count >= 3)
+        assert not attachment.over
+
+
+async def test_a_process_that_gives_no_sign_of_life_counts_as_crashed(monkeypatch):
+    def patient_stream(attachment, processes, welcome):
+        welcome.heartbeat_ms = round(HEARTBEAT * 1000)
+        return AttachStream(attachment, processes, welcome)
+
+    # The router checks often, but neither side takes a delay for a crash.
+    monkeypatch.setattr(servicer, "AttachStream", patient_stream)
+    settings = RouterSettings(grace=0.0, heartbeat=0.2, missed=600)
     told = Inbox()
     async with (
-        running_router(RouterSettings(grace=0.0, heartbeat=0.2)) as router,
+        running_router(settings) as router,
         Process.connect(router.address, "one") as one,
         thread_process(router.address, "two", "bob") as process,
     ):
         await one.thread("alice", on_event=told.on_event)
         process.send_signal(signal.SIGSTOP)
+        [silent] = [each for each in router.node.processes if each.process == "two"]
+        silent.heard -= settings.missed * settings.heartbeat
         [event] = await told.told(Crashed)
         assert (event.threads, event.reason) == (("bob@local",), "no heartbeat")
         assert [alarm.name for alarm in router.switch.alarms.raised()] == ["skal-process-no-heartbeat"]

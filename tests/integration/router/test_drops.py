@@ -1,7 +1,5 @@
 """What becomes of messages that cannot be delivered, and who is told."""
 
-import asyncio
-
 import pytest
 
 from forebay.client.router import Dropped, Flag
@@ -86,12 +84,12 @@ async def test_a_thread_of_another_process_that_is_ending_drops_what_comes_and_w
     await alice._process.flush()
 
 
-async def test_after_its_end_a_thread_is_no_recipient(attach, alice, told):
+async def test_after_its_end_a_thread_is_no_recipient(router, attach, alice, told):
     two = await attach("two")
     bob = await two.thread("bob", Inbox())
     await bob.end()
     await eventually(lambda: "bob" not in two.threads)
-    await asyncio.sleep(0.05)
+    await eventually(lambda: "bob" not in router.switch.registry.entries)
     alice.send("bob", "m")
     [event] = await told.told(Dropped)
     assert event.name == "skal-drop-no-recipient"

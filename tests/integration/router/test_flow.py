@@ -190,7 +190,7 @@ async def test_a_thread_that_ends_tells_xon_to_all_who_wait(attach):
 
 
 async def test_two_threads_full_of_each_others_messages_go_on_after_a_while_and_there_is_an_alarm(router, attach):
-    flow = FlowSettings(repeat=0.05, block_limit=0.5)
+    flow = FlowSettings(repeat=0.05, block_limit=60.0)
     inboxes = {name: Inbox(stalled=True) for name in ("alice", "bob")}
     alice = await (await attach("one", settings(flow))).thread("alice", inboxes["alice"])
     bob = await (await attach("two", settings(flow))).thread("bob", inboxes["bob"])
@@ -198,6 +198,9 @@ async def test_two_threads_full_of_each_others_messages_go_on_after_a_while_and_
         alice.send("bob", "m")
         bob.send("alice", "m")
     await eventually(lambda: alice.pacing.blockers and bob.pacing.blockers)
+    # The limit must not expire before both are seen to wait.
+    for thread in (alice, bob):
+        thread.pacing._throttle._settings = FlowSettings(repeat=0.05, block_limit=0.5)
     for inbox in inboxes.values():
         inbox.open.set()
     for inbox in inboxes.values():

@@ -12,8 +12,8 @@ async def test_recipients_to_whom_nothing_is_sent_are_forgotten_and_found_again(
     alice = await one.thread("alice")
     alice.send("bob", "m", b"1")
     alice.multicast("news", "m")
-    await one.flush()
     assert alice._recipients.known
+    await one.flush()
     await eventually(lambda: not alice._recipients.known and not alice._recipients._groups)
     assert not one.dispatch._outboxes
     alice.send("bob", "m", b"2")

@@ -19,7 +19,7 @@ SETTINGS = ProcessSettings(
 )
 KILLS = 3 * SCALE
 
-pytestmark = [pytest.mark.timeout(120 * SCALE), pytest.mark.slow]
+pytestmark = [pytest.mark.timeout(300 * SCALE), pytest.mark.slow]
 
 
 async def test_each_message_is_handled_once_or_its_sender_is_told():

@@ -12,6 +12,7 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 from forebay.router.links.neighbour import State
 from forebay.router.links.settings import DomainRule, LinksSettings
+from forebay.router.links.window import RetrySettings
 from forebay.runtime import BackoffSettings
 from support.common.eventually import eventually
 from support.router.domains import site
@@ -22,6 +23,8 @@ pytestmark = pytest.mark.slow
 QUICK = ProcessSettings(
     farewell=5.0, backoff=BackoffSettings(0.05, 0.2), outbox=OutboxSettings(repeat=0.5, longest_repeat=1.0)
 )
+HASTY = RetrySettings(attempts=3, interval=0.5)
+"""For a link that is to be given up."""
 PAIR = ({"east": 1, "west": 1}, [("east-0", "west-0")])
 RING = ({"east": 1, "mid": 1, "west": 1}, [("east-0", "mid-0"), ("mid-0", "west-0"), ("west-0", "east-0", 5)])
 
@@ -49,6 +52,7 @@ async def place(stack, domains, links=(), **settings):
     made = await stack.enter_async_context(site(domains, links, **settings))
     for router in made.routers.values():
         await made.reaches(router.settings.router, *(set(domains) - {router.settings.domain}))
+    await eventually(lambda: all(linking.up for router in made.routers.values() for linking in router.node.linkings))
     return made, Attached(made, stack)
 
 
@@ -149,8 +153,11 @@ async def test_when_a_link_stays_away_what_waits_is_dropped_and_told(stack):
     await attach("west-0", "bob")
     alice, told = await attach("east-0", "alice")
     await made["west-0"].stop()
-    await eventually(lambda: neighbour(made, "east-0", "west-0").state is State.SUSPECT)
+    other = neighbour(made, "east-0", "west-0")
+    await eventually(lambda: other.state is State.SUSPECT)
     alice.send("bob@west", "m")
+    await eventually(lambda: other.outlet.octets)
+    other.window.retry = HASTY
     [event] = await told.told(Dropped)
     assert event.name == "skal-drop-no-network"
     [alarm] = made["east-0"].switch.alarms.raised()
@@ -190,6 +197,7 @@ async def test_without_any_acknowledgement_the_network_counts_as_cut(stack):
     await attach("west-0", "bob")
     alice, told = await attach("east-0", "alice")
     other = neighbour(made, "east-0", "west-0")
+    other.window.retry = HASTY
     other.window.acknowledge = lambda received: None
     other.window.send(pb.LinkRequest(), 0.0)
     await eventually(lambda: neighbour(made, "east-0", "west-0") is not other)
@@ -327,19 +335,23 @@ async def test_a_name_is_taken_in_the_whole_domain(stack):
 
 async def test_of_two_threads_that_took_a_name_while_their_routers_were_apart_the_older_stays(stack):
     made, attach = await place(stack, {"east": 2})
+    other = neighbour(made, "east-0", "east-1")
     await made["east-1"].stop()
+    other.window.retry = HASTY
+    [linking] = made["east-0"].node.linkings
+    held = linking._clock = Held()
     older, _ = await attach("east-0", "bob")
     made["east-1"].links = LinksSettings()
     made["east-0"].node.neighbours.tick()
     async with AsyncExitStack() as apart:
         await eventually(lambda: neighbour(made, "east-0", "east-1") is None)
-        next(iter(made["east-0"].node.linkings))._clock = Held()
+        await held.sleeping.wait()
         await made["east-1"].start()
         younger = await apart.enter_async_context(Process.connect(made.address("east-1"), "of-younger", settings=QUICK))
         bob = await younger.thread("bob")
         carol = await younger.thread("carol")
         assert not older.ended.done()
-        next(iter(made["east-0"].node.linkings))._clock.open.set()
+        held.open.set()
         await asyncio.wait([bob.ended], timeout=30)
         assert bob.ended.done()
         assert not older.ended.done()
@@ -353,6 +365,7 @@ class Held:
 
     def __init__(self):
         self.open = asyncio.Event()
+        self.sleeping = asyncio.Event()
 
     def monotonic(self):
         return asyncio.get_running_loop().time()
@@ -361,6 +374,7 @@ class Held:
         return time.time()
 
     async def sleep(self, seconds):
+        self.sleeping.set()
         await self.open.wait()
         await asyncio.sleep(seconds)
 
@@ -425,9 +439,11 @@ async def test_over_udp_large_messages_arrive_once_and_in_order(stack, loss):
 
 
 async def test_when_udp_loses_everything_messages_are_tried_several_times_and_then_dropped_and_told(stack):
-    made, attach = await place(stack, *PAIR, udp_loss=0.0)
+    # The tries have to run out before the heartbeats end the link.
+    made, attach = await place(stack, *PAIR, udp_loss=0.0, missed=60)
     await attach("west-0", "bob")
     alice, told = await attach("east-0", "alice")
+    neighbour(made, "east-0", "west-0").window.retry = HASTY
     lost = []
     for router in made.routers.values():
         router.node.udp.send = lambda address, datagrams: lost.extend(datagrams)

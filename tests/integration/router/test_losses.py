@@ -111,7 +111,7 @@ async def test_octets_that_are_no_messages_are_let_go_of(router, attach):
     router.switch.parcels = parcels
     inbox = Inbox()
     await (await attach("two")).thread("bob", inbox)
-    one = await attach("one", QUICK)
+    one = await attach("one")
     alice = await one.thread("alice")
     alice.send("bob", "m", b"garbage")
     await one.flush()

@@ -9,20 +9,21 @@ from forebay.client.router import Dropped, OutboxSettings, Process, ProcessSetti
 from forebay.router.settings import RouterSettings
 from forebay.runtime import BackoffSettings, PermissionDeniedError
 from support.common.eventually import eventually
-from support.router.routers import Router
+from support.common.ports import free_port
+from support.router.routers import HEARTBEAT, Router
 from support.router.threads import Inbox
 
 QUICK = ProcessSettings(
     farewell=5.0, backoff=BackoffSettings(0.05, 0.2), outbox=OutboxSettings(repeat=0.5, longest_repeat=1.0)
 )
-PATIENT = RouterSettings(grace=5.0)
+PATIENT = RouterSettings(grace=60.0, heartbeat=HEARTBEAT)
 
 
 @asynccontextmanager
 async def site(*names, routers=1):
     """A router, and processes that are attached to it."""
     async with AsyncExitStack() as stack:
-        router = Router(PATIENT)
+        router = Router(PATIENT, port=free_port())
         await router.start()
         stack.push_async_callback(lambda: router.stop())
         found = [
@@ -121,9 +122,9 @@ async def test_threads_of_one_process_go_on_without_a_router():
 async def test_a_thread_whose_name_is_taken_meanwhile_ends():
     async with site("one") as (router, one):
         alice = await one.thread("alice")
+        waiting, one._attaching._later._clock = one._attaching._later._clock, Held()
         await router.stop()
         await eventually(lambda: not one._attaching.attached.is_set())
-        waiting, one._attaching._later._clock = one._attaching._later._clock, Held()
         await router.start()
         async with Process.connect(router.address, "two", settings=QUICK) as two:
             await two.thread("alice")
@@ -147,7 +148,7 @@ class Held:
 
 
 async def test_of_several_routers_the_next_is_tried_when_one_is_away():
-    first, second = Router(PATIENT), Router(PATIENT)
+    first, second = Router(PATIENT, port=free_port()), Router(PATIENT)
     await first.start()
     await second.start()
     try:

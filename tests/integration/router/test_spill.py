@@ -3,6 +3,7 @@
 import asyncio
 import signal
 from contextlib import AsyncExitStack
+from dataclasses import replace
 
 import pytest
 
@@ -14,7 +15,7 @@ from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.peers.valkey import run_small_valkey, run_valkey
 from support.programs.routerprocess import router_process
-from support.router.routers import Router
+from support.router.routers import HEARTBEAT, Router
 from support.router.threads import Inbox, thread_process
 from support.spill.damage import on_keys
 
@@ -23,7 +24,7 @@ pytestmark = pytest.mark.slow
 BODY = bytes(10_000)
 SENT = 1000
 LIMITS = OutletLimits(high=100_000, low=50_000, most=200_000, response=50_000)
-SETTINGS = RouterSettings(grace=0.0, outlets=LIMITS)
+SETTINGS = RouterSettings(grace=0.0, heartbeat=HEARTBEAT, outlets=LIMITS)
 PROCESS = ProcessSettings(
     farewell=10.0,
     backoff=BackoffSettings(0.05, 0.2),
@@ -103,8 +104,7 @@ async def test_what_exceeds_the_limit_waits_in_redis_and_comes_back_in_its_order
     go()
     await inbox.got(300)
     assert numbers(inbox) == list(range(300))
-    await eventually(lambda: router.node.reservoir.octets == 0)
-    assert not outlet.spilling
+    await eventually(lambda: router.node.reservoir.octets == 0 and not outlet.spilling)
 
 
 async def test_senders_wait_until_what_was_spilled_has_come_back(router, attach):
@@ -127,8 +127,11 @@ async def test_a_message_that_is_sent_again_meanwhile_waits_once(router, attach)
     inbox = Inbox()
     await (await attach("two")).thread("bob", inbox)
     outlet, go = stall(router, "two")
-    alice = await (await attach("one")).thread("alice")
+    # Without repeats by timer, the router's count shows when all messages have arrived.
+    patient = replace(PROCESS, outbox=OutboxSettings(window_messages=4, repeat=30.0))
+    alice = await (await attach("one", patient)).thread("alice")
     await pour(alice, 60, flags=Flag.NOTIFY_DROP)
+    await eventually(lambda: router.switch.messages >= 60)
     await eventually(lambda: outlet.overflow and not outlet.overflow._put and outlet.overflow._stored)
     known = outlet.overflow.octets
     repeats = alice._process.dispatch
@@ -195,7 +198,7 @@ async def test_a_process_that_dies_leaves_nothing_in_redis(router, valkey, attac
     await eventually(lambda: outlet.overflow and outlet.overflow._stored)
     await process._close()
     await eventually(lambda: no_keys(valkey))
-    assert router.node.reservoir.octets == 0
+    await eventually(lambda: router.node.reservoir.octets == 0)
 
 
 async def no_keys(valkey):
@@ -213,7 +216,7 @@ async def test_while_redis_is_away_senders_keep_what_they_send_and_nothing_is_lo
     alice = await (await attach("one")).thread("alice")
     await pour(alice, 60, flags=Flag.NOTIFY_DROP)
     await eventually(lambda: router.switch.dropped["skal-drop-full"])
-    assert alice.pacing.blockers == ["bob@local"]
+    await eventually(lambda: alice.pacing.blockers == ["bob@local"])
     assert outlet.octets < 250_000
     go()
     await inbox.got(60)

@@ -129,7 +129,7 @@ async def test_figures_are_metrics(router, attach):
 
 
 async def test_when_the_service_ends_long_streams_are_told():
-    router = Router()
+    router = Router(drain=20.0)
     await router.start()
     async with RouterClient.connect(router.address) as client:
         trace, watch = client.trace(), client.watch_alarms()

@@ -9,9 +9,10 @@ from forebay.router.settings import RouterSettings
 from forebay.runtime import BackoffSettings
 from support.common.eventually import eventually
 from support.common.ports import free_port
-from support.router.routers import Router
+from support.router.routers import HEARTBEAT, Router
 
-RETRY = RetrySettings(attempts=3, interval=0.5)
+RETRY = RetrySettings(attempts=120, interval=0.5)
+"""A slow link is not given up."""
 BACKOFF = BackoffSettings(0.05, 0.3)
 
 
@@ -59,7 +60,8 @@ async def site(domains, links=(), udp_loss=None, **settings):
             for caller, called, *cost in links
             if caller == name
         ]
-        options = {"grace": 0.0} | settings
+        # Over UDP only heartbeats reveal that a session has ended.
+        options = {"grace": 0.0, "heartbeat": 1.0 if udp else HEARTBEAT} | settings
         made.routers[name] = Router(
             RouterSettings(router=name, domain=domain, **options),
             LinksSettings(

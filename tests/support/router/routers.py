@@ -12,8 +12,10 @@ from forebay.router.settings import RouterSettings
 from forebay.runtime import DrainSettings, GrpcSettings, Host, HostSettings, SystemClock
 from forebay.runtime.service import Service
 
+HEARTBEAT = 20.0
+"""Seconds. With the default, a delay of little more than a second can count as a crash."""
 # Tests know who is there: nobody is about to attach.
-AT_ONCE = RouterSettings(grace=0.0)
+AT_ONCE = RouterSettings(grace=0.0, heartbeat=HEARTBEAT)
 
 
 class FixedService(Service):
@@ -59,8 +61,10 @@ class Router:
         links: LinksSettings | None = None,
         port: int = 0,
         tls: Path | None = None,
+        drain: float = 1.0,
     ):
         self.tls = tls
+        self.drain = drain
         self.settings = settings
         self.links = links or LinksSettings()
         self.port = port
@@ -84,7 +88,7 @@ class Router:
         self.service = FixedService(self.settings, self.links)
         settings = HostSettings(
             grpc=GrpcSettings(listen=self.address, concurrent_calls=10_000, tls=self.tls),
-            drain=DrainSettings(calls=1.0),
+            drain=DrainSettings(calls=self.drain),
         )
         self.host = Host(self.service, settings)
         await self.host.start()

@@ -247,11 +247,11 @@ async def test_its_own_address_among_the_peers_is_no_trouble(make_router):
     await two.start()
     for each in (one, two):
         await eventually(lambda each=each: linked(each))
-        assert await each.degradations() == []
 
 
 async def linked(router):
-    return [link.up for link in (await router.view()).links] == [True]
+    # When both call at once, one call is refused, and is a degradation until it is repeated.
+    return [link.up for link in (await router.view()).links] == [True] and await router.degradations() == []
 
 
 async def test_a_peer_that_is_away_is_a_degradation(make_router):
