@@ -39,6 +39,10 @@ class ScriptedOutfeed(OutfeedServiceServicer):
             if fault and seen > fault[0]:
                 if fault[1]:
                     self.take(request)
+                if fault[2].code is not grpc.StatusCode.UNAVAILABLE:
+                    # gRPC reports INTERNAL instead of a status that arrives while the client is writing.
+                    async for _ in requests:
+                        pass
                 await context.abort_with_status(as_status(fault[2], "1"))
             await self.open.wait()
             yield pb.OfferResponse(verdicts=self.take(request))

@@ -45,6 +45,8 @@ class ScriptedStore(StoreServiceServicer):
         """Calls of Get."""
         self.ended_well = 0
         self.credit = 0
+        self.consumers = set()
+        """The response queue of each open Consume stream."""
 
     async def Publish(self, requests, context):  # noqa: N802
         yield pb.PublishResponse()
@@ -87,6 +89,7 @@ class ScriptedStore(StoreServiceServicer):
             await context.abort_with_status(as_status(error, "1"))
         out, outstanding = asyncio.Queue(), {}
         self.credit = start.credit
+        self.consumers.add(out)
         out.put_nowait(pb.ConsumeResponse(active=True))
         reading = asyncio.ensure_future(self.settle(requests, out, outstanding))
         try:
@@ -108,6 +111,10 @@ class ScriptedStore(StoreServiceServicer):
             reading.cancel()
             for body in reversed(outstanding.values()):
                 self.queue.appendleft(body)
+            self.consumers.remove(out)
+            # The client's next stream may have started already.
+            for other in self.consumers:
+                other.put_nowait(pb.ConsumeResponse())
 
     def deliveries(self, outstanding, start):
         response = pb.ConsumeResponse()

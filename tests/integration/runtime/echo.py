@@ -134,7 +134,7 @@ class Client:
     """Calls an echo service."""
 
     def __init__(self, port, folder=None, host="localhost"):
-        self.channel = ClientChannel(f"dns:///{host}:{port}", folder, ChannelSettings(retire=1.0))
+        self.channel = ClientChannel(f"dns:///{host}:{port}", folder, ChannelSettings(retire=30.0))
 
     def unary(self, method="Unary"):
         return self.channel.get().unary_unary(f"/{NAME}/{method}")

@@ -56,8 +56,11 @@ async def test_a_watch_sees_the_end_and_does_not_hold_it_up(service):
             await stopping
 
 
-async def test_while_endpoints_move_calls_are_still_answered(service):
-    host = Host(service, HostSettings(drain=DrainSettings(endpoints=0.5)))
+async def test_while_endpoints_move_calls_are_still_answered(service, monkeypatch):
+    endpoints, moved, sleep = 4.25, asyncio.Event(), asyncio.sleep
+    # The wait for the endpoints lasts until the test ends it.
+    monkeypatch.setattr(asyncio, "sleep", lambda seconds: moved.wait() if seconds == endpoints else sleep(seconds))
+    host = Host(service, HostSettings(drain=DrainSettings(endpoints=endpoints)))
     await host.start()
     async with connected(host) as client:
         stopping = asyncio.create_task(host.stop())
@@ -65,6 +68,7 @@ async def test_while_endpoints_move_calls_are_still_answered(service):
         assert await state(client) == NOT_SERVING
         assert await client.call(b"late") == b"late"
         assert "quiesce" not in service.events
+        moved.set()
         await stopping
     assert service.events == ["start", "quiesce", "drain"]
 

@@ -59,13 +59,18 @@ async def test_a_service_adds_pages(host):
 async def test_metrics_tell_of_service_calls_and_process(host, client):
     await client.call(b"hello")
     await asyncio.gather(client.call(b"crash"), client.call(b"refuse"), return_exceptions=True)
-    found = await metrics(host)
     method = "test.v1.EchoService/Unary"
+
+    async def counted():
+        # A failed call is counted after its status was sent.
+        found = await metrics(host)
+        return found["forebay_grpc_open_calls", method] == 0 and found
+
+    found = await eventually(counted)
     assert found["forebay_grpc_calls_total", "OK", method] == 1
     assert found["forebay_grpc_calls_total", "INTERNAL", method] == 1
     assert found["forebay_grpc_calls_total", "INVALID_ARGUMENT", method] == 1
     assert found["forebay_grpc_call_seconds_count", method] == 3
-    assert found["forebay_grpc_open_calls", method] == 0
     assert found["echo_events",] == 1
     assert found["forebay_ready",] == 1
     assert found["process_resident_memory_bytes",] > 1e6

@@ -115,7 +115,7 @@ async def test_samples_go_over_both_ways_in_order(stack, device, session, place)
     for number in range(500):
         other.session.put("lab/lamp", b"%d" % number)
     assert [await take(received) for _ in range(500)] == [("/lab/lamp", b"%d" % each) for each in range(500)]
-    assert (bridge.tally.outward, bridge.tally.inward) == (500, 500)
+    await eventually(lambda: (bridge.tally.outward, bridge.tally.inward) == (500, 500))
     assert received.empty()
 
 
@@ -137,7 +137,7 @@ async def test_nothing_is_brought_back(stack, device, session, place):
     assert [await take(other.received) for _ in range(2)] == [("out/x", b"last")] * 2
     other.session.put("in/x", b"last")
     assert [await take(received) for _ in range(2)] == [("/out/x", b"last"), ("/in/x", b"last")]
-    assert (one.tally.outward, two.tally.outward, two.tally.inward) == (101, 101, 101)
+    await eventually(lambda: (one.tally.outward, two.tally.outward, two.tally.inward) == (101, 101, 101))
 
 
 async def test_networks_of_different_names_talk_by_way_of_zenoh(stack, device, session, place):
@@ -180,8 +180,10 @@ async def test_what_has_no_counterpart_is_left_out_and_counted(stack, device, se
     other.session.put("a/b.c", b"no such URI")
     other.session.delete("a/b")
     other.session.put("a/b", bytes(20 << 20), congestion_control=zenoh.CongestionControl.BLOCK)
-    other.session.put("a/b", b"taken")
+    # The large sample may still fill zenoh's queue, and by default zenoh then drops.
+    other.session.put("a/b", b"taken", congestion_control=zenoh.CongestionControl.BLOCK)
     assert await take(received) == ("/a/b", b"taken")
+    await eventually(lambda: bridge.tally.inward)
     assert (bridge.tally.unnamed, bridge.tally.deleted, bridge.tally.refused, bridge.tally.inward) == (1, 1, 1, 1)
 
 
@@ -246,4 +248,4 @@ async def test_zenoh_waits_while_a_node_is_slow(stack, session, place):
     )
     assert [await take(received) for _ in range(count)] == [("/a/b", b"%d" % each) for each in range(count)]
     await put
-    assert bridge.tally.inward == count
+    await eventually(lambda: bridge.tally.inward == count)
