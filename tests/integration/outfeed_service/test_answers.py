@@ -4,9 +4,10 @@ import pytest
 
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from support.common.eventually import eventually
+from support.common.ports import free_port
 from support.outfeed.corpus import synthetic
 
-from .waiting import ids, is_whole
+from .waiting import ids, is_whole, log_is_passed, written_letters
 
 pytestmark = pytest.mark.slow
 
@@ -23,6 +24,7 @@ async def test_a_431_to_takethis_is_a_rejection(outfeed, fake_peer):
     await outfeed.offer(articles)
     counters = await outfeed.drained("wrong")
     assert (counters.accepted, counters.rejected, counters.deferred) == (19, 1, 0)
+    await eventually(lambda: peer.replies("TAKETHIS").count((articles[7].message_id, "431")))
     assert [reply for message_id, reply in peer.replies("TAKETHIS") if message_id == articles[7].message_id] == ["431"]
     assert outfeed.logged("a 431 to TAKETHIS counts as rejected")
     assert not (await outfeed.peers())["wrong"].backlog.entries
@@ -40,8 +42,8 @@ async def test_one_article_that_the_peer_cannot_take_is_dead_lettered_and_the_ot
     await outfeed.offer(articles)
     counters = await eventually(lambda: given_up(outfeed, "picky"))
     assert (counters.accepted, counters.dead_lettered, counters.offered) == (99, 1, 100)
+    (letter,) = await written_letters(outfeed, "picky", 1)
     assert [reply for message_id, reply in peer.replies("CHECK") if message_id == bad] == ["501"] * 3
-    (letter,) = await dead_letters(outfeed, "picky")
     assert (letter.message_id.encode(), letter.tries) == (bad, 3)
     assert "501" in letter.reason
     healthy = await recording_peer()
@@ -66,7 +68,7 @@ async def test_dead_letters_survive_a_restart_and_stay_where_they_are(outfeed, p
     await outfeed.start()
     articles = list(synthetic(10, 500))
     await outfeed.offer(articles)
-    await eventually(lambda: has_dead_letters(outfeed, "picky", 10))
+    await written_letters(outfeed, "picky", 10)
     await eventually(lambda: log_is_passed(outfeed))
     if "redis" in how:
         await redis.kill()
@@ -89,11 +91,6 @@ async def test_dead_letters_survive_a_restart_and_stay_where_they_are(outfeed, p
 
 async def has_dead_letters(outfeed, peer, count):
     return len(await dead_letters(outfeed, peer)) == count
-
-
-async def log_is_passed(outfeed):
-    """Whether all that was logged is settled, or safe on Redis."""
-    return await outfeed.metric("forebay_outfeed_log_backlog_bytes") == 0
 
 
 async def test_a_peer_that_answers_nothing_but_errors_costs_no_article(outfeed, peer):
@@ -146,7 +143,8 @@ async def test_peers_that_turn_connections_away_are_tried_a_handful_of_times(out
 
 
 async def test_a_peer_that_opens_again_gets_what_it_missed(outfeed, fake_peer):
-    peer = await fake_peer("400")
+    # Not an ephemeral port, which another process could take while the peer is away.
+    peer = await fake_peer("400", port=free_port())
     outfeed.peer("shut", peer.port)
     await outfeed.start()
     await outfeed.offer(synthetic(10, 500))

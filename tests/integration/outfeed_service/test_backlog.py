@@ -8,14 +8,14 @@ import pytest
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
-from .waiting import has_deferred, has_spilled, ids, is_without_streams, keeps_bodies, streams
+from .waiting import has_deferred, has_spilled, ids, is_whole, is_without_streams, keeps_bodies, streams
 
 SMALL = {"rotateBytes": "4KB", "rotateAge": "1s"}
 
 
 async def test_the_backlog_of_an_absent_peer_is_cut_when_full_and_old_and_drains_in_order(outfeed, peer, redis):
     await peer.stop()
-    outfeed.peer("away", peer.port, backlog=SMALL, queue={"size": 200})
+    outfeed.peer("away", peer.port, backlog={**SMALL, "rotateAge": "1h"}, queue={"size": 200})
     await outfeed.start()
     articles = list(synthetic(1000, 500))
     await outfeed.offer(articles[:100])
@@ -26,10 +26,14 @@ async def test_the_backlog_of_an_absent_peer_is_cut_when_full_and_old_and_drains
     await eventually(lambda: has_spilled(outfeed, "away", 200))
     assert await streams(redis) == ["B:1"]
 
+    outfeed.peer_options["away"]["backlog"] = SMALL
+    await outfeed.applied()
     offered = 200 + await fill(outfeed, redis, articles[200:], segments=3)
     status = (await outfeed.peers())["away"]
     assert (status.backlog.segments, status.counters.queued) == (3, offered)
     await outfeed.offer(articles[offered:])
+    # What is still in the feed log when the peer connects overtakes the backlog.
+    await eventually(lambda: has_spilled(outfeed, "away", 1000))
     await peer.start()
     counters = await outfeed.drained("away")
     assert counters.accepted == counters.offered == 1000
@@ -72,15 +76,19 @@ async def test_the_oldest_stream_becomes_the_one_to_resend(outfeed, peer, redis)
 @pytest.mark.slow
 async def test_what_the_peer_puts_off_rests_and_is_offered_again_in_order(outfeed, peer, redis):
     peer.check_reply = b"431"
-    outfeed.peer("busy", peer.port, deferral={"minAge": "2s"})
+    outfeed.peer("busy", peer.port, deferral={"minAge": "1h"})
     await outfeed.start()
+    await outfeed.connected("busy")
     articles = list(synthetic(300, 500))
     await outfeed.offer(articles)
     await eventually(lambda: has_deferred(outfeed, "busy", 300))
+    await eventually(lambda: has_spilled(outfeed, "busy", 300))
     assert await streams(redis) == ["D:1"]
     assert peer.offered == ids(articles)
     peer.check_reply = b""
     assert (await outfeed.counters("busy")).deferred == 300, "tried again too early"
+    outfeed.peer("busy", peer.port, deferral={"minAge": "2s"})
+    await outfeed.applied()
     counters = await outfeed.drained("busy")
     assert (counters.accepted, counters.offered) == (300, 300)
     assert peer.offered == ids(articles) * 2
@@ -104,14 +112,19 @@ async def test_what_is_put_off_again_and_again_is_never_lost(outfeed, peer):
 
 async def test_what_is_put_off_survives_a_stop(outfeed, peer):
     peer.check_reply = b"431"
-    outfeed.peer("busy", peer.port)
+    # The order changes if the stop interrupts a second round of offers, or ends before Redis has synced.
+    outfeed.peer("busy", peer.port, deferral={"minAge": "1h"})
+    outfeed.grace = 10
     await outfeed.start()
+    await outfeed.connected("busy")
+    await eventually(lambda: is_whole(outfeed))
     articles = list(synthetic(300, 500))
     await outfeed.offer(articles)
     await eventually(lambda: has_deferred(outfeed, "busy", 300))
     await outfeed.stop()
     peer.check_reply = b""
     del peer.offered[:]
+    outfeed.peer("busy", peer.port)
     await outfeed.start()
     counters = await outfeed.drained("busy")
     assert (counters.accepted, counters.offered) == (300, 300)
@@ -182,6 +195,8 @@ async def test_flush_moves_what_waits_in_memory_to_the_backlog(outfeed, peer):
     peer.silent = True
     outfeed.peer("away", peer.port, window=10)
     await outfeed.start()
+    await outfeed.connected("away")
+    await eventually(lambda: is_whole(outfeed))
     articles = list(synthetic(100, 500))
     await outfeed.offer(articles)
     await eventually(lambda: len(peer.offered) == 10)

@@ -2,11 +2,10 @@
 
 import pytest
 
-from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
-from .waiting import has_spilled, ids
+from .waiting import has_spilled, ids, written_letters
 
 pytestmark = pytest.mark.slow
 
@@ -81,7 +80,7 @@ async def all_others_go_on(outfeed, peer, articles, bad):
     counters = await outfeed.drained("picky")
     assert counters.offered == len(peer.articles) + len(bad)
     assert set(ids(articles)) - peer.articles.keys() == bad
-    letters = (await outfeed.stub.ListDeadLetters(pb.ListDeadLettersRequest(peer="picky"))).dead_letters
+    letters = await written_letters(outfeed, "picky", len(bad))
     assert {(letter.message_id.encode(), letter.tries) for letter in letters} == {(each, 3) for each in bad}
     assert {letter.reason for letter in letters} == {"the connection broke at this article"}
 

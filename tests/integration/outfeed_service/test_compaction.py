@@ -15,7 +15,7 @@ from support.outfeed.corpus import synthetic
 from support.outfeed.server import IDENTITY
 from support.spill.compacting import KilledError, MortalClient, compact, of_articles, stage
 
-from .waiting import has_deferred, has_spilled, ids, is_without_streams, keeps_bodies, streams
+from .waiting import has_deferred, has_spilled, ids, is_without_streams, keeps_bodies, log_is_passed, streams
 
 pytestmark = pytest.mark.slow
 
@@ -97,7 +97,9 @@ async def test_compacted_again_and_again_a_peer_gets_all_once(away, peer, compac
     over.set()
     commits = sum(await asyncio.gather(*jobs))
     assert commits
-    assert counters.accepted == counters.offered == len(articles)
+    # An article whose answer is lost with a cut connection is refused when it is offered again.
+    assert counters.accepted + counters.refused == counters.offered == len(articles)
+    assert counters.refused <= counters.requeued
     assert set(peer.articles) == set(ids(articles))
     assert not peer.repeats
     assert not await redis.command("KEYS", "*:L:*")
@@ -149,6 +151,9 @@ async def test_what_was_put_off_is_compacted_and_what_is_left_comes_back(away, p
     for first in range(0, 500, 100):
         await away.offer(articles[first : first + 100])
         await eventually(partial(has_deferred, away, "away", first + 100))
+        # Articles are counted before they are written, and a stream ages from its first write.
+        await eventually(partial(has_spilled, away, "away", first + 100))
+        await eventually(partial(streams, redis, ("D:",)))
         await asyncio.sleep(0.5)
     assert compact(compactor, owner(away), of_articles(named(articles[:20])), BYTES).done
     await eventually(lambda: has_deferred(away, "away", 480))
@@ -209,6 +214,8 @@ async def test_a_peer_that_is_deleted_meanwhile_leaves_nothing(away, peer, redis
     name = owner(away)
     assert compact(compactor, name, of_articles(lambda token: token.seq < 10), BYTES).done
     compaction = stage(compactor, name, of_articles(), BYTES)
+    # A fence that is still due would write its marker after the purge.
+    await eventually(lambda: log_is_passed(away))
     del away.peer_options["away"]
     await away.apply()
     await away.purge_detached()

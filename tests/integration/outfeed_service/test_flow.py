@@ -8,7 +8,7 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
-from .waiting import has_spilled, ids
+from .waiting import has_spilled, ids, written_letters
 
 
 @pytest.fixture
@@ -29,6 +29,10 @@ async def changed(outfeed, **options):
     """Change the peer."""
     outfeed.peer_options["east"] |= options
     assert not [each for each in (await outfeed.apply()).values() if each.violations]
+
+
+async def has_connections(outfeed, count):
+    return len((await outfeed.peers())["east"].connections) == count
 
 
 async def test_articles_rest_and_go_once_the_delay_is_taken_back(outfeed, peer, fed):
@@ -75,17 +79,15 @@ async def test_what_comes_in_goes_behind_the_backlog(outfeed, peer, fed):
     later = list(synthetic(600, 300))[300:]
     await outfeed.offer(later)
     await outfeed.drained("east")
-    assert list(peer.articles) == ids([*articles, *later])
+    # The first articles sent without CHECK may arrive before those that were just checked.
+    assert peer.offered == ids([*articles, *later])
+    assert peer.articles.keys() == set(peer.offered)
 
 
 async def test_more_connections_are_opened_while_all_are_busy(outfeed, peer, fed):
     peer.silent = True
     await fed(400, connections={"max": 3}, window=10)
-
-    async def has_three():
-        return len((await outfeed.peers())["east"].connections) == 3
-
-    await eventually(has_three)
+    await eventually(lambda: has_connections(outfeed, 3))
     peer.silent = False
     peer.cut()
     await outfeed.drained("east")
@@ -94,8 +96,8 @@ async def test_more_connections_are_opened_while_all_are_busy(outfeed, peer, fed
 
 async def test_as_many_connections_are_opened_at_the_start_as_are_wished(outfeed, peer, fed):
     await fed(0, connections={"max": 5, "initial": 2})
-    await eventually(lambda: peer.opened == 2)
-    assert len((await outfeed.peers())["east"].connections) == 2
+    await eventually(lambda: has_connections(outfeed, 2))
+    assert peer.opened == 2
 
 
 async def test_what_is_put_off_too_often_is_given_up_with_the_words_of_the_peer(outfeed, peer, fed):
@@ -107,8 +109,8 @@ async def test_what_is_put_off_too_often_is_given_up_with_the_words_of_the_peer(
         return (counters.put_offs, counters.dead_lettered) == (5, 5)
 
     await eventually(is_settled)
-    listed = await outfeed.stub.ListDeadLetters(pb.ListDeadLettersRequest(peer="east"))
-    assert [(letter.message_id.encode(), letter.reason) for letter in listed.dead_letters] == [
+    letters = await written_letters(outfeed, "east", 5)
+    assert [(letter.message_id.encode(), letter.reason) for letter in letters] == [
         (message_id, "431") for message_id in ids(articles)
     ]
 

@@ -9,7 +9,7 @@ from support.outfeed.articles import Article, without_path
 from support.outfeed.corpus import synthetic
 from support.outfeed.examples import example_articles
 
-from .waiting import has_deferred, ids
+from .waiting import has_deferred, has_spilled, ids
 
 pytestmark = pytest.mark.inn
 
@@ -53,13 +53,18 @@ async def test_what_inn_feeds_us_goes_on_to_innd(outfeed, inn, inn_sender, artic
 
 async def test_what_a_paused_innd_puts_off_is_offered_again_in_order(outfeed, inn):
     # Where CHECK comes to be left out, what was just checked is overtaken.
-    outfeed.peer("inn", inn.port, noCheck={"enabled": False})
+    outfeed.peer("inn", inn.port, noCheck={"enabled": False}, deferral={"minAge": "1h"})
     await inn.pause()
     await outfeed.start()
+    await outfeed.connected("inn")
     articles = list(corpus.articles(300))
     await outfeed.offer(articles)
     await eventually(lambda: has_deferred(outfeed, "inn", 300))
+    await eventually(lambda: has_spilled(outfeed, "inn", 300))
     await inn.go()
+    # Not earlier: innd would resume in the middle of a round of offers, and take its end first.
+    outfeed.peer("inn", inn.port, noCheck={"enabled": False})
+    await outfeed.applied()
     assert (await outfeed.drained("inn")).accepted == 300
     assert [line.message_id for line in await inn.log()] == ids(articles)
     await outfeed.emptied()
@@ -125,6 +130,7 @@ async def test_check_is_left_out_after_as_many_articles_as_with_innfeed(outfeed,
     await outfeed.connected("takes-all")
     await outfeed.offer(corpus.articles(400))
     assert (await outfeed.drained("takes-all")).accepted == 400
+    await eventually(lambda: len(peer.replies("TAKETHIS")) >= 400)
     # The 149th acceptance ends CHECK. innfeed with this window was seen to send 172 and 400.
     assert 149 <= len(peer.replies("CHECK")) <= 189
     assert len(peer.replies("TAKETHIS")) == 400

@@ -40,4 +40,5 @@ async def is_bounded(outfeed):
     status = (await outfeed.peers())["inn"]
     assert status.backlog.bytes <= LIMIT
     assert status.queue_length == 0
+    assert status.backlog.entries == status.counters.queued, "a batch is on its way to Redis"
     return status.counters

@@ -10,6 +10,8 @@ from .waiting import has_spilled, ids
 pytestmark = pytest.mark.inn
 
 COUNT = 1000
+RATE = 50
+"""Articles a second until the kill, which so has 20 s to come in."""
 
 
 @pytest.fixture
@@ -35,7 +37,7 @@ async def arrived_once(inn, articles):
 async def test_a_killed_sender_loses_nothing_and_repeats_are_refused_by_check(outfeed, inn, articles):
     # So slowly that the end comes in the midst; without CHECK a repeat would go out whole.
     options = {"noCheck": {"enabled": False}, "window": 10}
-    outfeed.peer("inn", inn.port, maxRate=200, **options)
+    outfeed.peer("inn", inn.port, maxRate=RATE, **options)
     await outfeed.start()
     offered = await outfeed.offer(articles)
     assert offered.confirmed == ids(articles)
@@ -52,7 +54,7 @@ async def test_a_killed_sender_loses_nothing_and_repeats_are_refused_by_check(ou
 
 @pytest.mark.parametrize("waits", [False, True], ids=["live", "from the backlog"])
 async def test_what_a_killed_innd_had_not_answered_is_sent_again(outfeed, inn, articles, waits):
-    outfeed.peer("inn", inn.port, maxRate=300, queue={"size": 100})
+    outfeed.peer("inn", inn.port, maxRate=RATE, queue={"size": 100})
     if waits:
         inn.kill()
     await outfeed.start()
@@ -63,6 +65,8 @@ async def test_what_a_killed_innd_had_not_answered_is_sent_again(outfeed, inn, a
     await eventually(lambda: has_some(outfeed, "accepted"))
     inn.kill()
     await eventually(lambda: has_lost_it(outfeed))
+    del outfeed.peer_options["inn"]["maxRate"]
+    await outfeed.applied()
     await inn.start()
     counters = await outfeed.drained("inn")
     assert counters.accepted + counters.refused + counters.rejected == counters.offered == COUNT

@@ -57,6 +57,9 @@ async def test_a_bad_peer_harms_nobody_else(outfeed, recording_peer, bad_server,
     compress = bad_server.kind is badpeers.EndlessCapabilities
     outfeed.peer("bad", bad_server.port, timeouts={"response": "1s"}, compress=compress)
     await outfeed.start()
+    # What is offered before a peer is connected goes to its backlog, and is overtaken.
+    for name in good:
+        await outfeed.connected(name)
     before = psutil.Process(outfeed.pid).memory_info().rss
     articles = list(synthetic(WAVES * WAVE, 2_000))
     for first in range(0, len(articles), WAVE):
@@ -94,10 +97,16 @@ async def test_others_do_not_wait_for_a_peer_that_makes_us_wait(outfeed, peer, b
     assert (await outfeed.offer(articles)).confirmed == ids(articles)
     await outfeed.drained("good")
     assert sorted(peer.articles) == sorted(ids(articles))
-    status = (await outfeed.peers())["bad"]
+    status = await eventually(lambda: with_short_queue(outfeed))
     assert bad_server.opened == 1
-    assert status.queue_length <= 200
     assert status.counters.queued + status.counters.in_flight + status.counters.deferred == len(articles)
+
+
+async def with_short_queue(outfeed):
+    """The status, once what was read from the feed log in one piece has gone to Redis."""
+    status = (await outfeed.peers())["bad"]
+    assert status.queue_length <= 200
+    return status
 
 
 async def tells(outfeed, fault):

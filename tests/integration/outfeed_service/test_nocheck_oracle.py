@@ -94,6 +94,7 @@ async def test_check_is_left_out_and_taken_up_again_where_innfeed_does(outfeed, 
     await inn_sender.innfeed(theirs.port, window=1)
     outfeed.peer("takes-all", ours.port, window=1)
     await outfeed.start()
+    await outfeed.connected("takes-all")
     await outfeed.offer(articles)
     counters = await outfeed.drained("takes-all")
     assert (counters.accepted, counters.refused + counters.rejected) == (2 * NEW, KNOWN)

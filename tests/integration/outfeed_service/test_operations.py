@@ -10,6 +10,8 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
+from .waiting import written_letters
+
 
 async def page(outfeed, query=""):
     async with aiohttp.ClientSession() as session, session.get(outfeed.page_url(f"status{query}")) as response:
@@ -18,10 +20,6 @@ async def page(outfeed, query=""):
 
 async def dead_letters(outfeed, **choice):
     return list((await outfeed.stub.ListDeadLetters(pb.ListDeadLettersRequest(peer="west", **choice))).dead_letters)
-
-
-async def has_dead_letters(outfeed, count):
-    return len(await dead_letters(outfeed)) == count
 
 
 async def test_refusals_of_a_real_connection_are_counted_by_text(outfeed, peer):
@@ -96,7 +94,7 @@ async def test_dead_letters_are_chosen_and_replayed_by_reason(outfeed, peer):
     await outfeed.start()
     articles = list(synthetic(5, 500))
     await outfeed.offer(articles)
-    await eventually(lambda: has_dead_letters(outfeed, 5))
+    await written_letters(outfeed, "west", 5)
     assert not await dead_letters(outfeed, reason="quota")
     (letter,) = await dead_letters(outfeed, reason="501", message_ids=[articles[2].message_id.decode()])
     assert letter.message_id == articles[2].message_id.decode()

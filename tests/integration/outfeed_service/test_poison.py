@@ -3,11 +3,10 @@
 import pytest
 
 from forebay.outfeed.peering.poison import WRONG_AFTER
-from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
-from .waiting import has_spilled, ids
+from .waiting import has_spilled, ids, written_letters
 
 pytestmark = pytest.mark.slow
 
@@ -69,7 +68,7 @@ async def test_more_of_them_than_make_a_peer_wrong_are_given_up_and_all_others_a
     assert not peer.repeats
     assert sorted(picky.failures) == sorted([*poison] * 3)
     assert peer.opened == 1, "no connection was given up for them"
-    letters = (await outfeed.stub.ListDeadLetters(pb.ListDeadLettersRequest(peer="picky"))).dead_letters
+    letters = await written_letters(outfeed, "picky", len(poison))
     assert {letter.message_id.encode() for letter in letters} == poison
     assert {(letter.reason[:3], letter.tries) for letter in letters} == {("501", 3)}
 
@@ -86,5 +85,6 @@ async def test_one_at_the_head_of_the_backlog_does_not_hold_it_up(outfeed, fake_
     peer = await fake_peer("501", "--match", articles[0].message_id.decode(), port=away.port)
     counters = await outfeed.drained("picky")
     assert (counters.accepted, counters.dead_lettered) == (99, 1)
+    await eventually(lambda: peer.replies("CHECK").count((articles[0].message_id, "501")) >= 3)
     assert [reply for message_id, reply in peer.replies("CHECK") if message_id == articles[0].message_id] == ["501"] * 3
     assert len([event for event in peer.events if event.name == "open"]) == 1

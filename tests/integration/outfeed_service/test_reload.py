@@ -20,7 +20,7 @@ CHANGES = [
     pytest.param({"queue": {"size": 30}}, False, id="queue"),
     pytest.param({"backlog": {"first": True}}, False, id="backlog first"),
     pytest.param({"reconnect": {"initial": "200ms"}}, False, id="reconnect"),
-    pytest.param({"timeouts": {"response": "7s"}}, True, id="timeouts"),
+    pytest.param({"timeouts": {"response": "70s"}}, True, id="timeouts"),
     pytest.param({"pause": True}, True, id="pause"),
 ]
 """Options, and whether connections that there are have to make way for new ones."""
@@ -31,7 +31,8 @@ async def peers(outfeed, recording_peer):
     """Three peers of a running outfeed; middle is the one to be changed."""
     peers = {name: await recording_peer() for name in ("first", "middle", "last")}
     for name, peer in peers.items():
-        outfeed.peer(name, peer.port)
+        # A queue that overflows changes the order.
+        outfeed.peer(name, peer.port, **({} if name == "middle" else {"queue": {"size": COUNT}}))
     await outfeed.start()
     for name in peers:
         await outfeed.connected(name)
@@ -91,18 +92,22 @@ async def test_changes_without_a_pause_cost_nothing_either(outfeed, peers):
 
 async def test_peers_that_come_and_go_are_nothing_to_those_that_stay(outfeed, peers, recording_peer):
     articles = list(synthetic(COUNT, 500))
-    offering = asyncio.create_task(outfeed.offer(articles, batch=20))
+    # The rest is held back, so that the late peer gets some however long the change takes.
+    flow, rest = articles[:-20], articles[-20:]
+    offering = asyncio.create_task(outfeed.offer(flow, batch=20))
     await eventually(lambda: is_flowing(peers, 100))
     late = await recording_peer()
-    outfeed.peer("late", late.port)
+    # What comes before it is connected goes to its backlog.
+    outfeed.peer("late", late.port, backlog={"first": True})
     del outfeed.peer_options["middle"]
     await outfeed.apply()
     await outfeed.purge_detached()
-    assert (await offering).confirmed == ids(articles)
+    assert (await offering).confirmed == ids(flow)
+    assert (await outfeed.offer(rest)).confirmed == ids(rest)
     for name in ("first", "last"):
         assert (await outfeed.drained(name)).accepted == COUNT
         assert (peers[name].opened, peers[name].offered) == (1, ids(articles))
     counters = await outfeed.drained("late")
     assert counters.accepted == len(late.articles)
-    assert list(late.articles) == ids(articles)[-len(late.articles) :]
+    assert late.offered == ids(articles)[-len(late.articles) :]
     await outfeed.emptied()

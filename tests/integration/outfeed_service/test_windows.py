@@ -92,4 +92,6 @@ async def bounded(outfeed):
     status = (await outfeed.peers())["slow"]
     counters = status.counters
     fits = status.backlog.bytes <= 8192 and status.queue_length <= 50
-    return counters if fits and counters.dropped else None
+    # Nothing is left in the feed log, or on its way to Redis.
+    placed = counters.queued <= status.backlog.entries + status.queue_length
+    return counters if fits and placed and counters.dropped else None

@@ -1,5 +1,8 @@
 """What several tests wait for, and look at."""
 
+from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
+from support.common.eventually import eventually
+
 
 def ids(articles):
     return [article.message_id for article in articles]
@@ -30,3 +33,21 @@ async def keeps_bodies(outfeed, count):
 
 async def is_whole(outfeed):
     return not await outfeed.problems()
+
+
+async def log_is_passed(outfeed):
+    """Whether all that was logged is settled, or safe on Redis."""
+    return await outfeed.metric("forebay_outfeed_log_backlog_bytes") == 0
+
+
+async def written_letters(outfeed, name, count):
+    """Wait for so many dead letters and return them: they are counted before they are written to Redis."""
+
+    async def check():
+        letters = (await outfeed.stub.ListDeadLetters(pb.ListDeadLettersRequest(peer=name))).dead_letters
+        assert len(letters) == count, letters
+        return list(letters)
+
+    # The call fails until the spool is loaded.
+    await eventually(lambda: is_whole(outfeed))
+    return await eventually(check)

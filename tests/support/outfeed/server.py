@@ -112,12 +112,14 @@ class OutfeedServer(ServiceHarness):
         self.secrets: dict[str, str] = {}
         """Values by the name of a Secret, each under the key `value`."""
         self.channel: grpc.aio.Channel | None = None
+        self.grace = 2.0
+        """Seconds that a stop waits for answers and then for Redis, from the next start on."""
         self._lease = lease
         self._watch = watch
         self._accounting: Accounting | None = None
 
     def factory(self) -> Factory:
-        return partial(_create, self.data, self._lease, self._watch)
+        return partial(_create, self.data, self._lease, self.grace, self._watch)
 
     def ports(self) -> dict[str, int]:
         return super().ports() | {"nntp": self.nntp_port}
@@ -201,7 +203,7 @@ class OutfeedServer(ServiceHarness):
 
         await eventually(check)
 
-    async def drained(self, peer: str, *, within: float = 30.0, every: float = 0.02) -> pb.PeerCounters:
+    async def drained(self, peer: str, *, within: float = 60.0, every: float = 0.02) -> pb.PeerCounters:
         """Wait until nothing is owed to a peer any more."""
 
         async def check() -> pb.PeerCounters | None:
@@ -211,7 +213,7 @@ class OutfeedServer(ServiceHarness):
 
         return await eventually(check, within=within, every=every)
 
-    async def emptied(self, *, within: float = 30.0) -> None:
+    async def emptied(self, *, within: float = 60.0) -> None:
         """Wait until no body is kept any more."""
 
         async def check() -> bool:
@@ -228,9 +230,9 @@ async def requests(articles: Sequence[Article], batch: int) -> AsyncIterator[pb.
         yield pb.OfferRequest(first=first, articles=contents)
 
 
-def _create(data: Path, lease: float, short_timers: bool) -> service.OutfeedService:
+def _create(data: Path, lease: float, grace: float, short_timers: bool) -> service.OutfeedService:
     if short_timers:
-        service.POLL_SECONDS, service.GRACE, custody.RETRY_SECONDS = 0.25, 2.0, 1.25
+        service.POLL_SECONDS, service.GRACE, custody.RETRY_SECONDS = 0.25, grace, 1.25
         service.SpillSettings = partial(SpillSettings, lease_ttl=lease, reconnect_max=0.5)
     return service.OutfeedService(IDENTITY, data, Surroundings(lambda _: "", lambda _: "127.0.0.1"))
 

@@ -106,8 +106,15 @@ async def test_an_offer_by_ihave_that_is_put_off_is_told_so(fake_peer, feed):
 async def test_a_slow_peer_is_waited_for_while_it_answers(fake_peer):
     peer = await fake_peer("slow", "--delay", 0.05)
     feed = RecordingFeed(tokens(20))
-    async with polled(feed, peer.port, response_timeout=1):
-        assert set((await settled(feed, 20)).values()) == {Outcome.ACCEPTED}
+    connection = Connection(feed, ConnectionSettings(response_timeout=1))
+    loop = asyncio.get_running_loop()
+    # Each article waits a second for its answer. Polls are timed from the latest answer, so a stall is no silence.
+    feed.on_settle = lambda: loop.call_soon(connection.poll, loop.time() + 0.9)
+    await connection.connect("127.0.0.1", peer.port)
+    try:
+        assert list((await settled(feed, 20)).values()) == [Outcome.ACCEPTED] * 20
+    finally:
+        connection.close("end of test")
 
 
 async def test_a_silent_peer_is_given_up(fake_peer, feed):

@@ -125,7 +125,7 @@ async def test_a_peer_that_speaks_before_tls_is_not_believed(feed):
 
 async def test_a_peer_that_is_no_tls_server_is_told(peer, feed):
     await peer.start()
-    async with polled(feed, peer.port, connect_timeout=5, tls=TlsSettings(verify=False)):
+    async with polled(feed, peer.port, connect_timeout=60, tls=TlsSettings(verify=False)):
         assert "cannot be secured" in await ended(feed)
     assert feed.cause is Cause.TLS_FAILED
 

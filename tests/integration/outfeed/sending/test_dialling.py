@@ -6,6 +6,7 @@ import socket
 import pytest
 
 from forebay.outfeed.sending.dialling import SO_MAX_PACING_RATE, NetworkSettings, dial
+from support.common.servers import stop_server
 
 
 @pytest.fixture
@@ -16,12 +17,13 @@ async def listener():
     async def serve(reader, writer):
         came.put_nowait(writer)
 
+    def hang_up():
+        while not came.empty():
+            came.get_nowait().close()
+
     server = await asyncio.start_server(serve, "127.0.0.1", 0)
     yield server.sockets[0].getsockname()[1], came
-    server.close()
-    while not came.empty():
-        came.get_nowait().close()
-    await server.wait_closed()
+    await stop_server(server, hang_up)
 
 
 async def test_a_connection_comes_from_the_address_that_is_wished(listener):
