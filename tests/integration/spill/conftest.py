@@ -21,6 +21,7 @@ async def valkey() -> AsyncIterator[Valkey]:
 @asynccontextmanager
 async def connect(url: str, *, ready: bool = True, **settings: object) -> AsyncIterator[Spill]:
     """A client of its own, closed without giving leases back: as if its process had been killed."""
+    settings = {"connect_timeout": 30, "answer_timeout": 30} | settings
     spill = Spill(SpillSettings(url, reconnect_max=0.3, **settings), "outfeed", "uid")  # type: ignore[arg-type]
     try:
         if ready:

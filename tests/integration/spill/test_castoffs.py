@@ -9,6 +9,7 @@ from support.common.eventually import eventually
 from support.peers.valkey import Valkey
 from support.spill.compacting import Choice, compact
 from support.spill.damage import on_keys
+from support.spill.timing import overridden
 
 TOLD = [
     Dropped("duplicate", [b"b", b"b"], Kind.BACKLOG),
@@ -56,7 +57,8 @@ async def told(spool: Spool, count: int = 100) -> list[Dropped]:
 
 async def test_a_spool_notices_a_compaction_by_itself(valkey, compacted):
     async with connect(valkey.url, lease_ttl=0.6) as spill:
-        spool = await filled(spill)
+        with overridden(spill, lease_ttl=60):
+            spool = await filled(spill)
         assert await told(spool) == []
         compacted()
         assert await eventually(lambda: told(spool)) == TOLD

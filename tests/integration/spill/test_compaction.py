@@ -9,8 +9,9 @@ from forebay.spill import Kind, SpillFullError, SpillUnavailableError, Spool, Sp
 from forebay.spill.compaction import Compactor
 from integration.spill.conftest import QUICK, connect, contents, drain
 from support.common.eventually import eventually
-from support.peers.valkey import Cluster, Valkey, run_cluster, run_sentinels, run_small_valkey, run_valkey
+from support.peers.valkey import Cluster, Valkey, run_small_valkey, run_valkey
 from support.spill.compacting import KINDS, Choice, Compaction, KilledError, MortalClient, compact, stage
+from support.spill.timing import steady_cluster, steady_sentinels
 
 pytestmark = pytest.mark.slow
 
@@ -284,10 +285,15 @@ async def test_a_list_of_what_was_dropped_that_has_expired_ends_it(filled, compa
 
 
 async def test_temporaries_expire_unless_they_are_refreshed(filled, compactor, valkey, monkeypatch):
-    monkeypatch.setattr(staging, "STAY", 0.05)
+    monkeypatch.setattr(staging, "STAY", 60)
     compaction = stage(compactor, "peer")
     monkeypatch.undo()
     compactor.refresh(compaction.dropped)
+    for output in compaction.dropped:
+        assert await valkey.command("PTTL", output.stream) > 60_000
+    for output in compaction.outputs:
+        assert 0 < await valkey.command("PTTL", output.stream) <= 60_000
+        await valkey.command("PEXPIRE", output.stream, 1)
     await eventually(lambda: gone(valkey, [output.stream for output in compaction.outputs]))
     assert not await gone(valkey, [output.stream for output in compaction.dropped])
     assert not compactor.commit(*compaction).done
@@ -320,10 +326,15 @@ async def test_an_owner_that_was_purged_and_made_anew_is_left_alone(filled, comp
     assert await held(valkey.url) == BEFORE
 
 
-async def test_a_purge_takes_what_a_compaction_has_left(filled, compactor, valkey):
-    compaction = stage(compactor, "peer")
-    compactor.commit(*compaction)
-    await filled.purge()
+async def test_a_purge_takes_what_a_compaction_has_left(compactor, valkey):
+    # Filled by another client, whose pending fence would otherwise write its marker after the purge.
+    async with connect(valkey.url) as spill:
+        await (await fill(spill.spool("peer"))).release()
+    async with connect(valkey.url) as spill:
+        spool = spill.spool("peer")
+        await spool.load()
+        assert compact(compactor, "peer").done
+        await spool.purge()
     assert await valkey.command("DBSIZE") == 0
 
 
@@ -489,7 +500,7 @@ async def test_redis_that_lost_what_was_planned_with_keeps_what_came_later(valke
 
 @pytest.fixture
 async def cluster():
-    async with run_cluster() as nodes:
+    async with steady_cluster() as nodes:
         yield nodes
 
 
@@ -518,7 +529,7 @@ async def test_a_slot_that_moves_between_plan_and_commit_is_followed(cluster: Cl
 
 
 async def test_the_master_that_sentinels_name_is_used():
-    async with run_sentinels() as servers, connect(servers.url) as spill:
+    async with steady_sentinels() as servers, connect(servers.url) as spill:
         spool = await fill(spill.spool("peer"))
         with Compactor.connect(servers.url, "outfeed", "uid") as compactor:
             assert compact(compactor, "peer").done

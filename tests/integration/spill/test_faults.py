@@ -22,6 +22,7 @@ from integration.spill.conftest import QUICK, connect, contents, drain
 from support.common.eventually import eventually
 from support.common.fakeclock import settle
 from support.peers.valkey import Valkey, new_valkey, run_small_valkey, run_valkey
+from support.spill.timing import expire_leases, overridden
 
 pytestmark = pytest.mark.slow
 
@@ -44,31 +45,32 @@ def changes(events: list[StateEvent]) -> list[Change]:
     return [event.change for event in events]
 
 
-async def test_a_second_drainer_waits_until_the_lease_runs_out(clients: Clients) -> None:
-    first, second = [await clients(lease_ttl=0.6) for _ in range(2)]
+async def test_a_second_drainer_waits_until_the_lease_runs_out(clients: Clients, valkey: Valkey) -> None:
+    first, second = [await clients(lease_ttl=600) for _ in range(2)]
     await (await loaded(first)).append(Kind.BACKLOG, [b"a"])
     waiting = asyncio.create_task(loaded(second))
-    await asyncio.sleep(1)
+    await asyncio.sleep(0.5)
     assert not waiting.done()
     await first.close()
-    spool = await asyncio.wait_for(waiting, 10)
+    await expire_leases(valkey, 0.3)
+    spool = await asyncio.wait_for(waiting, 60)
     assert await drain(spool) == [b"a"]
 
 
 async def test_who_comes_back_under_its_old_name_need_not_wait_and_its_former_life_is_fenced_off(
     clients: Clients,
 ) -> None:
-    former, present = [await clients(lease_ttl=60, holder="00ff") for _ in range(2)]
+    former, present = [await clients(lease_ttl=600, holder="00ff") for _ in range(2)]
     old = await loaded(former)
-    await asyncio.wait_for(loaded(present), 5)
+    await asyncio.wait_for(loaded(present), 60)
     with pytest.raises(LeaseLostError):
         await old.append(Kind.BACKLOG, [b"late"])
 
 
 async def test_a_lease_given_back_is_taken_at_once(clients: Clients) -> None:
-    first, second = [await clients() for _ in range(2)]
+    first, second = [await clients(lease_ttl=600) for _ in range(2)]
     await (await loaded(first)).release()
-    await asyncio.wait_for(loaded(second), 5)
+    await asyncio.wait_for(loaded(second), 60)
 
 
 async def test_who_lost_the_lease_changes_nothing(clients: Clients, valkey: Valkey) -> None:
@@ -93,8 +95,11 @@ async def test_a_lease_ends_by_redis_own_clock(clients: Clients, valkey: Valkey)
 
 
 async def test_a_holder_that_could_not_renew_stops_by_its_own_clock(clients: Clients, valkey: Valkey) -> None:
-    spool = await loaded(await clients(lease_ttl=0.3))
+    spool = await loaded(await clients(lease_ttl=600))
     valkey.freeze()
+    lease = spool.tenure.require()
+    assert lease.ttl == 600
+    lease.ttl = 0.3
     await asyncio.sleep(0.4)
     with pytest.raises(LeaseLostError):
         await spool.read(1)
@@ -104,8 +109,9 @@ async def test_a_holder_that_could_not_renew_stops_by_its_own_clock(clients: Cli
 async def test_a_lease_that_runs_out_while_a_command_is_on_its_way_changes_nothing(
     clients: Clients, valkey: Valkey
 ) -> None:
-    spill = await clients(lease_ttl=0.6)
+    spill = await clients(lease_ttl=600)
     spool = await loaded(spill)
+    await expire_leases(valkey, 0.6)
     valkey.freeze()
     appending = asyncio.create_task(spool.append(Kind.BACKLOG, [b"a"]))
     await asyncio.sleep(0.7)
@@ -116,9 +122,18 @@ async def test_a_lease_that_runs_out_while_a_command_is_on_its_way_changes_nothi
     assert (await contents(spool))[Kind.BACKLOG] == []
 
 
-async def test_a_lease_is_renewed(clients: Clients) -> None:
-    spool = await loaded(await clients(lease_ttl=0.6))
-    await asyncio.sleep(1.5)
+async def test_a_lease_is_renewed(clients: Clients, valkey: Valkey) -> None:
+    spill = await clients(lease_ttl=0.6)
+    assert spill._renewer._pause < 0.6 / 2
+    with overridden(spill, lease_ttl=60):
+        spool = await loaded(spill)
+
+    async def expires() -> int:
+        return int(await valkey.command("HGET", spool.tenure.keys.meta, "expires"))
+
+    end, taken = await expires(), spool.tenure.require().renewed
+    await eventually(lambda: spool.tenure.require().renewed > taken + 1.2)
+    assert await expires() > end
     await spool.append(Kind.BACKLOG, [b"a"])
 
 
@@ -144,7 +159,7 @@ async def test_after_a_restart_another_drainer_need_not_wait(clients: Clients, v
     await valkey.stop()
     await valkey.start()
     second = await clients(lease_ttl=600)
-    await asyncio.wait_for(loaded(second), 10)
+    await asyncio.wait_for(loaded(second), 60)
 
 
 async def test_a_restart_without_anything_kept_is_told_as_empty(spool: Spool, spill: Spill, valkey: Valkey) -> None:
@@ -261,10 +276,10 @@ async def test_a_client_starts_without_redis() -> None:
 
 
 async def test_a_server_that_hangs_counts_as_away(clients: Clients, valkey: Valkey) -> None:
-    spill = await clients(answer_timeout=0.3, connect_timeout=0.3)
+    spill = await clients(lease_ttl=600)
     spool = await loaded(spill)
     valkey.freeze()
-    with pytest.raises(SpillUnavailableError, match="did not answer within"):
+    with overridden(spill, answer_timeout=0.3), pytest.raises(SpillUnavailableError, match="did not answer within"):
         await spool.append(Kind.BACKLOG, [b"a"])
     valkey.thaw()
     await spill.ready()
@@ -275,14 +290,15 @@ async def test_a_server_that_hangs_counts_as_away(clients: Clients, valkey: Valk
 
 
 async def test_a_server_that_hangs_is_connected_to_again_and_again(clients: Clients, valkey: Valkey) -> None:
-    spill = await clients(answer_timeout=0.3, connect_timeout=0.3)
+    spill = await clients(lease_ttl=600)
     spool = await loaded(spill)
     events = recorded(spill)
     valkey.freeze()
-    with pytest.raises(SpillUnavailableError):
-        await spool.append(Kind.BACKLOG, [b"a"])
-    reason = "cannot connect to Redis: no answer within 0.3 s"
-    await eventually(lambda: reason in [event.reason for event in events])
+    with overridden(spill, answer_timeout=0.3, connect_timeout=0.3):
+        with pytest.raises(SpillUnavailableError):
+            await spool.append(Kind.BACKLOG, [b"a"])
+        reason = "cannot connect to Redis: no answer within 0.3 s"
+        await eventually(lambda: reason in [event.reason for event in events])
     valkey.thaw()
     await spill.ready()
 

@@ -66,7 +66,9 @@ class SpoolMachine(RuleBasedStateMachine):
         self.run(self.open())
 
     async def open(self) -> None:
-        self.spill = Spill(SpillSettings(self.url), "outfeed", f"uid-{self.examples}")
+        # The loop stands still between rules: a renewal or verification would be suspended while Redis changes.
+        patient = SpillSettings(self.url, answer_timeout=60, lease_ttl=3600)
+        self.spill = Spill(patient, "outfeed", f"uid-{self.examples}")
         await self.spill.ready()
         self.spool = self.spill.spool("peer", SpoolSettings(ROTATE_BYTES, 0))
         assert (await self.spool.load()).fresh

@@ -1,12 +1,13 @@
 """All that a service had is deleted once it has ended, and nothing before."""
 
 import asyncio
+from unittest.mock import AsyncMock
 
 import pytest
 
 from forebay.spill import Depth, Kind, SpillHeldError, purge
 from integration.spill.conftest import QUICK, connect, contents
-from support.peers.valkey import run_cluster
+from support.spill.timing import expire_leases, steady_cluster
 
 OWNERS = [f"peer {number}" for number in range(12)]
 
@@ -29,10 +30,10 @@ async def release(spools):
         await spool.release()
 
 
-async def purged(url, **options):
+async def purged(url):
     """Purge as a client of its own; what each owner had."""
     async with connect(url) as spill:
-        return [depth async for depth in purge(spill, options.get("wait", 30))]
+        return [depth async for depth in purge(spill, 30)]
 
 
 async def test_everything_of_a_service_that_has_ended_is_deleted(valkey):
@@ -49,8 +50,9 @@ async def test_where_there_is_nothing_there_is_nothing_to_do(valkey):
 
 
 async def test_leases_of_a_killed_service_are_waited_for(valkey):
-    async with connect(valkey.url, lease_ttl=1) as spill:
+    async with connect(valkey.url) as spill:
         await fill(spill, *OWNERS[:3])
+    await expire_leases(valkey, 0.5)
     assert len(await purged(valkey.url)) == 3
     assert await valkey.command("DBSIZE") == 0
 
@@ -59,8 +61,13 @@ async def test_a_service_that_runs_loses_nothing(valkey):
     async with connect(valkey.url) as running:
         first, second = await fill(running, "a", "b")
         await first.release()
-        with pytest.raises(SpillHeldError, match=r"b: its lease is held after 0\.3 s"):
-            await purged(valkey.url, wait=0.3)
+        async with connect(valkey.url) as purging:
+            # The free owner is taken over in advance, so that the limit can only expire at the held one.
+            free = purging.spool("a")
+            free.load = AsyncMock(return_value=await free.load())
+            with pytest.raises(SpillHeldError, match=r"b: its lease is held after 0\.3 s"):
+                await anext(purge(purging, 0.3))
+            assert not free.held
         assert (await contents(second))[Kind.DEFERRED] == [b"c" * 100]
         # The lease of the other was given back: it need not be waited for.
         await first.load()
@@ -70,16 +77,17 @@ async def test_a_service_that_runs_loses_nothing(valkey):
 async def test_what_an_interrupted_purge_left_is_deleted_by_the_next(valkey):
     async with connect(valkey.url) as spill:
         await release(await fill(spill, *OWNERS[:3]))
-    async with connect(valkey.url, lease_ttl=1) as spill:
+    async with connect(valkey.url) as spill:
         async for _ in purge(spill, 30):
             break
+    await expire_leases(valkey, 0.5)
     assert len(await purged(valkey.url)) == 2
     assert await valkey.command("DBSIZE") == 0
 
 
 @pytest.mark.slow
 async def test_owners_that_are_spread_over_a_cluster_are_all_deleted():
-    async with run_cluster() as cluster:
+    async with steady_cluster() as cluster:
         async with connect(cluster.url) as spill:
             await release(await fill(spill, *OWNERS))
         assert len(await purged(cluster.url)) == len(OWNERS)

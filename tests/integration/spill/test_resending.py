@@ -47,9 +47,9 @@ async def test_nothing_is_promoted_while_there_is_r(spool: Spool) -> None:
 
 async def test_a_young_deferred_stream_tells_how_long_to_wait(spool: Spool) -> None:
     await spool.append(Kind.DEFERRED, [b"a"])
-    promotion = await spool.promote(30)
+    promotion = await spool.promote(3600)
     assert not promotion.done
-    assert promotion.wait == pytest.approx(30, abs=5)
+    assert promotion.wait == pytest.approx(3600, abs=60)
 
 
 async def test_without_anything_there_is_nothing_to_wait_for(spool: Spool) -> None:

@@ -5,7 +5,7 @@ import pytest
 from forebay.spill import Change, LeaseLostError, Row, SpillAnswerError, SpillFullError, SpillUnavailableError, purge
 from integration.spill.conftest import connect
 from support.common.eventually import eventually
-from support.peers.valkey import run_cluster
+from support.spill.timing import overridden, steady_cluster
 
 KEYS = "forebay:{outfeed/uid/owner}:"
 ROWS = [Row(b"soon", 1_700_000_000_000_001, b"s"), Row(b"later", 1_700_000_000_000_002, b"l" * 100)]
@@ -78,7 +78,8 @@ async def test_who_has_lost_the_lease_changes_nothing(timetable, valkey):
 
 async def test_the_lease_is_kept(valkey):
     async with connect(valkey.url, lease_ttl=0.6) as spill:
-        timetable = spill.timetable("owner")
+        with overridden(spill, lease_ttl=60):
+            timetable = spill.timetable("owner")
         await timetable.load()
         end = int(await valkey.command("HGET", f"{KEYS}meta", "expires"))
         await eventually(lambda: ends_after(valkey, end + 1000))
@@ -150,7 +151,7 @@ async def test_a_purge_takes_timetables_too(timetable, valkey):
 
 
 async def test_in_a_cluster_all_keys_of_an_owner_are_in_one_slot():
-    async with run_cluster() as cluster, connect(cluster.url) as spill:
+    async with steady_cluster() as cluster, connect(cluster.url) as spill:
         for number in range(8):
             timetable = spill.timetable(f"owner {number}")
             await timetable.load()

@@ -24,7 +24,15 @@ from forebay.spill.keys import OwnerKeys, registry_key, slot_of
 from integration.spill.conftest import QUICK, connect, contents, drain
 from support.common.authority import Authority
 from support.common.eventually import eventually
-from support.peers.valkey import Cluster, Valkey, run_cluster, run_sentinels, run_valkey
+from support.peers.valkey import Cluster, Valkey, run_valkey
+from support.spill.timing import (
+    STEADY_MS,
+    overridden,
+    set_down_after,
+    set_node_timeout,
+    steady_cluster,
+    steady_sentinels,
+)
 from support.spill.tlsfront import tls_front
 
 pytestmark = pytest.mark.slow
@@ -34,7 +42,7 @@ OWNERS = [f"peer {number}" for number in range(12)]
 
 @pytest.fixture
 async def cluster() -> AsyncIterator[Cluster]:
-    async with run_cluster() as nodes:
+    async with steady_cluster() as nodes:
         yield nodes
 
 
@@ -133,7 +141,7 @@ async def start_move(cluster: Cluster, slot: int) -> Valkey:
 
 async def test_the_promoted_replica_of_a_lost_master_takes_over() -> None:
     slot = OwnerKeys("outfeed", "uid", "peer").slot
-    async with run_cluster(masters=3, replicas=3) as cluster, connect(cluster.url) as spill:
+    async with steady_cluster(replicas=3) as cluster, connect(cluster.url) as spill:
         events: list[StateEvent] = []
         spill.on_state(events.append)
         spool = await loaded(spill)
@@ -141,15 +149,19 @@ async def test_the_promoted_replica_of_a_lost_master_takes_over() -> None:
         master = await cluster.owner(slot)
         await master.command("WAIT", 1, 5000)
         replica = cluster.replicas[cluster.masters.index(master)]
-        await eventually(lambda: has_keys(replica))
+        await eventually(lambda: has_backlog(replica))
         await master.kill()
+        survivors = [node for node in cluster.nodes if node is not master]
+        await set_node_timeout(survivors, 1000)
+        await eventually(lambda: spool_is_back(spool))
+        await set_node_timeout(survivors, STEADY_MS)
         await eventually(lambda: spool_is_back(spool))
         assert await drain(spool) == [b"a"]
     assert Change.RESTARTED in [event.change for event in events]
 
 
-async def has_keys(server: Valkey) -> bool:
-    return bool(await server.command("DBSIZE"))
+async def has_backlog(server: Valkey) -> bool:
+    return bool(await server.command("KEYS", "*:B:*"))
 
 
 async def spool_is_back(spool: Spool) -> bool:
@@ -169,13 +181,14 @@ async def test_a_single_server_is_no_cluster() -> None:
 
 
 async def test_the_master_that_sentinels_name_is_used_and_its_successor_followed() -> None:
-    async with run_sentinels() as sentinels, connect(sentinels.url) as spill:
+    async with steady_sentinels() as sentinels, connect(sentinels.url) as spill:
         events: list[StateEvent] = []
         spill.on_state(events.append)
         spool = await loaded(spill)
         await spool.append(Kind.BACKLOG, [b"a"])
-        await eventually(lambda: has_keys(sentinels.replica))
+        await eventually(lambda: has_backlog(sentinels.replica))
         await sentinels.master.kill()
+        await set_down_after(sentinels, 500)
         await eventually(lambda: Change.RESTARTED in [event.change for event in events])
         await eventually(lambda: spool_is_back(spool))
         await spool.append(Kind.BACKLOG, [b"b"])
@@ -184,17 +197,16 @@ async def test_the_master_that_sentinels_name_is_used_and_its_successor_followed
 
 
 async def test_a_master_that_hangs_is_left_for_its_successor() -> None:
-    async with (
-        run_sentinels() as sentinels,
-        connect(sentinels.url, answer_timeout=0.5, connect_timeout=0.5) as spill,
-    ):
+    async with steady_sentinels() as sentinels, connect(sentinels.url) as spill:
         spool = await loaded(spill)
         await spool.append(Kind.BACKLOG, [b"a"])
-        await eventually(lambda: has_keys(sentinels.replica))
+        await eventually(lambda: has_backlog(sentinels.replica))
         sentinels.master.freeze()
-        with pytest.raises(SpillUnavailableError, match="did not answer within"):
-            await spool.append(Kind.BACKLOG, [b"b"])
-        await eventually(lambda: spool_is_back(spool))
+        await set_down_after(sentinels, 500)
+        with overridden(spill, answer_timeout=0.5, connect_timeout=0.5):
+            with pytest.raises(SpillUnavailableError, match="did not answer within"):
+                await spool.append(Kind.BACKLOG, [b"b"])
+            await eventually(lambda: spool_is_back(spool))
         sentinels.master.thaw()
         assert await drain(spool) == [b"a"]
 
@@ -289,7 +301,7 @@ def with_password(url: str, password: str) -> str:
 
 @pytest.mark.parametrize("masters", [1, 3])
 async def test_a_new_password_is_used_from_the_next_connection_on(masters: int) -> None:
-    async with run_cluster() if masters > 1 else run_valkey() as servers:
+    async with steady_cluster() if masters > 1 else run_valkey() as servers:
         nodes = servers.masters if isinstance(servers, Cluster) else [servers]
         await set_password(nodes, "old")
         async with connect(with_password(servers.url, "old")) as spill:

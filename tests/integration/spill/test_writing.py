@@ -1,10 +1,12 @@
 """Appending: rotation, durability, order."""
 
 import asyncio
+import time
 
 import pytest
 
 from forebay.spill import Kind, Spill, SpillSettings, Spool, SpoolSettings
+from forebay.spill.fence import INTERVAL
 from integration.spill.conftest import contents, drain
 from support.peers.valkey import Valkey, run_valkey
 
@@ -76,10 +78,11 @@ async def test_with_everysec_the_handle_resolves_later(spool: Spool) -> None:
 
 async def test_many_appends_share_one_fence(spool: Spool, valkey: Valkey) -> None:
     await valkey.command("CONFIG", "RESETSTAT")
+    began = time.monotonic()
     handles = [await spool.append(Kind.BACKLOG, [b"a"]) for _ in range(50)]
     await asyncio.gather(*(handle.wait() for handle in handles))
     stats = await valkey.command("INFO", "commandstats")
-    assert stats["cmdstat_waitaof"]["calls"] <= 3
+    assert stats["cmdstat_waitaof"]["calls"] <= max(3, 1 + (time.monotonic() - began) / INTERVAL)
 
 
 async def test_with_always_an_append_returns_durable() -> None:

@@ -6,6 +6,8 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+from support.common.servers import stop_server
+
 
 @asynccontextmanager
 async def tls_front(port: int, folder: Path) -> AsyncIterator[int]:
@@ -14,14 +16,23 @@ async def tls_front(port: int, folder: Path) -> AsyncIterator[int]:
     context.load_cert_chain(folder / "tls.crt", folder / "tls.key")
     context.load_verify_locations(folder / "ca.crt")
     context.verify_mode = ssl.CERT_REQUIRED
+    clients: list[asyncio.StreamWriter] = []
+
+    def abort() -> None:
+        while clients:
+            if not (writer := clients.pop()).is_closing():
+                writer.transport.abort()
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        clients.append(writer)
         inner_reader, inner_writer = await asyncio.open_connection("127.0.0.1", port)
         await asyncio.gather(copy(reader, inner_writer), copy(inner_reader, writer))
 
     server = await asyncio.start_server(serve, "127.0.0.1", 0, ssl=context)
-    async with server:
+    try:
         yield server.sockets[0].getsockname()[1]
+    finally:
+        await stop_server(server, abort)
 
 
 async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
