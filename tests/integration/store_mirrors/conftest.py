@@ -1,17 +1,34 @@
 """Stores of several pods."""
 
+from contextlib import asynccontextmanager
+
 import pytest
 
 from support.store.pods import StorePods
 
 
+@asynccontextmanager
+async def running(folder, **options):
+    pods = StorePods(folder)
+    pods.queue("orders")
+    pods.queue("ranked", maxPriority=3)
+    try:
+        await pods.start(**options)
+        await pods.whole()
+        yield pods
+    finally:
+        await pods.close()
+
+
 @pytest.fixture
 async def pods(tmp_path):
     """Three, running, with the queue `orders`; all have everything."""
-    pods = StorePods(tmp_path)
-    pods.queue("orders")
-    pods.queue("ranked", maxPriority=3)
-    await pods.start()
-    await pods.whole()
-    yield pods
-    await pods.close()
+    async with running(tmp_path) as pods:
+        yield pods
+
+
+@pytest.fixture
+async def short_leased(tmp_path):
+    """The same, for tests that freeze the primary until its lease expires."""
+    async with running(tmp_path, first_lease=3.0) as pods:
+        yield pods

@@ -88,6 +88,7 @@ async def test_a_pod_outside_the_set_is_never_primary(pods):
     async with insecure_channel(pods.primary.address) as channel:
         await publish(channel, "orders", numbered(10))
     await pods.primary.kill()
+    pods.shorten_lease()
     for name in others:
         await pods.pods[name].start()
     await asyncio.sleep(5)  # longer than the lease lasts: nobody may take it
@@ -99,8 +100,9 @@ async def test_a_pod_outside_the_set_is_never_primary(pods):
 
 
 @pytest.mark.slow
-async def test_a_primary_without_mirrors_that_was_stalled_for_too_long_goes_on_once_it_is_started_again(pods):
+async def test_a_primary_without_mirrors_that_was_stalled_for_too_long_goes_on_once_it_is_started_again(short_leased):
     """None but itself may be primary."""
+    pods = short_leased
     for name, server in pods.pods.items():
         if name != pods.holder:
             await server.kill()
@@ -108,7 +110,7 @@ async def test_a_primary_without_mirrors_that_was_stalled_for_too_long_goes_on_o
         await publish(channel, "orders", numbered(10))
     epoch = pods.lease["spec"]["leaseTransitions"]
     pods.primary.freeze()
-    await asyncio.sleep(3)  # as long as its lease lasts
+    await asyncio.sleep(pods.lease["spec"]["leaseDurationSeconds"])
     pods.primary.thaw()
     await eventually(lambda: pods.lease["spec"]["leaseTransitions"] > epoch)
     await pods.opened()
@@ -168,9 +170,12 @@ async def test_without_a_lease_none_begins_but_the_first_pod(tmp_path):
 
 
 async def test_pods_tell_what_they_are(pods):
+    async def counted():  # the lease lists a member before the primary has the answer to its write
+        return await pods.primary.metric("forebay_store_members") == 3
+
+    await eventually(counted)
     values = {name: await server.metrics() for name, server in pods.pods.items()}
     assert {name for name, value in values.items() if value[("forebay_store_primary",)]} == {pods.holder}
-    assert values[pods.holder][("forebay_store_members",)] == 3
     async with pods.primary.client() as client:
         first, *others = (await client.status()).members
     assert first == pods.holder

@@ -102,18 +102,19 @@ async def test_primaries_are_killed(pods, number: int):
     await judged(load)
 
 
-async def test_a_frozen_primary_confirms_nothing_once_another_leads(pods):
+async def test_a_frozen_primary_confirms_nothing_once_another_leads(short_leased):
     """What it had under way when it stood still is confirmed only if the new primary has it."""
+    pods = short_leased
     load = Load(pods)
     work = asyncio.ensure_future(load.run())
-    old, name = pods.primary, pods.holder
     await asyncio.sleep(0.5)
+    old, name = pods.primary, pods.holder
     old.freeze()
     await pods.led_by_another(name)
     await asyncio.sleep(0.5)
     old.thaw()
     assert await old.ended() != 0, "it lost its lease"
-    await old.start()
+    await pods.ensure_running(old)
     await pods.whole()
     work.cancel()
     await asyncio.gather(work, return_exceptions=True)

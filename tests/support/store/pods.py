@@ -9,18 +9,21 @@ from typing import Any
 from grpc.aio import AioRpcError, insecure_channel
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime import LeaseSettings
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.kube.standin import TOKEN, KubeStandIn
 from support.store.calls import queues
 from support.store.server import IDENTITY, Pods, StoreServer
 
+LEASE_SECONDS = 30.0
+"""Long enough that a primary keeps its lease on a busy machine."""
+
 
 class StorePods:
     """`start` and `close` frame its use.
 
-    In between a pod that ends since it has lost its lease is started again, as on a node of Kubernetes: leases are
-    short here, and a busy machine may stall a process for as long.
+    In between a pod that ends since it has lost its lease is started again, as on a node of Kubernetes.
     """
 
     def __init__(self, folder: Path, mirrors: int = 2, **spec: Any) -> None:
@@ -30,6 +33,7 @@ class StorePods:
         self._account = folder / "account"
         self._ports = {name: free_port() for name in self.names}
         self._node: asyncio.Task[None] | None = None
+        self._starting = asyncio.Lock()
         for path in (self._account, *(folder / name for name in self.names)):
             path.mkdir()
         (self._account / "token").write_text(TOKEN)
@@ -41,15 +45,25 @@ class StorePods:
     def queue(self, name: str, **spec: Any) -> None:
         self.pods[self.names[0]].queue(name, **spec)
 
-    async def start(self, *order: str) -> None:
-        """Start the pods, in that order if one is given."""
+    async def start(self, *order: str, first_lease: float = LEASE_SECONDS) -> None:
+        """Start the pods, in that order if one is given. `first_lease` (seconds) applies to the first primary only."""
         await self.api.start()
-        self._node = asyncio.create_task(self._start_again())
+        self._node = asyncio.create_task(self._watch())
         for name in order or self.names:
-            server = self.pods[name]
-            server.join(Pods(name, self._ports, f"http://127.0.0.1:{self.api.port}", self._account))
-            await server.start()
+            self._join(name, first_lease if name == self.names[0] else LEASE_SECONDS)
+            await self.ensure_running(self.pods[name])
+            self._join(name, LEASE_SECONDS)
         await self.opened()
+
+    def _join(self, name: str, lease: float) -> None:
+        api = f"http://127.0.0.1:{self.api.port}"
+        self.pods[name].join(Pods(name, self._ports, api, self._account, LeaseSettings(seconds=lease)))
+
+    async def ensure_running(self, server: StoreServer) -> None:
+        """Start a pod, unless it runs or is being restarted already."""
+        async with self._starting:
+            if not server.is_running:
+                await server.start()
 
     async def close(self) -> None:
         if self._node:
@@ -86,8 +100,14 @@ class StorePods:
         """Wait until a pod is no longer among those that may be primary."""
         await eventually(lambda: name not in self.members, within=60)
 
+    def shorten_lease(self) -> None:
+        """Let the lease of a dead primary expire after one second."""
+        self.api.edit(IDENTITY[1], leaseDurationSeconds=1)
+
     async def led_by_another(self, than: str) -> StoreServer:
         """Wait until another pod is primary, and open."""
+        if self.holder == than and not self.primary.is_running:
+            self.shorten_lease()
         await eventually(lambda: self.holder not in ("", than), within=60)
         await self.opened()
         return self.primary
@@ -101,11 +121,11 @@ class StorePods:
                 error.add_note(f"{name}: {server.log_text()[-3000:]}")
             raise
 
-    async def _start_again(self) -> None:
+    async def _watch(self) -> None:
         while True:
             for server in self.pods.values():
                 if server.is_deposed:
-                    await server.start()
+                    await self.ensure_running(server)
             await asyncio.sleep(0.1)
 
     async def _is_open(self) -> bool:

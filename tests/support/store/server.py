@@ -3,7 +3,7 @@
 import tempfile
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -38,7 +38,7 @@ class Pods:
     """URL of the API server."""
     account: Path
     """Folder of the service account."""
-    lease: LeaseSettings = field(default_factory=lambda: LeaseSettings(seconds=3.0))
+    lease: LeaseSettings
 
     def cluster(self) -> Cluster:
         clock = SystemClock()
