@@ -87,7 +87,8 @@ async def test_what_the_child_says_while_it_forwards_does_not_stop_it():
 
 
 async def test_a_tunnel_leads_to_the_next_pod_by_the_same_port():
-    async with shouting() as port:
+    # An ephemeral port could go to another process's connection while nobody listens on it.
+    async with shouting(free_port()) as port:
         way_in = tunnel(lambda local: command(port, local))
         way = await way_in.__aenter__()
         assert await answer(way) == b"HELLO\n"

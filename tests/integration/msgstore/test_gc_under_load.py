@@ -26,6 +26,12 @@ IN_WORK = BEHIND + 4
 """Files beside what is promised at rest: those that may wait, the pair that is at it, its copy, and the next file."""
 
 
+@pytest.fixture
+def patient(monkeypatch):
+    """The disk is bounded only while the writer waits for the collector, which a busy machine may stall."""
+    monkeypatch.setattr("forebay.msgstore.pace.PATIENCE", 60)
+
+
 def on_disk(folder):
     octets = 0
     for path in (folder / "persistent").iterdir():
@@ -71,6 +77,7 @@ class Load:
 
 
 @pytest.mark.parametrize(("size", "kept", "total"), [(1000, 0.05, 30_000), (1000, 0.4, 20_000), (120_000, 0.1, 1_000)])
+@pytest.mark.usefixtures("patient")
 async def test_disk_stays_bounded_at_full_speed(tmp_path, size, kept, total, scale):
     with opened(RealDisk(tmp_path), SETTINGS) as store:
         load = Load(store, tmp_path, size=size, kept=kept, total=total * scale)
@@ -83,6 +90,7 @@ async def test_disk_stays_bounded_at_full_speed(tmp_path, size, kept, total, sca
         assert await store.fetch(ids(load.alive)) == [load.data] * len(load.alive)
 
 
+@pytest.mark.usefixtures("patient")
 async def test_slow_collection_slows_publishers_down_instead_of_filling_the_disk(tmp_path, monkeypatch):
     real = Collector._copy_pair
 

@@ -84,7 +84,8 @@ async def crowded(site: Site) -> AsyncIterator[None]:
 
 def refusals(apiserver: ApiServer, user: str) -> list[str]:
     """What the operator wanted to write and got 429 for."""
-    events = map(json.loads, apiserver.audit_log.read_text().splitlines())
+    # The last line may be half written.
+    events = map(json.loads, apiserver.audit_log.read_text().split("\n")[:-1])
     refused = [event for event in events if event["user"]["username"] == user and code(event) == TOO_MANY]
     return [event["requestURI"] for event in refused if event["verb"] in ("patch", "create")]
 

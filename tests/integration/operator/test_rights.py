@@ -23,7 +23,8 @@ def used(site: Site) -> set[Right]:
     """What the operator's account was allowed so far. A patch that made an object had to create it, too."""
     found = set()
     user = f"system:serviceaccount:{site.system}:forebay"
-    for line in site.server.audit_log.read_text().splitlines():
+    # The last line may be half written.
+    for line in site.server.audit_log.read_text().split("\n")[:-1]:
         event = json.loads(line)
         status = event["responseStatus"]["code"]
         if event["user"]["username"] != user or status == 403 or "resource" not in event.get("objectRef", {}):

@@ -58,6 +58,8 @@ async def test_what_was_settled_durably_is_not_delivered_again_after_a_kill(serv
                 break
         assert await orders.flush()
         await server.kill()
+        # Until the client notices the loss, it hands out prefetched deliveries, which can no longer be settled.
+        await eventually(lambda: not orders._ready)
         await server.start()
         async for delivery in orders:
             assert delivery.body in (b"2", b"3")

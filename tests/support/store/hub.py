@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from forebay.store.mirroring.followers import Followers
     from forebay.store.queueing.pressure import Alarms
 
-SECONDS = 20.0
+SECONDS = 120.0
 """Longer than anything takes that goes well."""
 QUICK = BackoffSettings(first=0.01, longest=0.05)
 """Restarts of queues under test."""

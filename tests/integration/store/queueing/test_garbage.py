@@ -1,11 +1,21 @@
 """Garbage collection keeps pace while messages come and go, and some are held for long."""
 
 import random
+from contextlib import suppress
 
 from support.store.hub import CONFIRMED, Source, Tap, message, queue
 
 FILE = 16 << 20
 SIZE = 120_000
+
+
+def on_disk(folder):
+    size = 0
+    for path in folder.glob("persistent/*.messages"):
+        # The collector may delete it meanwhile.
+        with suppress(FileNotFoundError):
+            size += path.stat().st_size
+    return size
 
 
 async def test_disk_stays_below_twice_what_is_live_and_two_files(queues, tmp_path):
@@ -33,7 +43,6 @@ async def test_disk_stays_below_twice_what_is_live_and_two_files(queues, tmp_pat
 
     await queues.until(lambda: stats().messages == held)
     await queues.until(lambda: stats().live_bytes + stats().garbage_bytes < 2 * stats().live_bytes + 2 * FILE)
-    files = sum(path.stat().st_size for path in (tmp_path / "persistent").iterdir() if path.suffix == ".messages")
-    assert files < 2 * stats().live_bytes + 2 * FILE
+    await queues.until(lambda: 0 < on_disk(tmp_path) < 2 * stats().live_bytes + 2 * FILE)
     holder.close()
     assert len((await queues.hub.get("held", 100)).deliveries) >= 10

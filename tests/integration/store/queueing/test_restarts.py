@@ -5,6 +5,7 @@ import random
 import pytest
 
 from forebay.msgstore import DiskFullError
+from support.common.eventually import eventually
 from support.common.powerloss import PowerLossDisk
 from support.store.hub import CONFIRMED, Queues, Source, Tap, message, queue
 
@@ -83,8 +84,12 @@ class TestFullDisk:
         assert source.look() == []
         assert tap.settled == []
         full = False
-        await timed.pass_time(2)
-        await timed.until(lambda: len(source.look()) == 2)
+
+        async def answered():  # a write that was refused earlier may return late, and wait for the clock again
+            await timed.pass_time(1)
+            return len(source.look()) == 2
+
+        await eventually(answered)
         assert source.look() == [CONFIRMED] * 2
         await timed.until(lambda: timed.hub.blocked == "")
         await timed.until(lambda: tap.look() or tap.settled == [1])

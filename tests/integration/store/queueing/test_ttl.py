@@ -78,18 +78,18 @@ async def test_what_is_held_does_not_expire_and_when_it_comes_back_it_does(timed
     assert other.got == []
 
 
-async def test_a_ttl_of_0_is_delivered_at_once_or_never(queues):
-    await queues.open(queue("q", ttl_ms=0), queue("plain"))
-    assert await queues.publish("q", b"nobody is there") == [CONFIRMED]
-    assert await queues.publish("plain", b"nor here", ttl_ms=0) == [CONFIRMED]
-    tap, plain = Tap(queues.hub, "q", credit=2), Tap(queues.hub, "plain")
-    await queues.publish("q", b"1", b"2", b"3")
+async def test_a_ttl_of_0_is_delivered_at_once_or_never(timed):
+    await timed.open(queue("q", ttl_ms=0), queue("plain"))
+    assert await timed.publish("q", b"nobody is there") == [CONFIRMED]
+    assert await timed.publish("plain", b"nor here", ttl_ms=0) == [CONFIRMED]
+    tap, plain = Tap(timed.hub, "q", credit=2), Tap(timed.hub, "plain")
+    await timed.publish("q", b"1", b"2", b"3")
     assert await tap.bodies(2) == [b"1", b"2"]
-    await queues.publish("plain", b"now", ttl_ms=0)
+    await timed.publish("plain", b"now", ttl_ms=0)
     assert await plain.bodies(1) == [b"now"]
-    assert queues.status("q").counters.expired == 2
-    assert queues.status("plain").counters.expired == 1
-    assert queues.status("q").ready == 0
+    assert timed.status("q").counters.expired == 2
+    assert timed.status("plain").counters.expired == 1
+    assert timed.status("q").ready == 0
 
 
 async def test_the_ttl_of_a_queue_changes_live_for_what_comes(timed):
