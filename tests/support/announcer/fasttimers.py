@@ -1,5 +1,6 @@
 """An Announcer with shortened timers, for tests that kill it several times."""
 
+import time
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -11,7 +12,6 @@ from forebay.announcer import service, tracker
 from forebay.announcer.forwarding import relay
 from forebay.announcer.lasting.swarmkeeper import SwarmKeeper
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
-from forebay.spill import SpillSettings
 from support.announcer.server import AnnouncerServer, create_announcer
 from support.common.harness import Factory
 
@@ -27,10 +27,11 @@ class HastyKeeper(SwarmKeeper):
     interval = property(lambda self: SNAPSHOT, lambda self, seconds: None)  # type: ignore[assignment]
 
 
-def _create(data: Path) -> service.AnnouncerService:
+def _create(data: Path, ahead: float) -> service.AnnouncerService:
+    real = time.time
+    time.time = lambda: real() + ahead
     relay.TICK = TICK
     tracker.SwarmKeeper = HastyKeeper
-    service.SpillSettings = partial(SpillSettings, lease_ttl=2.0, reconnect_max=0.5)
     return create_announcer(data)
 
 
@@ -40,9 +41,11 @@ class HastyAnnouncer(AnnouncerServer):
     def __init__(self, folder: Path, redis: str = "", **spec: Any) -> None:
         super().__init__(folder, redis, **spec)
         self.http = aiohttp.ClientSession()
+        self.ahead = 0.0
+        """Seconds that the wall clock of the next process is ahead."""
 
     def factory(self) -> Factory:
-        return partial(_create, self.data)
+        return partial(_create, self.data, self.ahead)
 
     async def close(self) -> None:
         if self.is_running:

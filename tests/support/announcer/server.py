@@ -4,6 +4,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from forebay.announcer import tracker
 from forebay.announcer.configuration import Surroundings
 from forebay.announcer.service import AnnouncerService
 from forebay.client import AnnouncerClient
@@ -46,4 +47,6 @@ class AnnouncerServer(ServiceHarness):
 
 
 def create_announcer(data: Path) -> AnnouncerService:
+    """Runs in the service's own process."""
+    tracker.SETTLING = 20.0  # tests rely on GetQueue to wait for a slow Redis
     return AnnouncerService((NAMESPACE, NAME), data, Surroundings(lambda _: ""))

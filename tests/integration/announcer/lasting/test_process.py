@@ -1,6 +1,7 @@
 """A real announcer is killed by `kill -9`, or stopped, and started again."""
 
 import asyncio
+import time
 from collections import Counter
 from contextlib import suppress
 
@@ -25,6 +26,7 @@ class Upstream(HttpTracker):
     async def answer_all(self, reader, writer, connection):
         while True:
             request = self.request(await reader.readuntil(b"\r\n\r\n"), connection)
+            await self.gate.wait()
             with suppress(asyncio.CancelledError):
                 await asyncio.sleep(self.delay)
             writer.write(self.replies.get(request.path, Reply(status=404)).octets())
@@ -64,6 +66,25 @@ async def announce_all(announcer, numbers):
         assert b"failure" not in await announcer.announce(torrent(number))
 
 
+async def start_with_backlog(announcer, upstream, jobs):
+    """Queue jobs while the tracker holds its answers, so that they remain however long the announces take."""
+    upstream.gate.clear()
+    announcer.forwarder("one", upstream.url(), timeout="2m")
+    await announcer.start()
+    await eventually(lambda: has_redis(announcer))
+    await announce_all(announcer, range(jobs))
+
+
+async def kill_after(announcer, upstream, requests):
+    """Answer so many more requests, then kill and restart the announcer with the answers held."""
+    seen = len(upstream.requests)
+    upstream.gate.set()
+    await eventually(lambda: len(upstream.requests) >= seen + requests)
+    await announcer.kill()
+    upstream.gate.clear()
+    await announcer.start()
+
+
 async def rows(valkey: Valkey):
     """How many jobs are kept as queued, scheduled or in flight."""
     names = await valkey.command("KEYS", "*/jobs}:T")
@@ -71,16 +92,11 @@ async def rows(valkey: Valkey):
 
 
 async def test_killed_with_a_long_queue_it_loses_nothing_and_repeats_at_most_what_was_in_flight(make, valkey, upstream):
-    upstream.delay = 0.05
     announcer = make(valkey.url, maxWorkers=WORKERS)
-    announcer.forwarder("one", upstream.url())
-    await announcer.start()
-    await announce_all(announcer, range(400))
+    await start_with_backlog(announcer, upstream, 400)
     for _ in range(3):
-        seen = len(upstream.requests)
-        await eventually(lambda: len(upstream.requests) >= seen + 40)  # noqa: B023 called at once
-        await announcer.kill()
-        await announcer.start()
+        await kill_after(announcer, upstream, 40)
+    upstream.gate.set()
     await eventually(lambda: len(set(upstream.torrents())) == 400)
     await eventually(lambda: nothing_kept(valkey))
     told = Counter(upstream.torrents())
@@ -94,9 +110,8 @@ async def nothing_kept(valkey):
 
 async def test_stopped_in_order_it_repeats_nothing(make, valkey, upstream):
     announcer = make(valkey.url)
-    announcer.forwarder("one", upstream.url())
-    await announcer.start()
-    await announce_all(announcer, range(200))
+    await start_with_backlog(announcer, upstream, 200)
+    upstream.gate.set()
     await eventually(lambda: len(upstream.requests) >= 50)
     await announcer.stop()
     assert len(upstream.requests) < 200
@@ -107,24 +122,31 @@ async def test_stopped_in_order_it_repeats_nothing(make, valkey, upstream):
 
 @pytest.mark.parametrize("way", ["kill", "stop"])
 async def test_scheduled_jobs_run_at_their_times(make, valkey, upstream, way):
-    announcer = make(valkey.url, retryBase="2s", attempts=2)
+    announcer = make(valkey.url, retryBase="1m", attempts=2)
     announcer.forwarder("one", upstream.url("/503"))
     await announcer.start()
+    await eventually(lambda: has_redis(announcer))
+    earliest = time.time() + 120  # the first retry waits twice `retryBase`
     await announce_all(announcer, range(20))
-    loop = asyncio.get_running_loop()
-    await eventually(lambda: len(upstream.requests) >= 20)
-    failed_by = loop.time()
-    await eventually(lambda: scheduled(announcer, 20))
+    await eventually(lambda: due_after(valkey, earliest, 20))
     await getattr(announcer, way)()
     upstream.replies["/503"] = GOOD
     await announcer.start()
     await eventually(lambda: scheduled(announcer, 20))
     assert len(upstream.requests) == 20
+    await getattr(announcer, way)()
+    announcer.ahead = earliest - time.time() - 2  # skip all but 2 s of the wait
+    await announcer.start()
     await eventually(lambda: len(upstream.requests) > 20)
-    # The last of the first ones failed then, and all were to wait for 4 s.
-    assert loop.time() - failed_by > 3.0
+    assert time.time() + announcer.ahead >= earliest
     await eventually(lambda: nothing_kept(valkey))
     assert sorted(upstream.torrents()[20:]) == list(range(20))
+
+
+async def due_after(valkey, moment, number):
+    """Whether Redis holds so many jobs that are due after that time."""
+    names = await valkey.command("KEYS", "*/jobs}:T")
+    return names and await valkey.command("ZCOUNT", names[0], int(moment * 1e6), "+inf") == number
 
 
 async def scheduled(announcer, number):
@@ -133,17 +155,12 @@ async def scheduled(announcer, number):
 
 async def test_what_waits_in_redis_comes_in_its_order_though_it_is_killed(make, valkey, upstream):
     announcer = make(valkey.url, workers=1, maxWorkers=1, queueSize=10, overflow="spill")
-    announcer.forwarder("one", upstream.url())
     upstream.delay = 0.01
-    await announcer.start()
-    await eventually(lambda: has_redis(announcer))
-    await announce_all(announcer, range(300))
+    await start_with_backlog(announcer, upstream, 300)
     assert (await announcer.queue()).spilled > 0
     for _ in range(2):
-        seen = len(upstream.requests)
-        await eventually(lambda: len(upstream.requests) >= seen + 50)  # noqa: B023 called at once
-        await announcer.kill()
-        await announcer.start()
+        await kill_after(announcer, upstream, 50)
+    upstream.gate.set()
     await eventually(lambda: len(set(upstream.torrents())) == 300)
     told = upstream.torrents()
     assert list(dict.fromkeys(told)) == list(range(300))

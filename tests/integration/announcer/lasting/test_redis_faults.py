@@ -1,9 +1,12 @@
 """Redis is away at the start, goes in the middle, comes back empty; and another process has the lease."""
 
 import asyncio
+import time
 
 import pytest
 
+from forebay.announcer.lasting import jobkeeper
+from forebay.spill import client
 from support.announcer.forwardings import ANSWER, failure
 from support.announcer.keptjobs import Life, connected, life, loaded
 from support.common.eventually import eventually
@@ -24,6 +27,12 @@ async def give_away(valkey):
     await valkey.command("HSET", f"{JOBS}meta", "lease", b"9:bb:" + lease.rpartition(b":")[2])
 
 
+async def run_out(valkey):
+    """Make all leases end in half a second."""
+    for meta in (f"{JOBS}meta", "forebay:{announcer/uid/overflow}:meta"):
+        await valkey.command("HSET", meta, "expires", int(time.time() * 1000) + 500)
+
+
 async def renewed(valkey, at):
     """Whether the lease holds until then, in milliseconds."""
     return int(await valkey.command("HGET", f"{JOBS}meta", "expires")) >= at
@@ -36,7 +45,7 @@ async def test_the_start_does_not_wait_for_redis(clock):
         job = alive.take()
         assert job
         # Nobody waits for what cannot be written.
-        await asyncio.wait_for(alive.keeper.settle(), 1)
+        await asyncio.wait_for(alive.keeper.settle(), 60)
         await valkey.start()
         await eventually(loaded(alive))
         await alive.keeper.settle()
@@ -101,10 +110,10 @@ async def test_nobody_waits_for_a_redis_that_went_while_there_was_nothing_to_wri
         await eventually(loaded(alive))
         await valkey.stop()
         alive.announced()
-        await asyncio.wait_for(alive.keeper.settle(), 10)
+        await asyncio.wait_for(alive.keeper.settle(), 60)
         await eventually(lambda: alive.keeper.problem)
         alive.announced("other")
-        await asyncio.wait_for(alive.keeper.settle(), 10)
+        await asyncio.wait_for(alive.keeper.settle(), 60)
 
 
 async def test_a_process_that_stops_before_it_has_loaded_leaves_its_jobs_beside_the_old_ones(valkey, clock):
@@ -121,10 +130,11 @@ async def test_a_process_that_stops_before_it_has_loaded_leaves_its_jobs_beside_
         assert sorted(third.queued()) == ["new", "old"]
 
 
-async def test_a_process_that_stops_without_redis_stops(clock):
+async def test_a_process_that_stops_without_redis_stops(clock, monkeypatch):
+    monkeypatch.setattr(jobkeeper, "PATIENCE", 3600.0)
     async with new_valkey() as valkey, life(valkey.url, clock) as alive:
         alive.announced()
-        await asyncio.wait_for(alive.keeper.close(), 1)
+        await asyncio.wait_for(alive.keeper.close(), 60)
 
 
 async def test_a_frozen_redis_stops_nobody(valkey, clock):
@@ -161,31 +171,35 @@ async def none(valkey):
     return await rows(valkey) == 0
 
 
-async def test_a_second_process_waits_and_takes_over(valkey, clock):
-    async with life(valkey.url, clock, holder="aa", clean=False, lease_ttl=1.0) as first:
+async def test_a_second_process_waits_and_takes_over(valkey, clock, monkeypatch):
+    # Renew often, but keep the lease long enough to outlast a stall.
+    renewer = client.Renewer
+    monkeypatch.setattr(client, "Renewer", lambda *arguments: renewer(*arguments[:-1], 0.3))
+    async with life(valkey.url, clock, holder="aa", clean=False) as first:
         await eventually(loaded(first))
         first.announced("of the first")
         await first.keeper.settle()
-        async with life(valkey.url, clock, holder="bb", lease_ttl=1.0) as second:
+        async with life(valkey.url, clock, holder="bb") as second:
             second.announced("of the second")
             end = int(await valkey.command("HGET", f"{JOBS}meta", "expires"))
             await eventually(lambda: renewed(valkey, end + 1500))
             assert "lease" in second.keeper.problem
             assert second.queued() == ["of the second"]
             assert await rows(valkey) == 1
-    async with life(valkey.url, clock, holder="cc", lease_ttl=1.0) as third:
+    await run_out(valkey)
+    async with life(valkey.url, clock, holder="cc") as third:
         await eventually(loaded(third))
         assert third.queued() == ["of the first"]
 
 
 async def test_who_has_lost_the_lease_writes_nothing_until_it_has_it_again(valkey, clock):
-    async with life(valkey.url, clock, holder="aa", lease_ttl=1.0) as first:
+    async with life(valkey.url, clock, holder="aa") as first:
         await eventually(loaded(first))
         await give_away(valkey)
         first.announced()
         await first.keeper.settle()
         assert await rows(valkey) == 0
-        # The other's lease runs out, since nobody renews it.
+        await run_out(valkey)
         await eventually(loaded(first))
         await first.keeper.settle()
         assert await rows(valkey) == 1

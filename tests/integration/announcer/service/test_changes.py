@@ -118,15 +118,15 @@ async def test_forwarders_come_and_go(server, tracker):
     await applied(server)
     await announce(server)
     await eventually(lambda: len(tracker.requests) == 1)
-    assert V4 in (await eventually(lambda: told_peers(server)))
+    await eventually(lambda: tells_upstream_peer(server))
     del server.forwarders["one"]
     await applied(server)
     async with server.client() as client:
         assert await client.forwarders() == []
 
 
-async def told_peers(server):
-    return (await announce(server, peer="late", port=1004))[b"peers"]
+async def tells_upstream_peer(server):
+    return V4 in (await announce(server, peer="late", port=1004))[b"peers"]
 
 
 async def test_a_disabled_forwarder_is_told_with_its_reason_and_enabled_by_a_call(server, tracker):

@@ -46,7 +46,9 @@ async def figures(server, ready):
 async def test_figures_for_programs(server, tracker):
     await announce(server, peer="seeder", left=0)
     await announce(server, port=0)
-    told = await figures(server, lambda told: told["pending_jobs"] == 1 and told["hash_peer_stats"])
+    told = await figures(
+        server, lambda told: told["pending_jobs"] == 1 and told["scheduled_announces"] and told["hash_peer_stats"]
+    )
     forwarders = {each["name"]: each for each in told["forwarders"]}
     assert {name: each["condition"] for name, each in forwarders.items()} == {
         "answers": "ENABLED", "rejects": "DISABLED", "asks-again": "ENABLED", "rests": "SUSPENDED", "off": "PAUSED",

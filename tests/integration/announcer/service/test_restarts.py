@@ -24,10 +24,11 @@ async def server(valkey, make_announcer, tracker):
     return server
 
 
-async def test_a_scheduled_job_runs_at_its_time_after_kill_9(server, tracker):
+async def test_a_scheduled_job_runs_at_its_time_after_kill_9(server, tracker, valkey):
     tracker.replies["/announce"] = Reply(status=503)
     await announce(server)
     await eventually(lambda: scheduled(server))
+    await eventually(lambda: rows(valkey))
     server.running.kill()
     tracker.replies["/announce"] = GOOD
     tracker.requests.clear()
@@ -49,8 +50,8 @@ async def test_every_job_that_the_queue_shows_is_in_redis(server, tracker, valke
 
 
 async def rows(valkey):
-    (key,) = await valkey.command("KEYS", "*/jobs}:T")
-    return await valkey.command("ZCARD", key)
+    keys = await valkey.command("KEYS", "*/jobs}:T")
+    return sum([await valkey.command("ZCARD", key) for key in keys])
 
 
 async def nothing_pending(client):

@@ -109,8 +109,9 @@ async def test_slow_trackers_do_not_keep_the_relay_from_ending():
 
 async def test_trackers_that_never_end_cost_no_more_than_the_workers(tracker, udp_tracker, scale):
     udp_tracker.drop_connects = 10**9
-    paths = ("/silent", "/endless", "/reset", "/close-ends-it", "/long", "/loop")
+    paths = ("/silent", "/endless", "/reset", "/long", "/loop")
     specs = [spec(path.strip("/"), tracker.url(path), timeout=0.2) for path in paths]
+    specs.append(spec("close-ends-it", tracker.url("/close-ends-it")))
     specs.append(spec("udp", udp_tracker.url(), timeout=0.2))
     tasks, files = len(asyncio.all_tasks()), open_files()
     async with running(specs, workers=5, max_workers=10, attempts=1, fail_threshold=0) as site:

@@ -68,6 +68,7 @@ async def test_after_nine_packets_it_gives_up(udp_tracker):
     udp_tracker.drop_connects = 100
     failed = await client.announce(spec(url=udp_tracker.url()), announce())
     assert failed == Failure(Cause.TIMEOUT, "no answer to 9 packets")
+    await eventually(lambda: len(udp_tracker.connects) >= 9)
     assert len(udp_tracker.connects) == 9
     await client.close()
 
