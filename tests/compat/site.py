@@ -85,4 +85,4 @@ class Site:
     def edge(self) -> Node:
         """Return a node whose window is so small that samples for it are spilled until it reads them."""
         small = {"queue_samples": 4, "conduits": (ConduitSettings(window_samples=8),), "scout_interval": 0.1}
-        return Node(ConduitNodeSettings(listen="udp/127.0.0.1:0", peers=(self.conduit.place,), **small))
+        return Node(ConduitNodeSettings(listen="udp/127.0.0.1:0", peers=(self.conduit.place,), lease=60, **small))

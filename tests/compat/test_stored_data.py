@@ -70,7 +70,8 @@ async def test_outcomes_are_kept_in_closed_files(site):
         lines = [json.loads(line) for path in site.data.rglob("*.jsonl") for line in path.read_text().splitlines()]
         return [line["message_id"].encode() for line in lines if line["peer"] == "east" and "outcome" in line]
 
-    assert sorted(await eventually(recorded)) == sorted(article.message_id for article in ARTICLES)
+    await eventually(lambda: len(recorded()) >= len(ARTICLES))
+    assert sorted(recorded()) == sorted(article.message_id for article in ARTICLES)
 
 
 async def test_swarms_have_their_peers_and_counts(site):

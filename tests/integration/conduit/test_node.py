@@ -17,6 +17,7 @@ from forebay.client.conduit import (
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.errors import WindowFullError
 from forebay.conduit.core.session.events import PeerChange
+from support.common.eventually import eventually
 from support.common.lossyproxy import LossyProxy
 from support.common.ports import free_port
 
@@ -24,7 +25,8 @@ URI = "/field/pump"
 
 
 def settings(*peers, **options):
-    return ConduitNodeSettings(**{"listen": "udp/127.0.0.1:0", "peers": peers, "scout_interval": 0.1, **options})
+    defaults = {"listen": "udp/127.0.0.1:0", "peers": peers, "scout_interval": 0.1, "lease": 60}
+    return ConduitNodeSettings(**defaults | options)
 
 
 def place(node):
@@ -193,6 +195,8 @@ async def test_writer_waits_for_room_and_goes_on(stalled):
 
 async def test_writer_gives_up_at_its_deadline(stalled):
     publisher = stalled.writer.publisher(URI, deadline=1.0)
+    # The deadline also runs while the resource has no number yet.
+    await eventually(lambda: stalled.writer.participant.node.publisher(publisher.number).way.named)
     with pytest.raises(ExpiredError) as raised:
         await publisher.write(numbered(100))
     assert 0 < raised.value.written < 100

@@ -10,7 +10,8 @@ from forebay.conduit.service import ConduitNodeService
 from support.common.harness import NAMESPACE, Factory, InProcessHarness, ServiceHarness
 from support.common.ports import free_port
 
-FAST = {"scouting": {"interval": "100ms"}}
+FAST = {"scouting": {"interval": "100ms"}, "lease": "60s"}
+"""Peers meet at once, and their sessions outlast a stall."""
 
 
 class ConduitProcess(ServiceHarness):

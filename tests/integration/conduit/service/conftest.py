@@ -36,7 +36,7 @@ async def outside(stack):
     """Begin nodes at the edge, without a service."""
 
     async def begin(*peers, on_declaration=None, **options):
-        given = {"listen": "udp/127.0.0.1:0", "peers": peers, "scout_interval": 0.1, **options}
+        given = {"listen": "udp/127.0.0.1:0", "peers": peers, "scout_interval": 0.1, "lease": 60, **options}
         settings = ConduitNodeSettings(**given)
         return await stack.enter_async_context(Node(settings, on_declaration=on_declaration))
 

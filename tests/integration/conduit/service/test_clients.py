@@ -198,9 +198,9 @@ async def test_one_stream_reads_a_subscriber_at_a_time_and_another_goes_on(make_
     with pytest.raises(AioRpcError, match="another stream reads subscriber"):
         await attached._stub.Subscribe(request).read()
     first._call.cancel()
-    await publisher.write(numbered(10, 10))
     [client] = press.service.node.attachments
     await eventually(lambda: not client.declared[first.number].read)
+    await publisher.write(numbered(10, 10))
     call, found = attached._stub.Subscribe(request), []
     while len(found) < 10:
         found += [sample for each in (await call.read()).deliveries for sample in each.samples]
@@ -209,6 +209,7 @@ async def test_one_stream_reads_a_subscriber_at_a_time_and_another_goes_on(make_
 
 async def test_clients_without_patience_are_told_that_the_service_ends(make_node, attach):
     press = make_node()
+    press.drain_seconds = 20.0  # a call that is cut off is not told why
     await press.start()
     attached = await attach(press, patience=0)
     subscription, publisher = await attached.subscribe(URI), await attached.publisher(URI)

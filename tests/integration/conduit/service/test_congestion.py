@@ -57,6 +57,9 @@ async def test_one_that_waits_does_not_hold_up_what_comes_in(stalled, attach):
 
 async def test_a_batch_expires_at_its_deadline(stalled):
     publisher = await stalled.attached.publisher(URI, deadline=1.0)
+    # The deadline also runs while the resource has no number yet.
+    [attachment] = stalled.press.service.node.attachments
+    await eventually(lambda: attachment.declared[publisher.number]._outflow.wanted)
     outcome = await publisher.publish(numbered(100))
     assert 0 < outcome.accepted < 100
     assert outcome.accepted + outcome.expired == 100

@@ -44,7 +44,7 @@ async def known(press, uri, kind):
 
 async def test_all_that_was_declared_is_declared_again_after_the_service_was_killed(make_press, outside):
     press, attached = await make_press()
-    edge = await outside(press.place)
+    edge = await outside(press.place, lease=5)  # its keepalives reveal that the service has restarted
     resource = await attached.resource("/plant/oven", rid=77)
     selection = await attached.selection("/edge/*")
     await attached.token("/alive/press")
@@ -99,8 +99,10 @@ async def test_batches_without_an_outcome_are_sent_again_in_their_order_and_thos
     subscription = await attached.subscribe(URI, slow=pb.SLOW_HOLD, queued_samples=100)
     publisher = await attached.publisher(URI)
     batches = [[b"%d" % number + bytes(1000) for number in range(first, first + 100)] for first in range(0, 4000, 100)]
-    publishing = [asyncio.ensure_future(publisher.publish(batch)) for batch in batches]
+    publishing = [asyncio.ensure_future(publisher.publish(batch)) for batch in batches[:-1]]
     await asyncio.wait(publishing[:1])
+    # gRPC may buffer the samples of all those batches; this one is sure to have no outcome.
+    publishing.append(asyncio.ensure_future(publisher.publish(batches[-1])))
     await press.kill()
     await press.start()
     reading = asyncio.ensure_future(upto(subscription, batches[-1][-1]))

@@ -192,7 +192,7 @@ async def test_a_node_tells_how_it_is(make_node, outside, attach):
     assert node.address == press.place
     [peer] = node.peers
     assert peer.peer_id == edge.peer_id
-    assert peer.lease.ToMilliseconds() == 5000
+    assert peer.lease.ToMilliseconds() == 60_000
     assert abs(peer.since.ToSeconds() - time.time()) < 60
     assert set(peer.extras) == {"queries", "liveliness", "history", "fragments"}
     assert node.resources == 2
