@@ -131,7 +131,7 @@ async def test_samples_go_from_command_to_command_by_two_nodes(example):
         assert "accepted" in lines.out
         await example.conduit("pub", "/plant/press/force", "19", "--congestion", "spill")
         (example.data / "octets").write_bytes(b"\xff\x00")
-        await example.conduit("pub", "/plant/press/force", "--file", example.data / "octets", "--deadline", "5")
+        await example.conduit("pub", "/plant/press/force", "--file", example.data / "octets", "--deadline", "60")
         found = [await line_of(sub) for _ in range(4)]
     assert [line.split('"peer"')[1].split('", ')[1].rstrip("}") for line in found] == [
         '"text": "17"',

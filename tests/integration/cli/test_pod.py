@@ -3,6 +3,7 @@
 import asyncio
 import ipaddress
 import signal
+import time
 from itertools import product
 
 import aiohttp
@@ -153,7 +154,7 @@ async def test_it_listens_on_all_addresses(pod):
 
 async def test_at_its_end_it_turns_unready_first_and_serves_on_for_a_while(pod):
     pod.mount(pod.document())
-    async with started(*pod.command, "--drain-endpoints", "3") as running:
+    async with started(*pod.command, "--drain-endpoints", "120", "--drain-total", "180") as running:
         await running.logged("ready")
         running.process.send_signal(signal.SIGTERM)
         await running.logged("draining")
@@ -163,7 +164,16 @@ async def test_at_its_end_it_turns_unready_first_and_serves_on_for_a_while(pod):
         async with pod.outfeed as user:
             assert await user.peers() == []
         assert not running.events("calls ended")
+        assert await running.ended(signal.SIGKILL) == -signal.SIGKILL
+
+
+async def test_it_stops_once_endpoints_had_their_time(pod):
+    pod.mount(pod.document())
+    async with started(*pod.command, "--drain-endpoints", "0.5") as running:
+        await running.logged("ready")
+        began = time.monotonic()
         assert await running.ended() == 0
+        assert time.monotonic() - began > 0.45
         assert running.events("stopped")
 
 

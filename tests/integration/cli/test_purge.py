@@ -6,7 +6,15 @@ from forebay.spill import Kind
 from integration.spill.conftest import connect
 from support.peers.valkey import run_valkey
 
-from .command import forebay
+from .command import forebay, patched_forebay
+
+# `--wait` limits both connecting and waiting for leases; only the second may run out.
+PATIENT_CONNECT = """
+from forebay.cli import purging
+
+connected = purging._connected
+purging._connected = lambda spill, wait: connected(spill, 60)
+"""
 
 
 @pytest.fixture
@@ -51,7 +59,8 @@ async def test_the_url_may_come_from_a_file_and_shows_nowhere(valkey, tmp_path):
 async def test_a_service_that_runs_is_left_alone(valkey):
     async with connect(valkey.url) as spill:
         await left_behind(spill, "a")
-        result = await forebay("spill", "purge", "outfeed", "uid", "--url", valkey.url, "--wait", "0.5")
+        arguments = ("spill", "purge", "outfeed", "uid", "--url", valkey.url, "--wait", "0.5")
+        result = await patched_forebay(PATIENT_CONNECT, *arguments)
         assert result.status == 1
         assert "the service still runs: end it first" in result.err
         assert await valkey.command("XLEN", "forebay:{outfeed/uid/a}:B:1") == 10

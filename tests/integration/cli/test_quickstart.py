@@ -8,9 +8,29 @@ import pytest
 
 from support.common.eventually import eventually
 
-from .command import ARTICLES, forebay, quickstart, started
+from .command import ARTICLES, forebay, patched_forebay, quickstart, started
 
 COUNT = len(list(ARTICLES.glob("*.article")))
+# Starts the deadline once east has every article, however long the services take to get there.
+LATE_DEADLINE = f"""
+import asyncio, types
+from forebay.cli import running
+
+feed = running.feed
+
+async def feed_with_late_deadline(ensemble, identity, feeding, *rest):
+    async def wait(tasks, **options):
+        while not any(task.done() for task in tasks):
+            if feeding.offered.is_set() and feeding.peers[0].counters.accepted == {COUNT}:
+                break
+            await asyncio.sleep(0.02)
+        return await asyncio.wait(tasks, **options)
+
+    running.asyncio = types.SimpleNamespace(**vars(asyncio) | dict(wait=wait))
+    return await feed(ensemble, identity, feeding, *rest)
+
+running.feed = feed_with_late_deadline
+"""
 
 
 @pytest.fixture
@@ -62,9 +82,10 @@ async def test_a_compaction_that_fails_is_told_and_keeps_nothing_from_its_peer(f
 
 @pytest.mark.slow
 async def test_a_peer_that_does_not_come_is_told_at_the_deadline(files):
-    result = await forebay(*up(files, "--start-later", "west=1000", "--deadline", "4", "-o", "json"))
+    options = ("--start-later", "west=1000", "--deadline", "0.5", "-o", "json")
+    result = await patched_forebay(LATE_DEADLINE, *up(files, *options))
     assert result.status == 1
-    assert "not every article reached every peer that wants it: 4 s were over" in result.err
+    assert "not every article reached every peer that wants it: 0.5 s were over" in result.err
     east, west = result.json()["peers"]
     assert east["offered"] == east["accepted"] == COUNT
     assert west["offered"] == west["queued"] > 50
