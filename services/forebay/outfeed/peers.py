@@ -44,6 +44,7 @@ class Peers:
             lambda: int(clock.wall() * 1000),
         )
         self._peers: dict[str, Peer] = {}
+        self._applied = False
         self._strays = False
         self._purge: asyncio.Task[None] | None = None
         spill.on_state(self._spill_changed)
@@ -84,7 +85,7 @@ class Peers:
             await asyncio.gather(self._masterfeed.written(), *(peer.detach(DETACH_GRACE) for peer in leaving))
             # A renamed peer could not start while its former self held the spool.
             self._run(options, numbers)
-        self._strays = True
+        self._applied = self._strays = True
         return violations
 
     def stored(self) -> list[str]:
@@ -142,7 +143,7 @@ class Peers:
         """Once a second."""
         for peer in self._peers.values():
             peer.poll()
-        if all(peer.custodian.audited for peer in self._peers.values()):
+        if self._applied and all(peer.custodian.audited for peer in self._peers.values()):
             self._storeroom.store.allow(UNAUDITED)
         else:
             self._storeroom.store.hold(UNAUDITED)

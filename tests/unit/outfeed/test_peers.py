@@ -128,6 +128,13 @@ async def test_bodies_are_kept_until_every_spool_was_audited(house, made):
     assert UNAUDITED not in holds(house)
 
 
+async def test_bodies_are_kept_until_the_peers_are_known(house):
+    await house.second()
+    assert UNAUDITED in holds(house)
+    await house.apply()
+    assert UNAUDITED not in holds(house)
+
+
 async def test_every_peer_is_told_when_redis_is_back(house, made):
     await house.add("a", "b")
     for peer in house.peers:
