@@ -56,6 +56,8 @@ class JobKeeper:
         self._stream = OverflowStream(dispatcher, spill, clock, self._work.set)
         self._changes = Changes()
         self._settled: asyncio.Future[None] | None = None
+        self._writing: asyncio.Future[None] | None = None
+        """Done when the round in progress ends."""
         self._problem = LOADING
         self._loaded = False
         self.overflow = overflow
@@ -97,6 +99,8 @@ class JobKeeper:
             if self._settled is None:
                 self._settled = asyncio.get_running_loop().create_future()
             await asyncio.shield(self._settled)
+        elif self._stream.usable and self._writing:
+            await asyncio.shield(self._writing)
 
     async def run(self) -> NoReturn:
         """Take the lease, load what lay there, then keep all in step until cancelled."""
@@ -196,13 +200,14 @@ class JobKeeper:
         """Write once there is something to write, and bring back what finds room."""
         if not await self._something():
             return
-        settled, self._settled = self._settled, None
+        self._writing, self._settled = self._settled or asyncio.get_running_loop().create_future(), None
         began = self._clock.monotonic()
         try:
             await self._write()
             await self._stream.round()
         finally:
-            self._release(settled)
+            self._release(self._writing)
+            self._writing = None
         self._stream.usable = True
         self._problem = ""
         await self._clock.sleep(min(PACE, REST * (self._clock.monotonic() - began)))

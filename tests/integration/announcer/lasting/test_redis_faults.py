@@ -137,6 +137,27 @@ async def test_a_process_that_stops_without_redis_stops(clock, monkeypatch):
         await asyncio.wait_for(alive.keeper.close(), 60)
 
 
+async def test_settling_waits_for_a_write_in_progress(valkey, clock, monkeypatch):
+    async with life(valkey.url, clock) as alive:
+        await eventually(loaded(alive))
+        write, started, resumed = alive.keeper._write_batch, asyncio.Event(), asyncio.Event()
+
+        async def held(batch):
+            started.set()
+            await resumed.wait()
+            await write(batch)
+
+        monkeypatch.setattr(alive.keeper, "_write_batch", held)
+        alive.announced()
+        await started.wait()
+        settling = asyncio.create_task(alive.keeper.settle())
+        await asyncio.sleep(0)
+        early = settling.done()
+        resumed.set()
+        await settling
+        assert (early, await rows(valkey)) == (False, 1)
+
+
 async def test_a_frozen_redis_stops_nobody(valkey, clock):
     async with life(valkey.url, clock) as alive:
         await eventually(loaded(alive))
