@@ -23,8 +23,8 @@ def chance():
 
 @pytest.fixture
 async def crashing(make_outfeed, redis, recording_peer):
-    """An outfeed whose successor gets the spools soon after it was killed, and two peers."""
-    outfeed = make_outfeed(redis, lease=0.5)
+    """A running outfeed and two peers."""
+    outfeed = make_outfeed(redis)
     peers = {"steady": await recording_peer(), "moody": await recording_peer()}
     for name, peer in peers.items():
         outfeed.peer(name, peer.port, queue={"size": 100}, backlog={"rotateBytes": "4KB", "rotateAge": "1s"})

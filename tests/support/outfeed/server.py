@@ -18,7 +18,6 @@ from forebay.outfeed.configuration import Surroundings
 from forebay.outfeed.peering import custody
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceStub
-from forebay.spill import SpillSettings
 from support.common.eventually import eventually
 from support.common.harness import NAMESPACE, Factory, ServiceHarness, Spec
 from support.common.ports import free_port
@@ -99,10 +98,8 @@ class OutfeedServer(ServiceHarness):
 
     kind, child_kind = "Outfeed", "Peerfeed"
 
-    def __init__(
-        self, folder: Path, redis: str, outfeed: Spec | None = None, *, lease: float = 2.0, watch: bool = True
-    ) -> None:
-        """`outfeed` is merged over the spec. `lease` is how long a killed process keeps its spools, in seconds.
+    def __init__(self, folder: Path, redis: str, outfeed: Spec | None = None, *, watch: bool = True) -> None:
+        """`outfeed` is merged over the spec.
 
         Benchmarks turn `watch` off: the counters are then not checked, and the timers are not shortened.
         """
@@ -114,12 +111,11 @@ class OutfeedServer(ServiceHarness):
         self.channel: grpc.aio.Channel | None = None
         self.grace = 2.0
         """Seconds that a stop waits for answers and then for Redis, from the next start on."""
-        self._lease = lease
         self._watch = watch
         self._accounting: Accounting | None = None
 
     def factory(self) -> Factory:
-        return partial(_create, self.data, self._lease, self.grace, self._watch)
+        return partial(_create, self.data, self.grace, self._watch)
 
     def ports(self) -> dict[str, int]:
         return super().ports() | {"nntp": self.nntp_port}
@@ -230,10 +226,9 @@ async def requests(articles: Sequence[Article], batch: int) -> AsyncIterator[pb.
         yield pb.OfferRequest(first=first, articles=contents)
 
 
-def _create(data: Path, lease: float, grace: float, short_timers: bool) -> service.OutfeedService:
+def _create(data: Path, grace: float, short_timers: bool) -> service.OutfeedService:
     if short_timers:
         service.POLL_SECONDS, service.GRACE, custody.RETRY_SECONDS = 0.25, grace, 1.25
-        service.SpillSettings = partial(SpillSettings, lease_ttl=lease, reconnect_max=0.5)
     return service.OutfeedService(IDENTITY, data, Surroundings(lambda _: "", lambda _: "127.0.0.1"))
 
 

@@ -73,7 +73,7 @@ async def main() -> None:
     links = LinksSettings(peers=given.peers, backoff=BackoffSettings(0.05, 0.3))
     settings = RouterSettings(router=given.name, domain=given.domain, grace=PATIENT)
     if given.spill:
-        settings = replace(settings, heartbeat=60.0, outlets=SMALL)
+        settings = replace(settings, grace=60.0, heartbeat=60.0, outlets=SMALL)
     router = Router(settings, links, given.port)
     await router.start()
     if given.spill:
