@@ -14,7 +14,7 @@ from forebay.announcer.fronts.udpfront import UdpFront
 from forebay.announcer.wire.connectionid import ConnectionIds
 from forebay.runtime import Address
 from support.announcer.swarms import desk
-from support.common.fakeclock import FakeClock
+from support.common.fakeclock import FakeClock, settle
 
 
 def pytest_asyncio_loop_factories(item):
@@ -39,6 +39,10 @@ async def http(front_desk, clock):
     front.port = await front.start(Address("::", 0))
     yield front
     await front.stop()
+    # A connection with unsent answers would stay open until the front notices that its client has left.
+    for connection in tuple(front.connections):
+        connection.abort()
+    await settle()
 
 
 @pytest.fixture
