@@ -12,6 +12,7 @@ from hypothesis.internal.conjecture import providers
 from xdist.scheduler import LoadScopeScheduling
 
 from support.common.environment import EXPLORE, SEED, examples
+from support.common.loops import wait_for_closing_connections
 
 EXTERNAL_FIXTURES = {"apiserver", "inn_sender", "make_inn", "need_helm", "small_disk", "tiny_disk"}
 """A test that uses one of these gets the marker `external`."""
@@ -40,6 +41,7 @@ def pytest_configure() -> None:
     for number in (signal.SIGINT, signal.SIGHUP):
         if signal.getsignal(number) is signal.SIG_IGN:
             signal.signal(number, lambda *_: None)
+    wait_for_closing_connections()
     os.environ["SEED"] = str(SEED)  # for the workers
     profile = "explore" if EXPLORE else "reproducible"
     settings.register_profile(
