@@ -1,7 +1,9 @@
 """What many tests need: the real and the scripted news peers."""
 
+import asyncio
 import os
 import shutil
+import socket
 import tempfile
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from pathlib import Path
@@ -34,6 +36,24 @@ def apiserver(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiServer]:
         yield server
     finally:
         server.stop()
+
+
+@pytest.fixture
+async def no_names(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Fakes a resolver that knows no name. A real one needs the network, and answers differently without it."""
+    loop = asyncio.get_running_loop()
+    look_up, create_endpoint = loop.getaddrinfo, loop.create_datagram_endpoint
+
+    async def numeric_only(host: str, port: int, *, flags: int = 0, **options: int) -> list:
+        return await look_up(host, port, flags=flags | socket.AI_NUMERICHOST, **options)
+
+    async def endpoint(*arguments, **options):
+        if remote := options.get("remote_addr"):
+            await numeric_only(*remote[:2])  # uvloop would use its own resolver
+        return await create_endpoint(*arguments, **options)
+
+    monkeypatch.setattr(loop, "getaddrinfo", numeric_only)
+    monkeypatch.setattr(loop, "create_datagram_endpoint", endpoint)
 
 
 def need_inn() -> None:

@@ -30,6 +30,7 @@ async def test_a_router_is_called_by_each_address_that_the_socket_has(listen, pl
         called.close()
 
 
+@pytest.mark.usefixtures("no_names")
 async def test_a_name_that_is_not_known_is_told():
     endpoint, _ = await opened("127.0.0.1:0", [])
     try:

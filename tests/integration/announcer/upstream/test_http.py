@@ -90,6 +90,7 @@ async def test_nobody_listens(http):
     assert failed.cause is Cause.CONNECTION_REFUSED
 
 
+@pytest.mark.usefixtures("no_names")
 async def test_a_name_that_does_not_exist(http):
     failed = await http.announce(spec(url="http://no-such-name.invalid/announce"), announce())
     assert failed.cause is Cause.NAME_UNKNOWN

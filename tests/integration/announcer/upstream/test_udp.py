@@ -151,6 +151,7 @@ async def test_nobody_listens(udp):
     assert failed.cause is Cause.CONNECTION_REFUSED
 
 
+@pytest.mark.usefixtures("no_names")
 async def test_a_name_that_does_not_exist(udp):
     failed = await udp.announce(spec(url="udp://no-such-name.invalid:6969/announce"), announce())
     assert failed.cause is Cause.NAME_UNKNOWN

@@ -107,6 +107,7 @@ async def test_a_name_is_looked_up_anew_for_each_connection(monkeypatch):
                 assert connection.getpeername() == server.getsockname()
 
 
+@pytest.mark.usefixtures("no_names")
 async def test_a_name_that_nobody_knows_is_told():
     with pytest.raises(OSError, match=r"."):
         await dial("host.invalid", 119, NetworkSettings())
