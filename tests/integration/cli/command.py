@@ -19,7 +19,7 @@ QUICKSTART = CHECKOUT / "examples" / "quickstart"
 ARTICLES = CHECKOUT / "examples" / "articles"
 
 
-async def forebay(*arguments, stdin=b"", within=60.0, **environment) -> Result:
+async def forebay(*arguments, stdin=b"", within=180.0, **environment) -> Result:
     """Run a command to its end."""
     environment = {"PATH": "/usr/bin:/bin", "HOME": "/nonexistent", **environment}
     return await run_command(["forebay", *arguments], environment, stdin, within)

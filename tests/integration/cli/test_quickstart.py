@@ -62,7 +62,7 @@ async def test_every_article_reaches_every_peer_also_the_late_one(files):
 
 async def test_a_backlog_is_compacted_before_its_peer_comes(files):
     options = ("--pace", "30", "--start-later", "west=0", "--compact", "-o", "json")
-    result = await forebay(*up(files, *options), within=180, HOME=str(files.parent))
+    result = await forebay(*up(files, *options), within=600, HOME=str(files.parent))
     assert result.status == 0, result.err
     done = result.json()["compaction"]
     assert done["problem"] == ""

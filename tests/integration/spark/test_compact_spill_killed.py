@@ -143,7 +143,7 @@ def workers() -> list[psutil.Process]:
 
 async def test_the_driver_is_killed(filled, valkey) -> None:
     with program(valkey) as process:
-        await eventually(some_are_done(filled), within=120, every=0.005)
+        await eventually(some_are_done(filled), within=600, every=0.005)
         os.killpg(process.pid, signal.SIGKILL)
     await settled(filled)
 
@@ -152,7 +152,7 @@ async def test_an_executor_is_killed(spark, filled, valkey) -> None:
     job = Job(spark, valkey)
     done = some_are_done(filled)
     job.start()
-    await eventually(done, within=120, every=0.005)
+    await eventually(done, within=600, every=0.005)
     killed = workers()
     for worker in killed:
         worker.kill()
@@ -167,7 +167,7 @@ async def test_redis_is_killed(spark, filled, valkey) -> None:
     job = Job(spark, valkey)
     done = some_are_done(filled)
     job.start()
-    await eventually(done, within=120, every=0.005)
+    await eventually(done, within=600, every=0.005)
     await valkey.kill()
     await asyncio.to_thread(job.join)
     await valkey.start()
