@@ -5,42 +5,21 @@ import json
 import signal
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from functools import partial
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
-from support.common.commands import Result, _main, run_command
+from support.common.commands import Result, run_command
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.eventually import eventually
 from support.common.ports import free_port
-from support.common.processes import Forked
 
 QUICKSTART = CHECKOUT / "examples" / "quickstart"
 ARTICLES = CHECKOUT / "examples" / "articles"
 
 
-async def forebay(*arguments, stdin=b"", within=180.0, **environment) -> Result:
+async def forebay(*arguments, stdin=b"", within=180.0, patch="", **environment) -> Result:
     """Run a command to its end."""
     environment = {"PATH": "/usr/bin:/bin", "HOME": "/nonexistent", **environment}
-    return await run_command(["forebay", *arguments], environment, stdin, within)
-
-
-async def patched_forebay(patch: str, *arguments) -> Result:
-    """Run a command to its end, in a process that first runs the Python code `patch`."""
-    with TemporaryDirectory() as folder:
-        out, err = Path(folder, "out"), Path(folder, "err")
-        main = partial(_patched_main, patch, ["forebay", *map(str, arguments)], out)
-        process = await asyncio.to_thread(Forked, main, err)
-        try:
-            await eventually(lambda: not process.running)
-        finally:
-            process.kill()
-        return Result(process.status, *(file.read_text() for file in (out, err)))
-
-
-def _patched_main(patch: str, words: list[str], out: Path) -> None:
-    exec(patch, {})  # noqa: S102 the test's own code
-    _main(words, {"PATH": "/usr/bin:/bin", "HOME": "/nonexistent"}, b"", out)
+    return await run_command(["forebay", *arguments], environment, stdin, within, patch)
 
 
 class Running:

@@ -6,7 +6,7 @@ from forebay.spill import Kind
 from integration.spill.conftest import connect
 from support.peers.valkey import run_valkey
 
-from .command import forebay, patched_forebay
+from .command import forebay
 
 # `--wait` limits both connecting and waiting for leases; only the second may run out.
 PATIENT_CONNECT = """
@@ -60,7 +60,7 @@ async def test_a_service_that_runs_is_left_alone(valkey):
     async with connect(valkey.url) as spill:
         await left_behind(spill, "a")
         arguments = ("spill", "purge", "outfeed", "uid", "--url", valkey.url, "--wait", "0.5")
-        result = await patched_forebay(PATIENT_CONNECT, *arguments)
+        result = await forebay(*arguments, within=120, patch=PATIENT_CONNECT)
         assert result.status == 1
         assert "the service still runs: end it first" in result.err
         assert await valkey.command("XLEN", "forebay:{outfeed/uid/a}:B:1") == 10

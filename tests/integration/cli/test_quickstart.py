@@ -8,7 +8,7 @@ import pytest
 
 from support.common.eventually import eventually
 
-from .command import ARTICLES, forebay, patched_forebay, quickstart, started
+from .command import ARTICLES, forebay, quickstart, started
 
 COUNT = len(list(ARTICLES.glob("*.article")))
 # Starts the deadline once east has every article, however long the services take to get there.
@@ -83,7 +83,7 @@ async def test_a_compaction_that_fails_is_told_and_keeps_nothing_from_its_peer(f
 @pytest.mark.slow
 async def test_a_peer_that_does_not_come_is_told_at_the_deadline(files):
     options = ("--start-later", "west=1000", "--deadline", "0.5", "-o", "json")
-    result = await patched_forebay(LATE_DEADLINE, *up(files, *options))
+    result = await forebay(*up(files, *options), within=120, patch=LATE_DEADLINE)
     assert result.status == 1
     assert "not every article reached every peer that wants it: 0.5 s were over" in result.err
     east, west = result.json()["peers"]

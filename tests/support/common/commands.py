@@ -30,12 +30,15 @@ class Result(NamedTuple):
 
 
 async def run_command(
-    words: Sequence[object], environment: Mapping[str, str], stdin: bytes = b"", within: float = 60.0
+    words: Sequence[object], environment: Mapping[str, str], stdin: bytes = b"", within: float = 60.0, patch: str = ""
 ) -> Result:
-    """Run a command line to its end, in its own process with only the given environment."""
+    """Run a command line to its end, in its own process with only the given environment.
+
+    `patch` is Python code that the process runs first.
+    """
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        main = partial(_main, [*map(str, words)], environment, stdin, folder / "out")
+        main = partial(_main, [*map(str, words)], environment, stdin, folder / "out", patch)
         process = await asyncio.to_thread(Forked, main, folder / "err")
         try:
             await eventually(lambda: not process.running, within=within)
@@ -49,7 +52,8 @@ async def start_command(words: Sequence[object], environment: Mapping[str, str],
     return await asyncio.to_thread(Forked, partial(_main, [*map(str, words)], environment, b"", Path(os.devnull)), log)
 
 
-def _main(words: list[str], environment: Mapping[str, str], stdin: bytes, out: Path) -> None:
+def _main(words: list[str], environment: Mapping[str, str], stdin: bytes, out: Path, patch: str = "") -> None:
+    exec(patch, {})  # noqa: S102 the test's own code
     os.environ.clear()
     os.environ.update(environment)
     tempfile.tempdir = None
