@@ -9,9 +9,8 @@ from forebay.spill import Kind, SpillFullError, SpillUnavailableError, Spool, Sp
 from forebay.spill.compaction import Compactor
 from integration.spill.conftest import QUICK, connect, contents, drain
 from support.common.eventually import eventually
-from support.peers.valkey import Cluster, Valkey, run_small_valkey, run_valkey
+from support.peers.valkey import Cluster, Valkey, run_cluster, run_sentinels, run_small_valkey, run_valkey
 from support.spill.compacting import KINDS, Choice, Compaction, KilledError, MortalClient, compact, stage
-from support.spill.timing import steady_cluster, steady_sentinels
 
 pytestmark = pytest.mark.slow
 
@@ -500,7 +499,7 @@ async def test_redis_that_lost_what_was_planned_with_keeps_what_came_later(valke
 
 @pytest.fixture
 async def cluster():
-    async with steady_cluster() as nodes:
+    async with run_cluster() as nodes:
         yield nodes
 
 
@@ -529,7 +528,7 @@ async def test_a_slot_that_moves_between_plan_and_commit_is_followed(cluster: Cl
 
 
 async def test_the_master_that_sentinels_name_is_used():
-    async with steady_sentinels() as servers, connect(servers.url) as spill:
+    async with run_sentinels() as servers, connect(servers.url) as spill:
         spool = await fill(spill.spool("peer"))
         with Compactor.connect(servers.url, "outfeed", "uid") as compactor:
             assert compact(compactor, "peer").done

@@ -7,7 +7,8 @@ import pytest
 
 from forebay.spill import Depth, Kind, SpillHeldError, purge
 from integration.spill.conftest import QUICK, connect, contents
-from support.spill.timing import expire_leases, steady_cluster
+from support.peers.valkey import run_cluster
+from support.spill.timing import expire_leases
 
 OWNERS = [f"peer {number}" for number in range(12)]
 
@@ -87,7 +88,7 @@ async def test_what_an_interrupted_purge_left_is_deleted_by_the_next(valkey):
 
 @pytest.mark.slow
 async def test_owners_that_are_spread_over_a_cluster_are_all_deleted():
-    async with steady_cluster() as cluster:
+    async with run_cluster() as cluster:
         async with connect(cluster.url) as spill:
             await release(await fill(spill, *OWNERS))
         assert len(await purged(cluster.url)) == len(OWNERS)

@@ -5,7 +5,8 @@ import pytest
 from forebay.spill import Change, LeaseLostError, Row, SpillAnswerError, SpillFullError, SpillUnavailableError, purge
 from integration.spill.conftest import connect
 from support.common.eventually import eventually
-from support.spill.timing import overridden, steady_cluster
+from support.peers.valkey import run_cluster
+from support.spill.timing import overridden
 
 KEYS = "forebay:{outfeed/uid/owner}:"
 ROWS = [Row(b"soon", 1_700_000_000_000_001, b"s"), Row(b"later", 1_700_000_000_000_002, b"l" * 100)]
@@ -151,7 +152,7 @@ async def test_a_purge_takes_timetables_too(timetable, valkey):
 
 
 async def test_in_a_cluster_all_keys_of_an_owner_are_in_one_slot():
-    async with steady_cluster() as cluster, connect(cluster.url) as spill:
+    async with run_cluster() as cluster, connect(cluster.url) as spill:
         for number in range(8):
             timetable = spill.timetable(f"owner {number}")
             await timetable.load()

@@ -24,15 +24,17 @@ from forebay.spill.keys import OwnerKeys, registry_key, slot_of
 from integration.spill.conftest import QUICK, connect, contents, drain
 from support.common.authority import Authority
 from support.common.eventually import eventually
-from support.peers.valkey import Cluster, Valkey, run_valkey
-from support.spill.timing import (
+from support.peers.valkey import (
     STEADY_MS,
-    overridden,
+    Cluster,
+    Valkey,
+    run_cluster,
+    run_sentinels,
+    run_valkey,
     set_down_after,
     set_node_timeout,
-    steady_cluster,
-    steady_sentinels,
 )
+from support.spill.timing import overridden
 from support.spill.tlsfront import tls_front
 
 pytestmark = pytest.mark.slow
@@ -42,7 +44,7 @@ OWNERS = [f"peer {number}" for number in range(12)]
 
 @pytest.fixture
 async def cluster() -> AsyncIterator[Cluster]:
-    async with steady_cluster() as nodes:
+    async with run_cluster() as nodes:
         yield nodes
 
 
@@ -141,7 +143,7 @@ async def start_move(cluster: Cluster, slot: int) -> Valkey:
 
 async def test_the_promoted_replica_of_a_lost_master_takes_over() -> None:
     slot = OwnerKeys("outfeed", "uid", "peer").slot
-    async with steady_cluster(replicas=3) as cluster, connect(cluster.url) as spill:
+    async with run_cluster(replicas=3) as cluster, connect(cluster.url) as spill:
         events: list[StateEvent] = []
         spill.on_state(events.append)
         spool = await loaded(spill)
@@ -181,7 +183,7 @@ async def test_a_single_server_is_no_cluster() -> None:
 
 
 async def test_the_master_that_sentinels_name_is_used_and_its_successor_followed() -> None:
-    async with steady_sentinels() as sentinels, connect(sentinels.url) as spill:
+    async with run_sentinels() as sentinels, connect(sentinels.url) as spill:
         events: list[StateEvent] = []
         spill.on_state(events.append)
         spool = await loaded(spill)
@@ -197,7 +199,7 @@ async def test_the_master_that_sentinels_name_is_used_and_its_successor_followed
 
 
 async def test_a_master_that_hangs_is_left_for_its_successor() -> None:
-    async with steady_sentinels() as sentinels, connect(sentinels.url) as spill:
+    async with run_sentinels() as sentinels, connect(sentinels.url) as spill:
         spool = await loaded(spill)
         await spool.append(Kind.BACKLOG, [b"a"])
         await eventually(lambda: has_backlog(sentinels.replica))
@@ -301,7 +303,7 @@ def with_password(url: str, password: str) -> str:
 
 @pytest.mark.parametrize("masters", [1, 3])
 async def test_a_new_password_is_used_from_the_next_connection_on(masters: int) -> None:
-    async with steady_cluster() if masters > 1 else run_valkey() as servers:
+    async with run_cluster() if masters > 1 else run_valkey() as servers:
         nodes = servers.masters if isinstance(servers, Cluster) else [servers]
         await set_password(nodes, "old")
         async with connect(with_password(servers.url, "old")) as spill:

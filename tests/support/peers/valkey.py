@@ -18,6 +18,8 @@ from support.common.eventually import eventually
 from support.common.ports import free_port
 
 SLOTS = 16384
+STEADY_MS = 15_000
+"""Failure detection that does not take a stalled server for a lost one."""
 SERVICE = "forebay"
 
 
@@ -190,14 +192,21 @@ class Cluster:
             await node.command("CLUSTER", "SETSLOT", slot, "NODE", target_id)
 
 
+async def set_node_timeout(nodes: list[Valkey], milliseconds: int) -> None:
+    for node in nodes:
+        await node.command("CONFIG", "SET", "cluster-node-timeout", milliseconds)
+
+
 @asynccontextmanager
 async def run_cluster(masters: int = 3, replicas: int = 0) -> AsyncIterator[Cluster]:
-    """A running cluster of nodes that notice a lost one within about two seconds."""
+    """A running cluster. A test that needs a quick failover lowers the timeout with `set_node_timeout`."""
     options = ("--cluster-enabled", "yes", "--cluster-node-timeout", 1000, "--cluster-allow-replica-migration", "no")
     async with AsyncExitStack() as stack:
         nodes = [await stack.enter_async_context(run_valkey(*options)) for _ in range(masters + replicas)]
         cluster = Cluster(nodes[:masters], nodes[masters:])
         await cluster.join()
+        await set_node_timeout(nodes, STEADY_MS)
+        await eventually(cluster.whole)
         yield cluster
 
 
@@ -214,9 +223,13 @@ class Sentinels:
         return f"redis+sentinel://127.0.0.1:{self.sentinel.port}/{SERVICE}"
 
 
+async def set_down_after(sentinels: Sentinels, milliseconds: int) -> None:
+    await sentinels.sentinel.command("SENTINEL", "SET", SERVICE, "down-after-milliseconds", milliseconds)
+
+
 @asynccontextmanager
 async def run_sentinels() -> AsyncIterator[Sentinels]:
-    """A running set-up that promotes the replica about a second after the master was lost."""
+    """A running set-up. A test that needs a quick failover lowers the timeout with `set_down_after`."""
     async with run_valkey() as master, run_valkey("--replicaof", f"127.0.0.1 {master.port}") as replica:
         await eventually(lambda: synchronised(replica))
         async with new_valkey("--sentinel") as sentinel:
@@ -229,7 +242,9 @@ async def run_sentinels() -> AsyncIterator[Sentinels]:
             sentinel.launch(configuration)
             await eventually(sentinel.answers)
             await eventually(lambda: knows_replica(sentinel))
-            yield Sentinels(master, replica, sentinel)
+            sentinels = Sentinels(master, replica, sentinel)
+            await set_down_after(sentinels, STEADY_MS)
+            yield sentinels
 
 
 async def synchronised(replica: Valkey) -> bool:

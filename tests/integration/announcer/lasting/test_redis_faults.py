@@ -1,7 +1,6 @@
 """Redis is away at the start, goes in the middle, comes back empty; and another process has the lease."""
 
 import asyncio
-import time
 
 import pytest
 
@@ -11,6 +10,7 @@ from support.announcer.forwardings import ANSWER, failure
 from support.announcer.keptjobs import Life, connected, life, loaded
 from support.common.eventually import eventually
 from support.peers.valkey import new_valkey
+from support.spill.timing import expire_leases
 
 pytestmark = pytest.mark.slow
 
@@ -25,12 +25,6 @@ async def give_away(valkey):
     """Another has the lease now, and does not renew it."""
     lease = await valkey.command("HGET", f"{JOBS}meta", "lease")
     await valkey.command("HSET", f"{JOBS}meta", "lease", b"9:bb:" + lease.rpartition(b":")[2])
-
-
-async def run_out(valkey):
-    """Make all leases end in half a second."""
-    for meta in (f"{JOBS}meta", "forebay:{announcer/uid/overflow}:meta"):
-        await valkey.command("HSET", meta, "expires", int(time.time() * 1000) + 500)
 
 
 async def renewed(valkey, at):
@@ -207,7 +201,7 @@ async def test_a_second_process_waits_and_takes_over(valkey, clock, monkeypatch)
             assert "lease" in second.keeper.problem
             assert second.queued() == ["of the second"]
             assert await rows(valkey) == 1
-    await run_out(valkey)
+    await expire_leases(valkey, 0.5)
     async with life(valkey.url, clock, holder="cc") as third:
         await eventually(loaded(third))
         assert third.queued() == ["of the first"]
@@ -220,7 +214,7 @@ async def test_who_has_lost_the_lease_writes_nothing_until_it_has_it_again(valke
         first.announced()
         await first.keeper.settle()
         assert await rows(valkey) == 0
-        await run_out(valkey)
+        await expire_leases(valkey, 0.5)
         await eventually(loaded(first))
         await first.keeper.settle()
         assert await rows(valkey) == 1
