@@ -31,12 +31,25 @@ def status_patch(old: Body, new: Body, written: datetime | None, now: datetime) 
     What matters is written at once. Figures and the wording of messages alone wait until a minute after `written`, when
     the status of this resource was last written (None: not known).
     """
-    changed = {name: new.get(name) for name in {**old, **new} if old.get(name) != new.get(name)}
+    changed = _merge_patch(old, new)
     if not changed:
         return None
     # A clock that was set back may show a time before that.
     is_fresh = written is not None and timedelta() <= now - written < FIGURES_EVERY
     return None if is_fresh and _weight(old) == _weight(new) else changed
+
+
+def _merge_patch(old: Body, new: Body) -> Body:
+    """The JSON merge patch (RFC 7396) from `old` to `new`. At every depth, a key is removed only by a null."""
+    patch: Body = {}
+    for name in {**old, **new}:
+        before, after = old.get(name), new.get(name)
+        if isinstance(before, dict) and isinstance(after, dict):
+            if nested := _merge_patch(before, after):
+                patch[name] = nested
+        elif before != after:
+            patch[name] = after
+    return patch
 
 
 def _weight(status: Body) -> Body:

@@ -1,14 +1,19 @@
 from datetime import timedelta
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from forebay_operator.conditions import peerfeed_status, status_patch
 from support.common.manifests import peerfeed
+from support.kube.fakekube import merged
 
 from .known import LATER, NOW, SILENT, after, peer, result, view
 
 FEED = peerfeed("one")
 SECOND = timedelta(seconds=1)
+KEYS = st.sampled_from("abc")
+VALUES = st.recursive(st.integers(0, 2) | st.lists(KEYS, max_size=2), lambda inner: st.dictionaries(KEYS, inner))
 
 
 def status(**fields):
@@ -53,3 +58,16 @@ def test_a_figure_that_is_gone_is_removed():
     old = status()
     new = {name: value for name, value in old.items() if name != "backlog"}
     assert status_patch(old, new, None, NOW) == {"backlog": None}
+
+
+def test_nested_keys_that_are_gone_are_removed():
+    old = {"lastRun": {"name": "first", "ended": "03:00", "figures": {"entriesIn": 9, "dropped": {"duplicate": 3}}}}
+    new = {"lastRun": {"name": "second", "figures": {"entriesIn": 9, "dropped": {}}}}
+    assert status_patch(old, new, None, NOW) == {
+        "lastRun": {"name": "second", "ended": None, "figures": {"dropped": {"duplicate": None}}}
+    }
+
+
+@given(st.dictionaries(KEYS, VALUES), st.dictionaries(KEYS, VALUES))
+def test_the_patch_turns_any_status_into_any_other(old, new):
+    assert merged(old, status_patch(old, new, None, NOW) or {}) == new

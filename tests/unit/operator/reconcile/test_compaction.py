@@ -407,6 +407,22 @@ async def test_a_run_deleted_by_hand_was_cancelled_and_is_not_made_again(world):
     assert world.status["lastRun"]["state"] == "Cancelled"
 
 
+async def test_a_stuck_run_that_is_deleted_does_not_inherit_the_result_of_the_run_before(world):
+    world.compact()
+    await world.settle()
+    await world.finish()
+    world.compact(retries=1)
+    await world.wait(120)
+    stuck = world.status["lastRun"]["name"]
+    waiting = {"name": "spark", "state": {"waiting": {"reason": "ImagePullBackOff"}}}
+    await world.drive(stuck, phase="Pending", containerStatuses=[waiting])
+    world.delete(SPARK_APPLICATION, stuck)
+    await world.settle()
+    assert (world.status["lastRun"]["name"], world.status["lastRun"]["state"]) == (stuck, "Cancelled")
+    assert "figures" not in world.status["lastRun"]
+    assert [run["state"] for run in world.status["earlierRuns"]] == ["Succeeded"]
+
+
 async def test_a_start_that_was_cut_short_is_not_repeated(world):
     world.compact(schedule="0 * * * *")
     await world.settle()
