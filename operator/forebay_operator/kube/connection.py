@@ -27,6 +27,8 @@ async def configuration() -> Configuration:
     except config.ConfigException as error:
         raise SettingsFileError(f"{error}; run in a pod, or set KUBECONFIG to a kubeconfig file") from error
     made.connection_pool_maxsize = CONNECTIONS
+    # The client's own switch for what `forebay.runtime.kubeapi.allow_legacy_ca` does.
+    made.disable_strict_ssl_verification = True
     return made
 
 

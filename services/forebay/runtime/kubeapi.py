@@ -22,13 +22,24 @@ class Answer(NamedTuple):
     body: dict[str, Any]
 
 
+def allow_legacy_ca(context: ssl.SSLContext) -> ssl.SSLContext:
+    """Make `context` accept the cluster CAs that kubectl accepts, and return it.
+
+    Python 3.13 enforces RFC 5280 strictly, which rejects the certificates of older clusters because they lack key
+    identifiers. The chain, the validity period and the host name are still verified.
+    """
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    return context
+
+
 class KubeApi(Closing):
     """A connection to the API server. The token is read for each request, since Kubernetes renews the file."""
 
     def __init__(self, url: str, account: Path = ACCOUNT, timeout: float = 5.0) -> None:
         """`url` as `https://10.0.0.1:443`; `account`: folder of token, ca.crt and namespace; `timeout` in seconds."""
         self._account = account
-        context = ssl.create_default_context(cafile=account / "ca.crt") if url.startswith("https:") else True
+        is_https = url.startswith("https:")
+        context = allow_legacy_ca(ssl.create_default_context(cafile=account / "ca.crt")) if is_https else True
         self._session = aiohttp.ClientSession(
             url, connector=aiohttp.TCPConnector(ssl=context), timeout=aiohttp.ClientTimeout(total=timeout)
         )

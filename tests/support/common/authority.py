@@ -26,7 +26,9 @@ SIGNING = x509.KeyUsage(
 class Authority:
     """Issues certificates that end in `days`."""
 
-    def __init__(self, name: str = "test authority") -> None:
+    def __init__(self, name: str = "test authority", *, legacy: bool = False) -> None:
+        """With `legacy`, certificates have no key identifiers, like those of older Kubernetes clusters."""
+        self.legacy = legacy
         self.key = generate_private_key(SECP256R1())
         self.certificate = self._signed(name, name, self.key, [], authority=True)
 
@@ -66,10 +68,12 @@ class Authority:
             .not_valid_before(now - timedelta(hours=1))
             .not_valid_after(now + timedelta(days=days))
             .add_extension(x509.BasicConstraints(authority, None), critical=True)
-            # Python 3.13 requires the key identifiers, and the key usage of a CA.
-            .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
-            .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(self.key.public_key()), critical=False)
         )
+        # Python 3.13 requires the key identifiers, and the key usage of a CA.
+        if not self.legacy:
+            own = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
+            issuers = x509.AuthorityKeyIdentifier.from_issuer_public_key(self.key.public_key())
+            builder = builder.add_extension(own, critical=False).add_extension(issuers, critical=False)
         if authority:
             builder = builder.add_extension(SIGNING, critical=True)
         if names:
