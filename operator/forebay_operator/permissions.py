@@ -92,6 +92,8 @@ PERMISSIONS = (
     permission(Scope.WATCHED, SPARK_APPLICATION, "list", "watch"),
     permission(Scope.WATCHED, NETWORK_POLICY, "list", "watch"),
     permission(Scope.WATCHED, DISRUPTION_BUDGET, "list", "watch"),
+    # To replace the pods of a Store with mirrors in a safe order.
+    permission(Scope.LISTED, POD, "delete"),
     permission(Scope.LISTED, SECRET, "get", "create", "patch", "delete"),
     permission(Scope.LISTED, SERVICE, "get", "create", "patch", "delete"),
     permission(Scope.LISTED, SERVICE_ACCOUNT, "get", "create", "patch"),

@@ -49,6 +49,10 @@
 
 {{/* To run resources. Server-side apply needs both create and patch. */}}
 {{- define "forebay.rights.run" -}}
+# To replace the pods of a Store with mirrors in a safe order.
+- apiGroups: [""]
+  resources: [pods]
+  verbs: [delete]
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, patch, delete]

@@ -7,6 +7,7 @@ from forebay_operator.conditions.announcerstatus import announcer_status
 from forebay_operator.conditions.compactionstatus import Progress, compaction_status
 from forebay_operator.conditions.condition import Verdict, set_condition
 from forebay_operator.conditions.conduitnodestatus import conduitnode_status
+from forebay_operator.conditions.degraded import with_warnings
 from forebay_operator.conditions.events import Event, transitions
 from forebay_operator.conditions.fault import Fault
 from forebay_operator.conditions.forwarderstatus import forwarder_status
@@ -14,6 +15,7 @@ from forebay_operator.conditions.outfeedstatus import outfeed_status
 from forebay_operator.conditions.paused import is_paused, paused_status
 from forebay_operator.conditions.peerfeedstatus import peerfeed_status
 from forebay_operator.conditions.podtrouble import trouble_of
+from forebay_operator.conditions.rollout import RolloutStep, out_of_sync, rollout_step
 from forebay_operator.conditions.routerlinkstatus import routerlink_status
 from forebay_operator.conditions.routerstatus import router_status
 from forebay_operator.conditions.spillstatus import spill_status
@@ -26,6 +28,7 @@ __all__ = [
     "Event",
     "Fault",
     "Progress",
+    "RolloutStep",
     "Verdict",
     "Workload",
     "announcer_status",
@@ -33,9 +36,11 @@ __all__ = [
     "conduitnode_status",
     "forwarder_status",
     "is_paused",
+    "out_of_sync",
     "outfeed_status",
     "paused_status",
     "peerfeed_status",
+    "rollout_step",
     "router_status",
     "routerlink_status",
     "set_condition",
@@ -45,4 +50,5 @@ __all__ = [
     "storequeue_status",
     "transitions",
     "trouble_of",
+    "with_warnings",
 ]

@@ -19,7 +19,14 @@ CHILDREN = frozenset({"Peerfeed", "StoreQueue", "Forwarder", "RouterLink"})
 
 def service_ready(service: Body, workload: Workload, views: Sequence["PodView"], fault: Fault | None = None) -> Verdict:
     """The first thing that is in the way, or what the service says of the newest generation."""
-    obstacle = fault or _malformed(service, views) or workload.lacking or _silent(views) or _unconfigured(views)
+    return readiness(service, workload, views, fault, workload.lacking)
+
+
+def readiness(
+    service: Body, workload: Workload, views: Sequence["PodView"], fault: Fault | None, unavailable: Fault | None
+) -> Verdict:
+    """Ready according to the pods in `views`. `unavailable` is why the pods that clients need do not serve."""
+    obstacle = fault or _malformed(service, views) or unavailable or _silent(views) or _unconfigured(views)
     if obstacle:
         return Verdict(FALSE, obstacle.reason, obstacle.message)
     verdict = applied(service, views, workload.outdated) or Verdict(UNKNOWN, "Applying", "no pod has answered yet")

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from forebay_operator.body import Body
 from forebay_operator.conditions.answers import answering, malformed
-from forebay_operator.conditions.condition import settled
+from forebay_operator.conditions.condition import Verdict, settled
 from forebay_operator.conditions.degraded import degraded
 from forebay_operator.conditions.fault import Fault
 from forebay_operator.conditions.progressing import progressing
@@ -25,18 +25,20 @@ def service_status(
     now: datetime,
     fault: Fault | None,
     figures: Mapping[str, object],
+    overrides: Mapping[str, Verdict] | None = None,
 ) -> Body:
     """The whole new status of a service (its Body with metadata, spec and old status).
 
     `views` has one entry a Pod that has an address; `revision` is that of the stored configuration, 0 before the first;
     `fault` is what kept the service from being brought about; `figures` are what the Pods tell of it, which stay as
-    they were while none answers.
+    they were while none answers; `overrides` are conditions that the kind determines in its own way.
     """
     is_blocked = fault is not None or malformed(service) != ""
     verdicts = {
         "Ready": service_ready(service, workload, views, fault),
         "Progressing": progressing(workload, views, revision, is_blocked),
         "Degraded": degraded(views),
+        **(overrides or {}),
     }
     before = service.get("status", {})
     told = figures if answering(views) else {name: before[name] for name in figures if name in before}

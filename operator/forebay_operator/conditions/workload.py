@@ -25,6 +25,41 @@ class Workload:
         return int(self.statefulset["spec"].get("replicas", 1)) if self.statefulset else 0
 
     @property
+    def pod_names(self) -> list[str]:
+        """Names of the Pods that are wanted, by ordinal."""
+        name = self.statefulset["metadata"]["name"] if self.statefulset else ""
+        return [f"{name}-{ordinal}" for ordinal in range(self.replicas)]
+
+    @property
+    def template(self) -> Body:
+        """The Pod template; empty without a StatefulSet."""
+        return dict(self.statefulset["spec"]["template"]) if self.statefulset else {}
+
+    @property
+    def is_on_delete(self) -> bool:
+        """Whether the StatefulSet controller leaves it to the operator to delete Pods of an older template."""
+        spec = self.statefulset["spec"] if self.statefulset else {}
+        return bool(spec.get("updateStrategy", {}).get("type") == "OnDelete")
+
+    @property
+    def superseded(self) -> list[Body]:
+        """The Pods of an older template that the operator has to delete.
+
+        None until the controller has observed the latest spec: its `updateRevision` is stale before that.
+        """
+        if self.statefulset is None or not self.is_on_delete:
+            return []
+        status = self.statefulset.get("status", {})
+        if status.get("observedGeneration") != self.statefulset["metadata"]["generation"]:
+            return []
+        return [
+            pod
+            for pod in self.pods
+            if pod["metadata"]["name"] in self.pod_names
+            and pod["metadata"]["labels"].get("controller-revision-hash") != status.get("updateRevision")
+        ]
+
+    @property
     def is_ready(self) -> bool:
         """Whether every Pod that is wanted takes requests."""
         return self.statefulset is not None and sum(map(is_ready, self.pods)) >= self.replicas
@@ -32,6 +67,9 @@ class Workload:
     @property
     def is_rolling(self) -> bool:
         """Whether Pods of an older template are being replaced."""
+        if self.is_on_delete:
+            # The controller does not advance currentRevision under this strategy.
+            return bool(self.superseded)
         status = self.statefulset.get("status", {}) if self.statefulset else {}
         current, update = status.get("currentRevision"), status.get("updateRevision")
         return bool(current and update and current != update)

@@ -7,7 +7,7 @@ from typing import Generic
 
 from forebay.api import Violation
 from forebay_operator.body import Body, Identity, identity_of
-from forebay_operator.conditions import Fault, Workload, is_paused, paused_status
+from forebay_operator.conditions import Fault, RolloutStep, Workload, is_paused, paused_status
 from forebay_operator.conditions.wording import violations_text
 from forebay_operator.pods import PodClient, PodView
 from forebay_operator.queue import Depth, Key
@@ -16,6 +16,7 @@ from forebay_operator.reconcile.configuring import Configuring, Stored, views_of
 from forebay_operator.reconcile.faults import TELLING, concluded, fault_of
 from forebay_operator.reconcile.gate import check_allowed, is_ending, modelled
 from forebay_operator.reconcile.ingredients import children_of
+from forebay_operator.reconcile.rollout import clear_rolling_update, delete_pods
 from forebay_operator.reconcile.servicekind import ChildKind, S, ServiceKind
 from forebay_operator.reconcile.workloads import annotations_of, ensure_all, workload_of
 from forebay_operator.reconcile.world import World
@@ -37,6 +38,8 @@ class Scene:
     """What keeps the service from being brought about."""
     faults: Mapping[Identity, Fault] = field(default_factory=dict)
     """What single children lack."""
+    is_held: bool = False
+    """Whether a change of the spec is held back until it is safe."""
 
 
 class ServiceReconciler(Generic[S]):
@@ -86,15 +89,39 @@ class ServiceReconciler(Generic[S]):
         world.dependents.depend(key, self._kind.needs(key, service, scene.children))
         await self._certifying.certify(service, depth)
         await self._look(service, scene)
-        ingredients = await self._kind.gather(world, key, scene.service, scene.children, stored.manifests, depth)
+        body = scene.service
+        if rollout := self._kind.rollout:
+            body = await rollout.admit(body, scene.workload, scene.clients, stored.manifests)
+            service, scene.is_held = modelled(body, self._kind.model), body != scene.service
+        ingredients = await self._kind.gather(world, key, body, scene.children, stored.manifests, depth)
         composition = await asyncio.to_thread(ingredients.composition)
         scene.faults = {identity: missing(violations) for identity, violations in composition.faults.items()}
         scene.revision, scene.views = await self._configuring.configure(service, stored, composition, scene.clients)
         objects = self._kind.objects(service, composition, world)
         scene.workload = replace(scene.workload, annotations=annotations_of(objects))
+        await clear_rolling_update(world, scene.workload.statefulset, objects)
         await ensure_all(world, objects, depth)
+        await self._roll(service, scene)
         if depth >= Depth.VERIFY:
             await self._clear_away(service)
+
+    async def _roll(self, service: S, scene: Scene) -> None:
+        """Delete the outdated pods whose turn it is."""
+        if not self._due_step(scene):
+            return
+        # Decide on fresh facts: this pass may have changed the StatefulSet, and configuring pods can take a minute.
+        annotations = scene.workload.annotations
+        await self._look(service, scene)
+        scene.workload = replace(scene.workload, annotations=annotations)
+        scene.views = await views_of(scene.clients)
+        if step := self._due_step(scene):
+            await delete_pods(self._world, step)
+
+    def _due_step(self, scene: Scene) -> RolloutStep | None:
+        """The step of a rollout, if it has pods to delete."""
+        rollout = self._kind.rollout
+        step = rollout.step(scene.service, scene.workload, scene.views, self._world.now()) if rollout else None
+        return step if step and step.delete else None
 
     async def _clear_away(self, service: S) -> None:
         """Delete what the service had with other settings or another spec, and does not want any more."""
@@ -115,7 +142,9 @@ class ServiceReconciler(Generic[S]):
         if scene is None or not scene.clients:
             return Outcome.OK
         scene.views = await views_of(scene.clients)
-        if any(view.reachable and view.revision != scene.revision for view in scene.views):
+        is_behind = any(view.reachable and view.revision != scene.revision for view in scene.views)
+        # No watch reports that a mirror has caught up, which rollouts and scale-downs wait for.
+        if is_behind or (not scene.fault and (scene.is_held or self._due_step(scene))):
             self._world.put(key)
         await self._tell(scene)
         return Outcome.FAULT if scene.fault else Outcome.OK

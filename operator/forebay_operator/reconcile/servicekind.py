@@ -7,10 +7,10 @@ from typing import Generic, Protocol, TypeVar
 
 from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router, Store
 from forebay_operator.body import Body
-from forebay_operator.conditions import Fault, Workload
+from forebay_operator.conditions import Fault, RolloutStep, Workload
 from forebay_operator.configuration import Composition
 from forebay_operator.kube import Kind
-from forebay_operator.pods import PodView
+from forebay_operator.pods import PodClient, PodView
 from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.freezing import Manifests
 from forebay_operator.reconcile.world import World
@@ -34,6 +34,16 @@ class ChildKind:
     """The field of a child's spec that names its service."""
     status: Callable[[Body, Sequence[PodView], datetime, Fault | None], Body]
     """The new status of a child: by what the pods of its service say, the time, and what it lacks."""
+
+
+@dataclass(frozen=True)
+class Rollout:
+    """How the operator replaces and removes the pods of a kind that cannot leave this to the StatefulSet controller."""
+
+    admit: Callable[[Body, Workload, Sequence[PodClient], Manifests], Awaitable[Body]]
+    """The service with only those changes of its spec that are safe to carry out now."""
+    step: Callable[[Body, Workload, Sequence[PodView], datetime], RolloutStep | None]
+    """The next step in replacing its outdated pods; None if there are none."""
 
 
 def no_leftovers(_: object) -> list[tuple[Kind, str]]:
@@ -61,3 +71,5 @@ class ServiceKind(Generic[S]):
     """What belongs to a service of the kind, and is reconciled with it; None: nothing does."""
     leftovers: Callable[[S], list[tuple[Kind, str]]] = no_leftovers
     """Kinds and names of objects that a service with another spec had, and does not want any more."""
+    rollout: Rollout | None = None
+    """None: the StatefulSet controller replaces and removes its pods."""

@@ -11,6 +11,7 @@ from forebay_operator.conditions import (
     forwarder_status,
     outfeed_status,
     peerfeed_status,
+    rollout_step,
     router_status,
     routerlink_status,
     store_status,
@@ -34,8 +35,9 @@ from forebay_operator.reconcile.conduiting import gather_conduitnode, needs_of_c
 from forebay_operator.reconcile.freezing import Manifests, frozen_children
 from forebay_operator.reconcile.ingredients import check_size, gather, needs_of, spill_url
 from forebay_operator.reconcile.relations import name_of
+from forebay_operator.reconcile.rollout import with_needed_mirrors
 from forebay_operator.reconcile.routing import gather_router, needs_of_router, objects_of_router
-from forebay_operator.reconcile.servicekind import ChildKind, ServiceKind
+from forebay_operator.reconcile.servicekind import ChildKind, Rollout, ServiceKind
 from forebay_operator.reconcile.world import World
 from forebay_operator.resources import (
     announcer_leftovers,
@@ -98,6 +100,7 @@ STORES = ServiceKind(
     objects=objects_of_store,
     status=store_status,
     child=ChildKind(STORE_QUEUE, "storeRef", storequeue_status),
+    rollout=Rollout(with_needed_mirrors, rollout_step),
 )
 ANNOUNCERS = ServiceKind(
     kind=ANNOUNCER,

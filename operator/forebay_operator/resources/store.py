@@ -16,7 +16,7 @@ def store_objects(store: Store, settings: Settings, *, monitoring: bool) -> list
     memory = store.spec.memory.limit
     # All of it is asked for: what has more than it asked for is the first to go where memory is short.
     resources = with_memory(settings.service.resources, memory, memory)
-    return service_objects(
+    objects = service_objects(
         store,
         listeners,
         resources,
@@ -29,3 +29,8 @@ def store_objects(store: Store, settings: Settings, *, monitoring: bool) -> list
         index=store.spec.index.value,
         mirrored=str(bool(store.spec.mirrors)).lower(),
     )
+    if store.spec.mirrors:
+        # The operator replaces the pods itself, in an order that depends on their roles.
+        [stateful_set] = (body for body in objects if body["kind"] == "StatefulSet")
+        stateful_set["spec"]["updateStrategy"] = {"type": "OnDelete"}
+    return objects

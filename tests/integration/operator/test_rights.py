@@ -71,7 +71,7 @@ async def test_each_right_is_used(service_monitors, make_site):
     await site.edit("Spill", "main", detachedRetention="0s")
     await site.client.delete("Outfeed", site.namespace, "hub")
     await eventually(lambda: site.client.list("Job", site.namespace), within=90)
-    await site.apply(shop("pair", mirrors=1))  # whose pods may keep a Lease
+    await site.edit("Store", "shop", mirrors=1)  # its pods may keep a Lease, and the operator replaces the first
     rights = {(each.group, each.resource, verb) for each in PERMISSIONS for verb in each.verbs}
     rights -= {right for right in rights if right[1].startswith(SPARK) or right == ENDED_RUN}
     await eventually(lambda: are_used(site, rights), within=90, every=1)

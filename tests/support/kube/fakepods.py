@@ -17,12 +17,15 @@ class FakeService:
     """What is wrong with a resource, by its name."""
     applied: list[int] = field(default_factory=list)
     """The revisions that were sent, those that it ignored too."""
+    members: tuple[str, ...] = ()
+    """Of the primary of a Store with mirrors: the pods in sync."""
 
     async def view(self) -> PodView:
         if not self.reachable:
             return PodView(self.name, problem="no answer")
         results = tuple(self.result(manifest) for manifest in self.document.manifests)
-        return PodView(self.name, True, True, revision=self.document.revision, version="0.1.0", results=results)
+        revision = self.document.revision
+        return PodView(self.name, True, True, revision=revision, version="0.1.0", results=results, members=self.members)
 
     async def apply(self, document: ConfigDocument) -> PodView:
         self.applied.append(document.revision)

@@ -8,10 +8,23 @@ from forebay.api.v1alpha1.status import StoreQueueStatus, StoreStatus
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import Degradation
 from forebay_operator.conditions import Fault, Workload, store_status, storequeue_status, transitions
-from forebay_operator.conditions.storestatus import FIGURES
 from support.common.manifests import store, storequeue
 
-from .known import LATER, NOT_CONFIGURED, NOW, SILENT, after, brief, changed, result, said, view, workload
+from .known import (
+    LATER,
+    NOT_CONFIGURED,
+    NOW,
+    SILENT,
+    after,
+    brief,
+    changed,
+    container,
+    pod,
+    result,
+    said,
+    view,
+    workload,
+)
 
 SHOP, ORDERS, RETURNS = store(), storequeue("orders"), storequeue("returns")
 
@@ -71,12 +84,47 @@ def test_a_store_with_mirrors_tells_who_is_primary_and_who_may_be():
     StoreStatus.model_validate(status)
 
 
-def test_what_a_primary_told_stays_while_there_is_none():
-    before = store_status(MIRRORED, trio(), mirrored("main-store-1", "main-store-2"), 7, NOW)
-    for views in ((COPY,), (SILENT,), ()):
-        status = store_status(after(MIRRORED, before), trio(), views, 7, LATER)
-        assert {name: status[name] for name in FIGURES} == {name: before[name] for name in FIGURES}
-    assert not set(FIGURES) & set(store_status(MIRRORED, trio(), (COPY,), 7, NOW))
+SERVED = after(MIRRORED, store_status(MIRRORED, trio(), mirrored("main-store-1", "main-store-2"), 7, NOW))
+
+
+@pytest.mark.parametrize("views", [(COPY,), (SILENT,), ()])
+def test_without_a_primary_the_counts_stay_and_no_pod_is_named(views):
+    status = store_status(SERVED, trio(), views, 7, LATER)
+    assert (status["queues"], status["messages"]) == ("2/2", 1300)
+    assert not {"primary", "members", "inSync"} & set(status)
+    assert said(status, "Ready").status == "False"
+
+
+def test_pods_that_are_all_ready_without_a_primary_do_not_make_the_store_ready():
+    ready = workload(pod("a"), pod("b"), pod("c"), replicas=3)
+    for resource in (MIRRORED, SERVED):
+        assert brief(store_status(resource, ready, [COPY], 7, NOW)) == ("False", "NoPrimary")
+
+
+def test_without_a_primary_ready_has_the_message_of_the_pods():
+    stuck = replace(COPY, degradations=(Degradation("NoPrimary", "the replicas have diverged; run promote"),))
+    verdict = said(store_status(MIRRORED, trio(), [stuck, stuck, SILENT], 7, NOW), "Ready")
+    assert verdict == ("False", "NoPrimary", "the replicas have diverged; run promote")
+
+
+def test_the_first_election_causes_no_warning():
+    status = store_status(MIRRORED, trio(), [COPY], 7, NOW)
+    assert said(status, "Ready").status == "False"
+    assert transitions({}, status) == []
+
+
+def test_a_mirror_that_cannot_run_leaves_the_store_ready_and_shows_in_progressing():
+    pulling = container(state={"waiting": {"reason": "ImagePullBackOff"}})
+    broken = workload(pod("a"), pod("b", ready=False, containerStatuses=[pulling]), replicas=3)
+    status = store_status(SHOP, broken, [SILENT, *mirrored("main-store-1")], 7, NOW)
+    assert brief(status) == ("True", "Applied")
+    assert brief(status, "Progressing") == ("False", "Blocked")
+    assert "the Pod b can't get its image" in said(status, "Progressing").message
+
+
+def test_a_primary_is_not_enough_before_the_service_has_an_endpoint():
+    starting = workload(*(pod(name, ready=False) for name in "abc"), replicas=3)
+    assert brief(store_status(SHOP, starting, mirrored("main-store-1"), 7, NOW)) == ("False", "Starting")
 
 
 def test_a_store_whose_mirrors_were_taken_away_tells_of_none():
@@ -170,6 +218,6 @@ def test_a_malformed_queue_is_told_by_its_field():
 
 
 def test_a_loss_degrades_only_its_queue():
-    pod = replace(ANSWER, degradations=(Degradation("MessagesLost", "2 messages", "StoreQueue", "orders"),))
-    assert said(storequeue_status(ORDERS, [pod], NOW), "Degraded") == ("True", "MessagesLost", "2 messages")
-    assert [each["type"] for each in storequeue_status(RETURNS, [pod], NOW)["conditions"]] == ["Ready"]
+    lossy = replace(ANSWER, degradations=(Degradation("MessagesLost", "2 messages", "StoreQueue", "orders"),))
+    assert said(storequeue_status(ORDERS, [lossy], NOW), "Degraded") == ("True", "MessagesLost", "2 messages")
+    assert [each["type"] for each in storequeue_status(RETURNS, [lossy], NOW)["conditions"]] == ["Ready"]

@@ -1,0 +1,53 @@
+"""Rollouts and scale-downs that the operator carries out itself, because they must wait for replication."""
+
+from collections.abc import Sequence
+
+import structlog
+
+from forebay_operator.body import Body, identity_of
+from forebay_operator.conditions import RolloutStep, Workload, out_of_sync
+from forebay_operator.kube.kinds import STATEFUL_SET
+from forebay_operator.pods import PodClient
+from forebay_operator.reconcile.configuring import views_of
+from forebay_operator.reconcile.freezing import Manifests
+from forebay_operator.reconcile.ownership import check_ours
+from forebay_operator.reconcile.relations import name_of
+from forebay_operator.reconcile.world import World
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+async def with_needed_mirrors(store: Body, workload: Workload, clients: Sequence[PodClient], stored: Manifests) -> Body:
+    """The Store with its previous number of mirrors, until the pods that a lower number keeps are in sync.
+
+    The configuration waits together with the StatefulSet: a primary stops replicating to pods beyond `spec.mirrors`.
+    """
+    wanted = store["spec"].get("mirrors", 0)
+    if not 0 < wanted < workload.replicas - 1:
+        return store
+    previous = stored().get(identity_of(store), store)["spec"].get("mirrors", 0)
+    if previous <= wanted or not out_of_sync(workload, await views_of(clients), wanted + 1):
+        return store
+    return {**store, "spec": {**store["spec"], "mirrors": previous}}
+
+
+async def clear_rolling_update(world: World, found: Body | None, objects: Sequence[Body]) -> None:
+    """Prepare a StatefulSet for OnDelete, which the API server rejects beside `rollingUpdate` settings.
+
+    Server-side apply would keep those, since the operator does not own them.
+    """
+    if found is None or "rollingUpdate" not in found["spec"].get("updateStrategy", {}):
+        return
+    [wanted] = (body for body in objects if body["kind"] == STATEFUL_SET.kind)
+    strategy = wanted["spec"]["updateStrategy"]
+    if strategy["type"] == "OnDelete":
+        check_ours(found, wanted)
+        patch = {"spec": {"updateStrategy": {**strategy, "rollingUpdate": None}}}
+        await world.kube.patch(STATEFUL_SET, found["metadata"]["namespace"], name_of(found), patch)
+
+
+async def delete_pods(world: World, step: RolloutStep) -> None:
+    """Delete the pods of a step. Raises `ConflictError` if one was replaced in the meantime."""
+    for pod in step.delete:
+        await world.kube.delete(pod, "Background")
+        log.info("deleted", object="/".join(identity_of(pod)), step=step.message)
