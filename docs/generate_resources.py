@@ -19,6 +19,8 @@ from pydantic.fields import FieldInfo
 from forebay.api.model import Model
 from forebay.api.quantities import format_duration
 from forebay.api.v1alpha1 import API_VERSION, KINDS, Metadata, PeerDefaults, Resource
+from forebay.api.v1alpha1.scheduling import Affinity, Toleration, TopologySpreadConstraint
+from forebay.api.v1alpha1.workload import PodOptions
 from forebay.api.values import Size, Value
 
 PAGE = Path(__file__).with_name("resources.md")
@@ -42,6 +44,11 @@ Credentials are never fields: a resource names a key of a Secret. Without a clus
 What a Peerfeed leaves out is as `spec.defaults` of its Outfeed say, and only where those are silent as the column
 Default tells.
 """
+UNEXPANDED = (PeerDefaults, PodOptions, Affinity, Toleration, TopologySpreadConstraint)
+"""Objects whose fields are described once on the page, or by Kubernetes."""
+POD_OPTIONS = (
+    f"`spec.pod` of the five services and of a Compaction, and `spec.managed.pod` of a Spill.\n{PodOptions.__doc__}\n"
+)
 HEADER = ["| Field | Meaning | Unit | Default | Bounds |", "|---|---|---|---|---|"]
 
 
@@ -60,7 +67,7 @@ def page() -> str:
     parts = [INTRODUCTION, "## Metadata of all kinds\n", table(rows(Metadata, "metadata."))]
     for name, kind in KINDS.items():
         parts += [f"## {name}\n", f"{kind.__doc__}\n", table(kind_rows(kind)), *rule_list(kind)]
-    return "\n".join(parts)
+    return "\n".join([*parts, "## Pod options\n", POD_OPTIONS, table(rows(PodOptions, "pod."))])
 
 
 def table(lines: Iterator[Row]) -> str:
@@ -82,7 +89,7 @@ def rows(model: type[BaseModel], prefix: str) -> Iterator[Row]:
         inner = next(models_in(field.annotation), None)
         many = "[]" if is_list(field) else ""
         yield Row(f"`{path}{many}`", meaning(field), unit(field), default(field), bounds(field))
-        if inner and inner is not PeerDefaults:
+        if inner and inner not in UNEXPANDED:
             yield from rows(inner, f"{path}{many}.")
 
 

@@ -8,6 +8,7 @@ from pydantic import Field, ValidationError
 
 from forebay.api.model import Items, Model
 from forebay.api.v1alpha1.metadata import LABEL, Name
+from forebay.api.v1alpha1.workload import PodSecurityContext
 from forebay.api.values import Flag, Text
 from forebay.api.violations import violations
 from forebay_operator.errors import SettingsFileError
@@ -47,7 +48,7 @@ class PodSettings(Placement):
     topology_spread: Items[dict[str, Any]] = ()
     """Topology spread constraints; the pods' own labels are filled in where `labelSelector` is left out."""
     storage_class: str = ""
-    """Storage class of their volumes. Empty: the cluster's default."""
+    """Storage class of their new volumes. Empty: the cluster's default."""
 
 
 class SparkSettings(Placement):
@@ -79,6 +80,8 @@ class Settings(Model):
     """Watch every namespace, and tell resources in one that is not listed why they are not reconciled."""
     image: Image
     """The container image of the services."""
+    pod_security_context: PodSecurityContext | None = None
+    """The user and groups of pods whose resource sets none. Default: user and group 10001."""
     service: PodSettings = PodSettings()
     """What the pods of services get."""
     valkey: PodSettings = PodSettings()

@@ -47,7 +47,8 @@ def trackers(announcer: Announcer) -> Iterator[Listener]:
 def announce_service(announcer: Announcer, fronts: Sequence[Listener]) -> Body:
     """The Service that BitTorrent clients use."""
     names = ServiceNames.of(announcer)
-    return outside_service(announcer, names.role, names.announce, [port_of(each) for each in fronts])
+    ports = [port_of(each) for each in fronts]
+    return outside_service(announcer, names.role, names.announce, ports, announcer.spec.external_service)
 
 
 def announcer_leftovers(announcer: Announcer) -> list[tuple[Kind, str]]:

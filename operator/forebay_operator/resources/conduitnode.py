@@ -28,6 +28,9 @@ LIVE: dict[str, Any] = {
     "tls": True,
     "access": True,
     "clients": True,
+    "pod": True,
+    "service": True,
+    "external_service": True,
 }
 """What of a spec pods take over while they run, or what is none of theirs."""
 POD_NAME = "statefulset.kubernetes.io/pod-name"
@@ -90,7 +93,8 @@ def reached_apart(node: ConduitNode) -> int:
 def peer_service(node: ConduitNode, pod: int, outside: Sequence[Listener]) -> Body:
     """The Service that peers outside the cluster use for one pod: a session is with one node, not with any of them."""
     names = ServiceNames.of(node)
-    body = outside_service(node, names.role, names.conduit(pod), [port_of(each) for each in outside])
+    ports = [port_of(each) for each in outside]
+    body = outside_service(node, names.role, names.conduit(pod), ports, node.spec.external_service)
     body["spec"]["selector"][POD_NAME] = f"{names.main}-{pod}"
     return body
 

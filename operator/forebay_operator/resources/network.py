@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from forebay.api.v1alpha1 import Resource
+from forebay.api.v1alpha1.workload import ServiceOptions, ServiceType
 from forebay_operator.body import Body
 from forebay_operator.resources.body import given
 from forebay_operator.resources.labels import OURS, labels, selector
@@ -22,6 +23,13 @@ def service(owner: Resource, role: str, name: str, ports: Sequence[Body], **more
     return owned(owner, role, "v1", "Service", name, spec=spec)
 
 
+def configured_service(body: Body, options: ServiceOptions | None, default: ServiceType) -> Body:
+    """Return a Service with the type and annotations that its resource asks for."""
+    options = options or ServiceOptions()
+    metadata = body["metadata"] | given(annotations=options.annotations)
+    return body | {"metadata": metadata, "spec": body["spec"] | {"type": (options.type or default).value}}
+
+
 def headless_service(owner: Resource, role: str, name: str, ports: Sequence[Body]) -> Body:
     """A Service that gives each pod a name, ready or not: the operator calls pods that are just starting."""
     return service(owner, role, name, ports, clusterIP="None", publishNotReadyAddresses=True)
@@ -32,13 +40,19 @@ def service_port(name: str, port: int, application: str = "", protocol: str = TC
     return {"name": name, "port": port, "protocol": protocol, "targetPort": name, **given(appProtocol=application)}
 
 
-def outside_service(owner: Resource, role: str, name: str, ports: Sequence[Body]) -> Body:
+def outside_service(
+    owner: Resource, role: str, name: str, ports: Sequence[Body], options: ServiceOptions | None
+) -> Body:
     """A Service for clients outside the cluster, of whichever IP versions the cluster has.
 
     Pods see who calls, and no traffic goes from node to node: only the pod's own node takes it.
     """
-    more = {"type": "LoadBalancer", "externalTrafficPolicy": "Local", "ipFamilyPolicy": "PreferDualStack"}
-    return service(owner, role, name, ports, **more)
+    body = service(owner, role, name, ports, ipFamilyPolicy="PreferDualStack")
+    body = configured_service(body, options, ServiceType.LOAD_BALANCER)
+    # Kubernetes rejects this field in a Service that is not exposed.
+    if body["spec"]["type"] != ServiceType.CLUSTER_IP:
+        body["spec"]["externalTrafficPolicy"] = "Local"
+    return body
 
 
 def network_policy(owner: Resource, role: str, name: str, ingress: Sequence[Body]) -> Body:

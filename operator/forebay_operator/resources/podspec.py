@@ -5,17 +5,22 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from forebay.api.v1alpha1 import Resource
+from forebay.api.v1alpha1.workload import PodOptions, PodSecurityContext
 from forebay_operator.body import Body
 from forebay_operator.resources.body import given
-from forebay_operator.resources.labels import kindred, labels
+from forebay_operator.resources.labels import kindred, labels, selector
 from forebay_operator.resources.network import TCP
 from forebay_operator.settings import Placement, PodSettings, Settings
 
 USER = 10001
-"""User and group of every pod, and group of its volumes."""
+"""The user and group of the images."""
+DEFAULT_IDENTITY = PodSecurityContext(run_as_user=USER, run_as_group=USER, fs_group=USER)
+SPREAD = "topologySpreadConstraints"
 FIRST_UNPRIVILEGED_PORT = 1024
 SECRET_MODE = 0o440
 """Root owns the files; the group of the pod's volumes reads them."""
+SECRET_MODE_WITHOUT_GROUP = 0o444
+"""Without `fsGroup` the files belong to root's group, which the pod may not be in."""
 TEMPORARY_SIZE = "64Mi"
 CONTAINER_SECURITY = {
     "allowPrivilegeEscalation": False,
@@ -70,26 +75,44 @@ def secret_volume(name: str, path: str, secret: str, items: Mapping[str, str] | 
 
 
 def pod_template(
-    owner: Resource, role: str, process: Process, settings: Settings, pods: PodSettings, **digests: str
+    owner: Resource,
+    role: str,
+    process: Process,
+    settings: Settings,
+    pods: PodSettings,
+    options: PodOptions,
+    **digests: str,
 ) -> Body:
     """The template of a pod that runs one process.
 
     `digests`, as annotations of our domain, roll it when what it depends on has changed.
     """
     annotations = {f"forebay.dev/{name}": digest for name, digest in digests.items()}
+    identity = identity_of_pod(options, settings)
     return {
-        "metadata": {"labels": labels(owner, role), **given(annotations=annotations)},
+        "metadata": pod_metadata(options, labels(owner, role), annotations),
         "spec": {
             "containers": [container(process, settings)],
-            "volumes": volumes(process),
-            "securityContext": pod_security(port.number for port in process.ports.values()),
+            "volumes": volumes(process, identity),
+            "securityContext": pod_security(identity, (port.number for port in process.ports.values())),
             # Services reach nothing of the API server, nor do they need an environment that lists all Services.
             "automountServiceAccountToken": False,
             "enableServiceLinks": False,
             **given(imagePullSecrets=[{"name": name} for name in settings.image.pull_secrets]),
-            **placement(pods, role),
+            **placement(owner, role, pods, options),
         },
     }
+
+
+def pod_metadata(options: PodOptions, own_labels: Mapping[str, str], own_annotations: Mapping[str, str]) -> Body:
+    """Return the metadata of a pod template. The operator's labels and annotations take precedence."""
+    annotations = {**(options.annotations or {}), **own_annotations}
+    return {"labels": {**(options.labels or {}), **own_labels}, **given(annotations=annotations)}
+
+
+def identity_of_pod(options: PodOptions, settings: Settings) -> PodSecurityContext:
+    """Return the user and groups that a pod runs as."""
+    return options.security_context or settings.pod_security_context or DEFAULT_IDENTITY
 
 
 def container(process: Process, settings: Settings) -> Body:
@@ -117,22 +140,27 @@ def mount(volume: Volume) -> Body:
     return {"name": volume.name, "mountPath": volume.path, **given(readOnly=volume.is_given)}
 
 
-def volumes(process: Process) -> list[Body]:
+def volume_source(volume: Volume, identity: PodSecurityContext) -> Body:
+    """Return an entry of a pod's `volumes` that a process with this identity can read."""
+    if "secret" in volume.source and identity.fs_group is None:
+        return {"name": volume.name, "secret": {**volume.source["secret"], "defaultMode": SECRET_MODE_WITHOUT_GROUP}}
+    return {"name": volume.name, **volume.source}
+
+
+def volumes(process: Process, identity: PodSecurityContext) -> list[Body]:
     """The volumes of a pod beside its claims; /tmp is the one place of it that can be written to."""
-    sources = [{"name": volume.name, **volume.source} for volume in process.volumes if volume.source]
+    sources = [volume_source(volume, identity) for volume in process.volumes if volume.source]
     return [*sources, {"name": "tmp", "emptyDir": {"sizeLimit": TEMPORARY_SIZE}}]
 
 
-def pod_security(ports: Iterable[int] = ()) -> Body:
+def pod_security(identity: PodSecurityContext, ports: Iterable[int] = ()) -> Body:
     """The security context of a pod that listens on some ports."""
     low = [port for port in ports if port < FIRST_UNPRIVILEGED_PORT]
     # A safe sysctl: it holds in the pod's own network alone, and no capability has to be given instead.
     sysctls = [{"name": "net.ipv4.ip_unprivileged_port_start", "value": str(min(low))}] if low else []
     return {
         "runAsNonRoot": True,
-        "runAsUser": USER,
-        "runAsGroup": USER,
-        "fsGroup": USER,
+        **identity.given(),
         # Without it every start walks through all files of the volume.
         "fsGroupChangePolicy": "OnRootMismatch",
         "seccompProfile": {"type": "RuntimeDefault"},
@@ -140,26 +168,32 @@ def pod_security(ports: Iterable[int] = ()) -> Body:
     }
 
 
-def placement(pods: PodSettings, role: str) -> Body:
-    """Where a pod may run, and before whom."""
-    return place(pods) | given(
-        topologySpreadConstraints=[spread(constraint, role) for constraint in pods.topology_spread]
-    )
+def placement(owner: Resource, role: str, defaults: Placement, options: PodOptions) -> Body:
+    """Return the scheduling fields of a pod. Each field that the resource sets replaces the operator's default."""
+    fields: Body = {
+        "nodeSelector": defaults.node_selector,
+        "tolerations": list(defaults.tolerations),
+        "affinity": defaults.affinity,
+        "priorityClassName": defaults.priority_class_name,
+        SPREAD: defaults.topology_spread if isinstance(defaults, PodSettings) else (),
+    }
+    own = {name: value for name, value in options.given().items() if name in fields}
+    fields |= own
+    # The operator's constraints count all pods of the role, because many resources have only one.
+    counted = selector(owner, role) if SPREAD in own else kindred(role)
+    fields[SPREAD] = [{"labelSelector": {"matchLabels": counted}, **each} for each in fields[SPREAD]]
+    return given(**fields)
 
 
-def place(pods: Placement) -> Body:
-    """Where pods may run that need not be spread."""
-    return given(
-        nodeSelector=pods.node_selector,
-        tolerations=list(pods.tolerations),
-        affinity=pods.affinity,
-        priorityClassName=pods.priority_class_name,
-    )
+def prefer_separate_nodes(pod: Body, owner: Resource, role: str, options: PodOptions) -> None:
+    """Add a preferred anti-affinity between the pods of a resource, unless the user has said how to spread them."""
+    affinity = pod.get("affinity", {})
+    if "podAntiAffinity" in affinity or options.topology_spread_constraints:
+        return
+    preferred = [{"weight": 100, "podAffinityTerm": same_node(owner, role)}]
+    pod["affinity"] = {**affinity, "podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferred}}
 
 
-def spread(constraint: Body, role: str) -> Body:
-    """A topology spread constraint, by default over all pods of the role.
-
-    A resource alone may have one pod, of which there is nothing to spread.
-    """
-    return {"labelSelector": {"matchLabels": kindred(role)}, **constraint}
+def same_node(owner: Resource, role: str) -> Body:
+    """Return the affinity term for the nodes that run a pod of a resource."""
+    return {"labelSelector": {"matchLabels": selector(owner, role)}, "topologyKey": "kubernetes.io/hostname"}

@@ -5,6 +5,7 @@ from typing import Any
 
 from forebay.api.v1alpha1 import Spill
 from forebay.api.v1alpha1.spill import PemSource, Persistence
+from forebay.api.v1alpha1.workload import PodOptions
 from forebay_operator.body import Body
 from forebay_operator.resources.names import SpillNames
 from forebay_operator.resources.ownership import owned
@@ -23,7 +24,7 @@ KEPT_SECONDS = 600
 
 def purge_job(spill: Spill, kind: str, uid: str, settings: Settings) -> Body:
     """Deletes the keys of the service of that kind and uid. A Job never changes: create it, don't apply it again."""
-    template = pod_template(spill, ROLE, process(spill, kind, uid, settings), settings, settings.service)
+    template = pod_template(spill, ROLE, process(spill, kind, uid, settings), settings, settings.service, PodOptions())
     template["spec"]["restartPolicy"] = "Never"
     spec: dict[str, Any] = {
         "backoffLimit": TRIES - 1,

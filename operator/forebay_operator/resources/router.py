@@ -46,7 +46,8 @@ def links(router: Router) -> list[Listener]:
 def links_service(router: Router, outside: Sequence[Listener]) -> Body:
     """The Service that routers use which link over UDP."""
     names = ServiceNames.of(router)
-    return outside_service(router, names.role, names.links, [port_of(each) for each in outside])
+    ports = [port_of(each) for each in outside]
+    return outside_service(router, names.role, names.links, ports, router.spec.external_service)
 
 
 def router_leftovers(router: Router) -> list[tuple[Kind, str]]:

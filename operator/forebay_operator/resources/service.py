@@ -3,7 +3,8 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from forebay.api.v1alpha1 import Service
+from forebay.api.v1alpha1 import ConduitNode, Router, Service, Store
+from forebay.api.v1alpha1.workload import PodOptions, ServiceType
 from forebay_operator.body import Body
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import SERVICE_MONITOR
@@ -14,6 +15,7 @@ from forebay_operator.resources.network import (
     ANY_POD,
     TCP,
     admission,
+    configured_service,
     headless_service,
     network_policy,
     service,
@@ -21,7 +23,7 @@ from forebay_operator.resources.network import (
     service_port,
 )
 from forebay_operator.resources.ownership import owned
-from forebay_operator.resources.podspec import Port, Process, Volume, pod_template, secret_volume
+from forebay_operator.resources.podspec import Port, Process, Volume, pod_template, prefer_separate_nodes, secret_volume
 from forebay_operator.resources.probes import http_probes
 from forebay_operator.resources.workload import VOLUME, disruption_budget, stateful_set
 from forebay_operator.settings import Settings
@@ -53,8 +55,10 @@ class Listener:
 
 
 def grpc_listener(resource: Service) -> Listener:
-    """gRPC asks for a certificate."""
-    return Listener("grpc", resource.spec.listeners.grpc.port, "grpc", (ANY_POD,))
+    """gRPC requires a certificate. It is open to all pods, and to everyone if its Service is exposed."""
+    options = resource.spec.service
+    exposed = options is not None and options.type in (ServiceType.NODE_PORT, ServiceType.LOAD_BALANCER)
+    return Listener("grpc", resource.spec.listeners.grpc.port, "grpc", () if exposed else (ANY_POD,))
 
 
 def health_listener(resource: Service) -> Listener:
@@ -112,7 +116,8 @@ def account(resource: Service, names: ServiceNames) -> Body:
 
 def client_service(resource: Service, names: ServiceNames, listeners: Sequence[Listener]) -> Body:
     """The Service that clients and Prometheus use."""
-    return service(resource, names.role, names.main, [port_of(each) for each in listeners if not each.outside])
+    body = service(resource, names.role, names.main, [port_of(each) for each in listeners if not each.outside])
+    return configured_service(body, resource.spec.service, ServiceType.CLUSTER_IP)
 
 
 def port_of(listener: Listener) -> Body:
@@ -139,14 +144,18 @@ def service_set(
     **digests: str,
 ) -> Body:
     """The StatefulSet."""
-    template = pod_template(resource, names.role, made, settings, settings.service, **digests)
+    options = resource.spec.pod or PodOptions()
+    template = pod_template(resource, names.role, made, settings, settings.service, options, **digests)
     template["spec"] |= {
         "serviceAccountName": names.main,
         "terminationGracePeriodSeconds": GRACE_SECONDS,
         "automountServiceAccountToken": is_led,
     }
+    if isinstance(resource, Store) and resource.spec.mirrors:
+        prefer_separate_nodes(template["spec"], resource, names.role, options)
     if host_network:
         on_host(template["spec"])
+    own_class = None if isinstance(resource, Router | ConduitNode) else resource.spec.storage.storage_class_name
     return stateful_set(
         resource,
         names.role,
@@ -154,7 +163,7 @@ def service_set(
         service=names.pods,
         template=template,
         storage=storage,
-        storage_class=settings.service.storage_class,
+        storage_class=own_class or settings.service.storage_class,
         replicas=replicas,
     )
 

@@ -4,11 +4,23 @@ from typing import Any
 
 from forebay.api.v1alpha1 import Job, Outfeed, Spill
 from forebay.api.v1alpha1.compaction import OUTFEED_DATA
+from forebay.api.v1alpha1.workload import PodOptions
 from forebay_operator.body import Body
 from forebay_operator.resources.body import given
-from forebay_operator.resources.labels import labels, selector
+from forebay_operator.resources.labels import labels
 from forebay_operator.resources.names import ServiceNames
-from forebay_operator.resources.podspec import CONTAINER_SECURITY, Volume, mount, place, pod_security
+from forebay_operator.resources.podspec import (
+    CONTAINER_SECURITY,
+    USER,
+    Volume,
+    identity_of_pod,
+    mount,
+    placement,
+    pod_metadata,
+    pod_security,
+    same_node,
+    volume_source,
+)
 from forebay_operator.resources.purge import server
 from forebay_operator.resources.sparkrun import ROLE, RUN, SparkRun
 from forebay_operator.resources.workload import VOLUME, claim
@@ -21,6 +33,7 @@ LOCAL = "/var/data"
 """Where Spark keeps what it shuffles. It takes volumes for it whose names begin so."""
 SCRATCH = (("tmp", "/tmp"), ("spark-local-dir-1", LOCAL))  # noqa: S108 the pod's alone
 """What can be written to beside volumes of claims, and is gone with the pod."""
+PASSWD = "forebay.dev/passwd"  # noqa: S105 the name of an annotation
 
 
 def pod_template(run: SparkRun, component: str, settings: Settings, container: Body, **more: Any) -> Body:
@@ -31,8 +44,10 @@ def pod_template(run: SparkRun, component: str, settings: Settings, container: B
     claims = volumes_of(run)
     secrets = server(run.target)[1] if isinstance(run.target, Spill) else ()
     scratch = [{"name": name, "mountPath": path} for name, path in SCRATCH]
-    return {
-        "metadata": {"labels": {**labels(run.compaction, ROLE), RUN: run.name, COMPONENT: component}},
+    options = options_of(run)
+    identity = identity_of_pod(options, settings)
+    template: Body = {
+        "metadata": pod_metadata(options, {**labels(run.compaction, ROLE), RUN: run.name, COMPONENT: component}, {}),
         "spec": {
             "containers": [
                 {
@@ -44,16 +59,37 @@ def pod_template(run: SparkRun, component: str, settings: Settings, container: B
                 }
             ],
             "volumes": [
-                *({"name": volume.name, **volume.source} for volume in secrets),
+                *(volume_source(volume, identity) for volume in secrets),
                 *(own[0] for own in claims),
                 *({"name": name, "emptyDir": {}} for name, _ in SCRATCH),
             ],
-            "securityContext": pod_security(),
+            "securityContext": pod_security(identity),
             "enableServiceLinks": False,
-            **placement(run, settings),
+            **run_placement(run, settings, options),
             **more,
         },
     }
+    if identity.run_as_user not in (None, USER):
+        add_passwd(template, f"forebay:x:{identity.run_as_user}:{identity.run_as_group or 0}::/tmp:/usr/sbin/nologin\n")
+    return template
+
+
+def options_of(run: SparkRun) -> PodOptions:
+    """Return the pod options of a run. To share an Outfeed's volume, it needs that pod's node and user."""
+    options = run.compaction.spec.pod or PodOptions()
+    if not isinstance(run.target, Outfeed) or run.target.spec.pod is None:
+        return options
+    shared = (name for name in ("tolerations", "security_context") if getattr(options, name) is None)
+    return options.model_copy(update={name: getattr(run.target.spec.pod, name) for name in shared})
+
+
+def add_passwd(template: Body, entry: str) -> None:
+    """Mount `entry` as /etc/passwd: Hadoop fails if the user has no name, and the image's file is read-only."""
+    template["metadata"].setdefault("annotations", {})[PASSWD] = entry
+    file = {"path": "passwd", "fieldRef": {"fieldPath": f"metadata.annotations['{PASSWD}']"}}
+    template["spec"]["volumes"].append({"name": "passwd", "downwardAPI": {"items": [file]}})
+    mounted = {"name": "passwd", "mountPath": "/etc/passwd", "subPath": "passwd", "readOnly": True}
+    template["spec"]["containers"][0]["volumeMounts"].append(mounted)
 
 
 def volumes_of(run: SparkRun) -> list[tuple[Body, Body]]:
@@ -70,19 +106,16 @@ def volumes_of(run: SparkRun) -> list[tuple[Body, Body]]:
     return found
 
 
-def placement(run: SparkRun, settings: Settings) -> Body:
+def run_placement(run: SparkRun, settings: Settings, options: PodOptions) -> Body:
     """Where pods run: as the settings say and, if they see the volume of an Outfeed, on its node.
 
     Such a volume may be one that a single node at a time can have.
     """
-    wanted = place(settings.spark)
+    wanted = placement(run.compaction, ROLE, settings.spark, options)
     if not isinstance(run.target, Outfeed):
         return wanted
-    beside = {
-        "labelSelector": {"matchLabels": selector(run.target, ServiceNames.of(run.target).role)},
-        "topologyKey": "kubernetes.io/hostname",
-    }
-    affinity = settings.spark.affinity
+    beside = same_node(run.target, ServiceNames.of(run.target).role)
+    affinity = wanted.get("affinity", {})
     pods = affinity.get("podAffinity", {})
     required = [*pods.get(REQUIRED, ()), beside]
     return {**wanted, "affinity": {**affinity, "podAffinity": {**pods, REQUIRED: required}}}

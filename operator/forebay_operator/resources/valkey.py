@@ -1,6 +1,7 @@
 """The Valkey that is run for a managed Spill: one server that keeps all it has on its volume."""
 
 from forebay.api.v1alpha1 import ManagedSpill, Spill
+from forebay.api.v1alpha1.workload import PodOptions
 from forebay.runtime.aofrepair import STRICT_LOADING, with_repair
 from forebay_operator.body import Body
 from forebay_operator.resources.body import with_memory
@@ -39,9 +40,8 @@ def valkey_objects(spill: Spill, password_hash: str, settings: Settings) -> list
 def valkey_set(spill: Spill, managed: ManagedSpill, password_hash: str, settings: Settings) -> Body:
     """The StatefulSet."""
     name = SpillNames.of(spill).valkey
-    template = pod_template(
-        spill, ROLE, process(spill, managed, settings), settings, settings.valkey, password=password_hash
-    )
+    server, options = process(spill, managed, settings), managed.pod or PodOptions()
+    template = pod_template(spill, ROLE, server, settings, settings.valkey, options, password=password_hash)
     template["spec"] |= {"terminationGracePeriodSeconds": GRACE_SECONDS}
     return stateful_set(
         spill,
@@ -50,7 +50,7 @@ def valkey_set(spill: Spill, managed: ManagedSpill, password_hash: str, settings
         service=name,
         template=template,
         storage=managed.storage,
-        storage_class=settings.valkey.storage_class,
+        storage_class=managed.storage_class_name or settings.valkey.storage_class,
     )
 
 

@@ -210,6 +210,36 @@ class OnlyFor:
 
 
 @dataclass(frozen=True)
+class NotWith:
+    """A field cannot have certain values while another field is set."""
+
+    field: str
+    values: tuple[str, ...]
+    other: str
+    reason: str
+    """Why, after a `because`."""
+
+    @property
+    def text(self) -> str:
+        """The rule in words."""
+        return f"{listed((self.field,))} {self._restriction}."
+
+    def problems(self, value: Any) -> Iterator[Problem]:
+        """Yield the conflict, if there is one."""
+        if get(value, self.field) in self.values and get(value, self.other) is not None:
+            yield self.fault
+
+    @property
+    def fault(self) -> Problem:
+        """The message about a conflict."""
+        return self.field, f"{self._restriction}; remove one of them"
+
+    @property
+    def _restriction(self) -> str:
+        return f"cannot be {listed(self.values, 'or')} while {self.other} is set, because {self.reason}"
+
+
+@dataclass(frozen=True)
 class GivenFor:
     """A field is given where another has one of some values."""
 
@@ -293,23 +323,6 @@ class Settled:
         """What to say of a change."""
         problem = f"can't be added or removed, since {self.reason}; leave it, or create another resource"
         return self.field, problem
-
-
-@dataclass(frozen=True)
-class OnlyGrows:
-    """A size does not shrink."""
-
-    field: str
-
-    @property
-    def text(self) -> str:
-        """The rule in words."""
-        return f"{listed((self.field,))} can't be lowered, since volumes can't shrink."
-
-    @property
-    def fault(self) -> Problem:
-        """What to say of a smaller size."""
-        return self.field, "can't be lowered, since volumes can't shrink; give what it was, or more"
 
 
 @dataclass(frozen=True)

@@ -29,6 +29,11 @@ Comparable = TypeVar("Comparable", int, float, timedelta)
 SHOWN = 60
 LONGEST_NUMBER = 40
 """Characters of a duration or a size, which never need so many."""
+MAX_MAP_ENTRIES = 64
+_LABEL_NAME = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?"
+LABEL_KEY = f"^([a-z0-9]([-a-z0-9.]{{0,251}}[a-z0-9])?/)?{_LABEL_NAME}$"
+LABEL_VALUE = f"^({_LABEL_NAME})?$"
+LABEL_FORM = "up to 63 letters, digits, '-', '_' and '.', with a letter or digit at both ends"
 
 
 def fault(problem: str) -> PydanticCustomError:
@@ -282,6 +287,71 @@ class Texts(Value):
         """A map with limits."""
         texts = {"type": "string", "maxLength": self.longest}
         return {"type": "object", "additionalProperties": texts, "maxProperties": self.most}
+
+
+@dataclass(frozen=True)
+class PlainText(Value):
+    """Any string up to a length. Unlike `Text` it needs no CEL rule, whose cost is too high in nested lists."""
+
+    kind = "text"
+    longest: int
+
+    @property
+    def bounds(self) -> str:
+        """What is allowed, in words."""
+        return f"at most {self.longest} characters"
+
+    def read(self, value: object) -> str:
+        """Return the checked string."""
+        if not isinstance(value, str) or len(value) > self.longest:
+            raise fault(f"{show(value)} is invalid; use a quoted string of {self.bounds}")
+        return value
+
+    def schema(self) -> dict[str, Any]:
+        """A string with a length limit."""
+        return {"type": "string", "maxLength": self.longest}
+
+
+@dataclass(frozen=True)
+class StringMap(Value):
+    """Kubernetes labels, or annotations if `labels` is false."""
+
+    kind = "map of texts"
+    reserved: tuple[str, ...] = ()
+    """Keys that are not allowed. One that ends in a slash is a prefix."""
+    labels: bool = True
+
+    @property
+    def bounds(self) -> str:
+        """What is allowed, in words."""
+        names = ", ".join(f"{key}*" if key.endswith("/") else key for key in self.reserved)
+        return f"Kubernetes {'labels' if self.labels else 'annotations'}{f' other than {names}' if names else ''}"
+
+    def read(self, value: object) -> dict[str, str]:
+        """Return the checked map."""
+        if not isinstance(value, dict) or not all(isinstance(text, str) for pair in value.items() for text in pair):
+            raise fault(f"{show(value)} is not a map of strings; quote each value")
+        if len(value) > MAX_MAP_ENTRIES:
+            raise fault(f"has {len(value)} entries; use at most {MAX_MAP_ENTRIES}")
+        for key, text in value.items():
+            if any(key.startswith(each) if each.endswith("/") else key == each for each in self.reserved):
+                raise fault(f"{show(key)} is reserved for the operator; use another key")
+            if not re.fullmatch(LABEL_KEY, key):
+                raise fault(f"{show(key)} is not a valid key; use an optional DNS name and '/', then {LABEL_FORM}")
+            if self.labels and not re.fullmatch(LABEL_VALUE, text):
+                raise fault(f"{show(text)} is not a valid value for {key}; use {LABEL_FORM}")
+            if len(text) > self._longest:
+                raise fault(f"the value of {key} has {len(text)} characters; use at most {self._longest}")
+        return dict(value)
+
+    @property
+    def _longest(self) -> int:
+        return 63 if self.labels else 16_384
+
+    def schema(self) -> dict[str, Any]:
+        """A map with limits."""
+        values = {"type": "string", "maxLength": self._longest} | ({"pattern": LABEL_VALUE} if self.labels else {})
+        return {"type": "object", "additionalProperties": values, "maxProperties": MAX_MAP_ENTRIES}
 
 
 @dataclass(frozen=True)

@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 from forebay.api.manifests import read_object
 from support.common.environment import examples
+from support.kube.operatorobjects import POD_OPTIONS
 
 from .admission import admission
 
@@ -142,7 +143,27 @@ LEAVES_NONE = {"overflow": "RejectPublishDeadLetter"}
 STORE_REF = {"storeRef": {"name": "main"}}
 SPILL, OUTFEED = ({"kind": kind, "name": "main"} for kind in ("Spill", "Outfeed"))
 PASSWORD = {"secretRef": {"name": "a", "key": "b"}}
+NO_PODS = [
+    {"labels": {"app.kubernetes.io/instance": "other"}},
+    {"labels": {"forebay.dev/uid": "1"}},
+    {"labels": {"a b": "c"}},
+    {"labels": {"a": "b c"}},
+    {"annotations": {"forebay.dev/spill": "1"}},
+    {"nodeSelector": {"a": 1}},
+    {"affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{}]}}},
+    {"tolerations": [{"operator": "Maybe"}]},
+    {"topologySpreadConstraints": [{"maxSkew": 1}]},
+    {"securityContext": {"runAsUser": 0}},
+]
+WITH_NNTP = {"spillRef": {"name": "main"}, "listeners": {"nntp": {}}}
 GOOD = [
+    *(
+        (kind, "pod", [POD_OPTIONS])
+        for kind in ("Outfeed", "Store", "Announcer", "Router", "ConduitNode", "Compaction")
+    ),
+    ("Spill", "", [{"managed": {"pod": POD_OPTIONS, "storageClassName": "fast"}}]),
+    ("Outfeed", "", [WITH_NNTP | {"service": service} for service in ({}, {"type": "ClusterIP"})]),
+    ("Outfeed", "service.type", ["NodePort", "LoadBalancer"]),
     ("Outfeed", "storage.size", SIZES),
     ("Outfeed", "history.remember", SPANS),
     ("Outfeed", "listeners.grpc.port", PORTS),
@@ -256,6 +277,9 @@ GOOD = [
     ("Compaction", "", [{"job": job, "targetRef": OUTFEED} for job in ("compact-outcomes", "feed-report")]),
 ]
 BAD = [
+    ("Store", "pod", NO_PODS),
+    ("Store", "service.type", ["ExternalName"]),
+    ("Outfeed", "", [WITH_NNTP | {"service": {"type": "LoadBalancer"}}]),
     ("Outfeed", "storage.size", NO_SIZES),
     ("Outfeed", "history.remember", NO_SPANS),
     ("Outfeed", "listeners.grpc.port", NO_PORTS),

@@ -47,16 +47,7 @@ def managed(storage="2GiB"):
     ("kind", "old", "new", "words"),
     [
         ("Outfeed", outfeed(), outfeed(spill="b"), "spec.spillRef: Forbidden: can't be changed, since the backlogs of"),
-        ("Outfeed", outfeed(), outfeed("9GiB"), "spec.storage.size: Forbidden: can't be lowered, since volumes can't"),
-        ("Outfeed", outfeed(), outfeed("10GB"), "spec.storage.size: Forbidden: can't be lowered"),
-        ("Outfeed", outfeed("30GiB"), {"spillRef": {"name": "main"}}, "spec.storage.size: Forbidden: can't be lowered"),
         ("Peerfeed", peerfeed(), peerfeed("b"), "spec.outfeedRef: Forbidden: can't be changed, since its backlog"),
-        (
-            "Store",
-            {"storage": {"size": "2GiB"}},
-            {"storage": {"size": "1GiB"}},
-            "spec.storage.size: Forbidden: can't be",
-        ),
         ("StoreQueue", queue(), {"storeRef": {"name": "b"}}, "spec.storeRef: Forbidden: can't be changed, since its"),
         ("StoreQueue", queue(), queue(durable=False), "spec.durable: Forbidden: can't be changed, since its messages"),
         ("StoreQueue", queue(maxPriority=9), queue(), "spec.maxPriority: Forbidden: can't be changed, since its"),
@@ -68,9 +59,7 @@ def managed(storage="2GiB"):
             "spec.spillRef: Forbidden: can't be changed or removed once it is given, since the jobs that wait lie",
         ),
         ("Announcer", {"spillRef": {"name": "a"}}, {}, "spec.spillRef: Forbidden: can't be changed or removed"),
-        ("Announcer", {"storage": {"size": "2GiB"}}, {}, "spec.storage.size: Forbidden: can't be lowered"),
         ("Forwarder", forwarder(), forwarder("b"), "spec.announcerRef: Forbidden: can't be changed, since its jobs"),
-        ("Spill", managed(), managed(1024**3), "spec.managed.storage: Forbidden: can't be lowered"),
         ("Spill", managed(), {"url": "redis://a"}, "spec.managed: Forbidden: can't be added or removed, since the"),
         ("Spill", FROM_SECRET, managed(), "spec.managed: Forbidden: can't be added or removed"),
     ],
@@ -84,9 +73,11 @@ def test_change_is_refused(changed, kind, old, new, words):
 @pytest.mark.parametrize(
     ("kind", "old", "new"),
     [
-        ("Outfeed", outfeed("10GB"), outfeed("10GiB")),
-        ("Outfeed", outfeed("1024MiB"), outfeed("1GiB")),
-        ("Outfeed", outfeed(10 * 1024**3), outfeed("11GiB")),
+        # Only the operator knows whether the volume did grow.
+        ("Outfeed", outfeed("11GiB"), outfeed("10GiB")),
+        ("Store", {"storage": {"size": "2GiB"}}, {"storage": {"size": "1GiB"}}),
+        ("Announcer", {"storage": {"size": "2GiB"}}, {}),
+        ("Spill", managed("16GiB"), managed()),
         ("Peerfeed", peerfeed(), peerfeed(host="b")),
         ("Store", {}, {"storage": {"size": "30GiB"}, "index": "disk", "fsync": {"mode": "none"}}),
         ("StoreQueue", queue(), queue(ttl="1m", maxLength=5, overflow="RejectPublish", bindings=["a.#"])),

@@ -22,6 +22,20 @@ PASSWORD = "correct-horse"
 KEY = b"-----BEGIN PRIVATE KEY-----"
 DOCUMENT = b"\x78\x9cdocument"
 SECRETS = (PASSWORD, KEY.decode())
+_TERM = {"matchExpressions": [{"key": "disk", "operator": "In", "values": ["ssd"]}]}
+POD_OPTIONS = {
+    "labels": {"example.com/team": "shop"},
+    "annotations": {"example.com/note": "any text"},
+    "nodeSelector": {"pool": "data"},
+    "affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [_TERM]}}},
+    "tolerations": [{"key": "data", "operator": "Exists", "effect": "NoSchedule"}],
+    "topologySpreadConstraints": [
+        {"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "ScheduleAnyway", "labelSelector": _TERM}
+    ],
+    "priorityClassName": "high",
+    "securityContext": {"runAsUser": 2000, "fsGroup": 3000},
+}
+"""A value for every field of `spec.pod`."""
 
 
 def settings(**changes) -> Settings:

@@ -13,7 +13,6 @@ from forebay.api.rules import (
     Kept,
     NotAbove,
     OnlyFor,
-    OnlyGrows,
     Paired,
     Settled,
     SomePositive,
@@ -144,7 +143,6 @@ def test_rule(rule, fields, problems):
         (Immutable("a", "it holds water"), "`a` can't be changed, since it holds water."),
         (Kept("a", "it holds water"), "`a` can be added later, but not changed or removed, since it holds water."),
         (Settled("a", "it holds water"), "`a` can't be added or removed, since it holds water."),
-        (OnlyGrows("a"), "`a` can't be lowered, since volumes can't shrink."),
         (StaysPositive("a", "it holds water"), "`a` can't go back to 0, since it holds water."),
     ],
 )
@@ -158,7 +156,6 @@ def test_rule_in_words(rule, text):
         (Immutable("a", "it holds water"), "keep it, or create another resource with it"),
         (Kept("a", "it holds water"), "keep it, or create another resource"),
         (Settled("a", "it holds water"), "leave it, or create another resource"),
-        (OnlyGrows("a"), "give what it was, or more"),
         (StaysPositive("a", "it holds water"), "give 1 or more, or create another resource"),
     ],
 )

@@ -320,6 +320,916 @@ spec:
                   cores: 1
                   coreRequest: 100m
                   memory: 1GiB
+              pod:
+                description: Metadata, placement and identity of the driver and executors. A job on an Outfeed takes `tolerations`
+                  and `securityContext` from the Outfeed's `spec.pod` unless they are set here.
+                type: object
+                properties:
+                  labels:
+                    description: Additional labels.
+                    type: object
+                    additionalProperties:
+                      type: string
+                      maxLength: 63
+                      pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                    maxProperties: 64
+                    x-kubernetes-validations:
+                    - rule: self.all(key, key.matches("^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$")
+                        && !key.startsWith("forebay.dev/") && key != "app.kubernetes.io/name" && key != "app.kubernetes.io/instance"
+                        && key != "app.kubernetes.io/component" && key != "app.kubernetes.io/part-of" && key != "app.kubernetes.io/managed-by"
+                        && key != "statefulset.kubernetes.io/pod-name" && key != "apps.kubernetes.io/pod-index" && key !=
+                        "controller-revision-hash")
+                      message: has an invalid or reserved key; use Kubernetes labels other than forebay.dev/*, app.kubernetes.io/name,
+                        app.kubernetes.io/instance, app.kubernetes.io/component, app.kubernetes.io/part-of, app.kubernetes.io/managed-by,
+                        statefulset.kubernetes.io/pod-name, apps.kubernetes.io/pod-index, controller-revision-hash
+                  annotations:
+                    description: Additional annotations.
+                    type: object
+                    additionalProperties:
+                      type: string
+                      maxLength: 16384
+                    maxProperties: 64
+                    x-kubernetes-validations:
+                    - rule: self.all(key, key.matches("^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$")
+                        && !key.startsWith("forebay.dev/"))
+                      message: has an invalid or reserved key; use Kubernetes annotations other than forebay.dev/*
+                  nodeSelector:
+                    description: Labels that a node must have.
+                    type: object
+                    additionalProperties:
+                      type: string
+                      maxLength: 63
+                      pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                    maxProperties: 64
+                  affinity:
+                    description: Node affinity, pod affinity and pod anti-affinity, as in a Pod.
+                    type: object
+                    properties:
+                      nodeAffinity:
+                        description: Nodes to run on.
+                        type: object
+                        properties:
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            description: Nodes that the pod must run on.
+                            type: object
+                            properties:
+                              nodeSelectorTerms:
+                                description: The alternatives.
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    matchExpressions:
+                                      description: Conditions on labels.
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            description: The label or field.
+                                            type: string
+                                            maxLength: 317
+                                          operator:
+                                            description: The comparison.
+                                            type: string
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                            - Gt
+                                            - Lt
+                                          values:
+                                            description: The values to compare with.
+                                            type: array
+                                            items:
+                                              type: string
+                                              maxLength: 253
+                                            maxItems: 1000
+                                            x-kubernetes-list-type: atomic
+                                        required:
+                                        - key
+                                        - operator
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                    matchFields:
+                                      description: Conditions on fields.
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            description: The label or field.
+                                            type: string
+                                            maxLength: 317
+                                          operator:
+                                            description: The comparison.
+                                            type: string
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                            - Gt
+                                            - Lt
+                                          values:
+                                            description: The values to compare with.
+                                            type: array
+                                            items:
+                                              type: string
+                                              maxLength: 253
+                                            maxItems: 1000
+                                            x-kubernetes-list-type: atomic
+                                        required:
+                                        - key
+                                        - operator
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                maxItems: 1000
+                                x-kubernetes-list-type: atomic
+                            required:
+                            - nodeSelectorTerms
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            description: Nodes that it should run on.
+                            type: array
+                            items:
+                              type: object
+                              properties:
+                                weight:
+                                  description: The strength of the preference.
+                                  type: integer
+                                  minimum: 1
+                                  maximum: 100
+                                preference:
+                                  description: The nodes.
+                                  type: object
+                                  properties:
+                                    matchExpressions:
+                                      description: Conditions on labels.
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            description: The label or field.
+                                            type: string
+                                            maxLength: 317
+                                          operator:
+                                            description: The comparison.
+                                            type: string
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                            - Gt
+                                            - Lt
+                                          values:
+                                            description: The values to compare with.
+                                            type: array
+                                            items:
+                                              type: string
+                                              maxLength: 253
+                                            maxItems: 1000
+                                            x-kubernetes-list-type: atomic
+                                        required:
+                                        - key
+                                        - operator
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                    matchFields:
+                                      description: Conditions on fields.
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            description: The label or field.
+                                            type: string
+                                            maxLength: 317
+                                          operator:
+                                            description: The comparison.
+                                            type: string
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                            - Gt
+                                            - Lt
+                                          values:
+                                            description: The values to compare with.
+                                            type: array
+                                            items:
+                                              type: string
+                                              maxLength: 253
+                                            maxItems: 1000
+                                            x-kubernetes-list-type: atomic
+                                        required:
+                                        - key
+                                        - operator
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                              required:
+                              - weight
+                              - preference
+                            maxItems: 1000
+                            x-kubernetes-list-type: atomic
+                      podAffinity:
+                        description: Pods to run near.
+                        type: object
+                        properties:
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            description: Rules that must hold.
+                            type: array
+                            items:
+                              type: object
+                              properties:
+                                topologyKey:
+                                  description: The node label that defines a domain.
+                                  type: string
+                                  maxLength: 317
+                                labelSelector:
+                                  description: The pods.
+                                  type: object
+                                  properties:
+                                    matchLabels:
+                                      description: Labels that must have these values.
+                                      type: object
+                                      additionalProperties:
+                                        type: string
+                                        maxLength: 63
+                                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                                      maxProperties: 64
+                                    matchExpressions:
+                                      description: Conditions on labels.
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            description: The label.
+                                            type: string
+                                            maxLength: 317
+                                          operator:
+                                            description: The comparison.
+                                            type: string
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                          values:
+                                            description: The values to compare with.
+                                            type: array
+                                            items:
+                                              type: string
+                                              maxLength: 253
+                                            maxItems: 1000
+                                            x-kubernetes-list-type: atomic
+                                        required:
+                                        - key
+                                        - operator
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                namespaces:
+                                  description: Their namespaces, by name.
+                                  type: array
+                                  items:
+                                    type: string
+                                    maxLength: 253
+                                  maxItems: 1000
+                                  x-kubernetes-list-type: atomic
+                                namespaceSelector:
+                                  description: Their namespaces, by label.
+                                  type: object
+                                  properties:
+                                    matchLabels:
+                                      description: Labels that must have these values.
+                                      type: object
+                                      additionalProperties:
+                                        type: string
+                                        maxLength: 63
+                                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                                      maxProperties: 64
+                                    matchExpressions:
+                                      description: Conditions on labels.
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            description: The label.
+                                            type: string
+                                            maxLength: 317
+                                          operator:
+                                            description: The comparison.
+                                            type: string
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                          values:
+                                            description: The values to compare with.
+                                            type: array
+                                            items:
+                                              type: string
+                                              maxLength: 253
+                                            maxItems: 1000
+                                            x-kubernetes-list-type: atomic
+                                        required:
+                                        - key
+                                        - operator
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                matchLabelKeys:
+                                  description: Labels whose values must equal those of this pod.
+                                  type: array
+                                  items:
+                                    type: string
+                                    maxLength: 317
+                                  maxItems: 1000
+                                  x-kubernetes-list-type: atomic
+                                mismatchLabelKeys:
+                                  description: Labels whose values must differ from those of this pod.
+                                  type: array
+                                  items:
+                                    type: string
+                                    maxLength: 317
+                                  maxItems: 1000
+                                  x-kubernetes-list-type: atomic
+                              required:
+                              - topologyKey
+                            maxItems: 1000
+                            x-kubernetes-list-type: atomic
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            description: Rules that should hold.
+                            type: array
+                            items:
+                              type: object
+                              properties:
+                                weight:
+                                  description: The strength of the preference.
+                                  type: integer
+                                  minimum: 1
+                                  maximum: 100
+                                podAffinityTerm:
+                                  description: The pods and their domains.
+                                  type: object
+                                  properties:
+                                    topologyKey:
+                                      description: The node label that defines a domain.
+                                      type: string
+                                      maxLength: 317
+                                    labelSelector:
+                                      description: The pods.
+                                      type: object
+                                      properties:
+                                        matchLabels:
+                                          description: Labels that must have these values.
+                                          type: object
+                                          additionalProperties:
+                                            type: string
+                                            maxLength: 63
+                                            pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                                          maxProperties: 64
+                                        matchExpressions:
+                                          description: Conditions on labels.
+                                          type: array
+                                          items:
+                                            type: object
+                                            properties:
+                                              key:
+                                                description: The label.
+                                                type: string
+                                                maxLength: 317
+                                              operator:
+                                                description: The comparison.
+                                                type: string
+                                                enum:
+                                                - In
+                                                - NotIn
+                                                - Exists
+                                                - DoesNotExist
+                                              values:
+                                                description: The values to compare with.
+                                                type: array
+                                                items:
+                                                  type: string
+                                                  maxLength: 253
+                                                maxItems: 1000
+                                                x-kubernetes-list-type: atomic
+                                            required:
+                                            - key
+                                            - operator
+                                          maxItems: 1000
+                                          x-kubernetes-list-type: atomic
+                                    namespaces:
+                                      description: Their namespaces, by name.
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 253
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                    namespaceSelector:
+                                      description: Their namespaces, by label.
+                                      type: object
+                                      properties:
+                                        matchLabels:
+                                          description: Labels that must have these values.
+                                          type: object
+                                          additionalProperties:
+                                            type: string
+                                            maxLength: 63
+                                            pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                                          maxProperties: 64
+                                        matchExpressions:
+                                          description: Conditions on labels.
+                                          type: array
+                                          items:
+                                            type: object
+                                            properties:
+                                              key:
+                                                description: The label.
+                                                type: string
+                                                maxLength: 317
+                                              operator:
+                                                description: The comparison.
+                                                type: string
+                                                enum:
+                                                - In
+                                                - NotIn
+                                                - Exists
+                                                - DoesNotExist
+                                              values:
+                                                description: The values to compare with.
+                                                type: array
+                                                items:
+                                                  type: string
+                                                  maxLength: 253
+                                                maxItems: 1000
+                                                x-kubernetes-list-type: atomic
+                                            required:
+                                            - key
+                                            - operator
+                                          maxItems: 1000
+                                          x-kubernetes-list-type: atomic
+                                    matchLabelKeys:
+                                      description: Labels whose values must equal those of this pod.
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 317
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                    mismatchLabelKeys:
+                                      description: Labels whose values must differ from those of this pod.
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 317
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                  required:
+                                  - topologyKey
+                              required:
+                              - weight
+                              - podAffinityTerm
+                            maxItems: 1000
+                            x-kubernetes-list-type: atomic
+                      podAntiAffinity:
+                        description: Pods to keep away from.
+                        type: object
+                        properties:
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            description: Rules that must hold.
+                            type: array
+                            items:
+                              type: object
+                              properties:
+                                topologyKey:
+                                  description: The node label that defines a domain.
+                                  type: string
+                                  maxLength: 317
+                                labelSelector:
+                                  description: The pods.
+                                  type: object
+                                  properties:
+                                    matchLabels:
+                                      description: Labels that must have these values.
+                                      type: object
+                                      additionalProperties:
+                                        type: string
+                                        maxLength: 63
+                                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                                      maxProperties: 64
+                                    matchExpressions:
+                                      description: Conditions on labels.
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            description: The label.
+                                            type: string
+                                            maxLength: 317
+                                          operator:
+                                            description: The comparison.
+                                            type: string
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                          values:
+                                            description: The values to compare with.
+                                            type: array
+                                            items:
+                                              type: string
+                                              maxLength: 253
+                                            maxItems: 1000
+                                            x-kubernetes-list-type: atomic
+                                        required:
+                                        - key
+                                        - operator
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                namespaces:
+                                  description: Their namespaces, by name.
+                                  type: array
+                                  items:
+                                    type: string
+                                    maxLength: 253
+                                  maxItems: 1000
+                                  x-kubernetes-list-type: atomic
+                                namespaceSelector:
+                                  description: Their namespaces, by label.
+                                  type: object
+                                  properties:
+                                    matchLabels:
+                                      description: Labels that must have these values.
+                                      type: object
+                                      additionalProperties:
+                                        type: string
+                                        maxLength: 63
+                                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                                      maxProperties: 64
+                                    matchExpressions:
+                                      description: Conditions on labels.
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            description: The label.
+                                            type: string
+                                            maxLength: 317
+                                          operator:
+                                            description: The comparison.
+                                            type: string
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                          values:
+                                            description: The values to compare with.
+                                            type: array
+                                            items:
+                                              type: string
+                                              maxLength: 253
+                                            maxItems: 1000
+                                            x-kubernetes-list-type: atomic
+                                        required:
+                                        - key
+                                        - operator
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                matchLabelKeys:
+                                  description: Labels whose values must equal those of this pod.
+                                  type: array
+                                  items:
+                                    type: string
+                                    maxLength: 317
+                                  maxItems: 1000
+                                  x-kubernetes-list-type: atomic
+                                mismatchLabelKeys:
+                                  description: Labels whose values must differ from those of this pod.
+                                  type: array
+                                  items:
+                                    type: string
+                                    maxLength: 317
+                                  maxItems: 1000
+                                  x-kubernetes-list-type: atomic
+                              required:
+                              - topologyKey
+                            maxItems: 1000
+                            x-kubernetes-list-type: atomic
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            description: Rules that should hold.
+                            type: array
+                            items:
+                              type: object
+                              properties:
+                                weight:
+                                  description: The strength of the preference.
+                                  type: integer
+                                  minimum: 1
+                                  maximum: 100
+                                podAffinityTerm:
+                                  description: The pods and their domains.
+                                  type: object
+                                  properties:
+                                    topologyKey:
+                                      description: The node label that defines a domain.
+                                      type: string
+                                      maxLength: 317
+                                    labelSelector:
+                                      description: The pods.
+                                      type: object
+                                      properties:
+                                        matchLabels:
+                                          description: Labels that must have these values.
+                                          type: object
+                                          additionalProperties:
+                                            type: string
+                                            maxLength: 63
+                                            pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                                          maxProperties: 64
+                                        matchExpressions:
+                                          description: Conditions on labels.
+                                          type: array
+                                          items:
+                                            type: object
+                                            properties:
+                                              key:
+                                                description: The label.
+                                                type: string
+                                                maxLength: 317
+                                              operator:
+                                                description: The comparison.
+                                                type: string
+                                                enum:
+                                                - In
+                                                - NotIn
+                                                - Exists
+                                                - DoesNotExist
+                                              values:
+                                                description: The values to compare with.
+                                                type: array
+                                                items:
+                                                  type: string
+                                                  maxLength: 253
+                                                maxItems: 1000
+                                                x-kubernetes-list-type: atomic
+                                            required:
+                                            - key
+                                            - operator
+                                          maxItems: 1000
+                                          x-kubernetes-list-type: atomic
+                                    namespaces:
+                                      description: Their namespaces, by name.
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 253
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                    namespaceSelector:
+                                      description: Their namespaces, by label.
+                                      type: object
+                                      properties:
+                                        matchLabels:
+                                          description: Labels that must have these values.
+                                          type: object
+                                          additionalProperties:
+                                            type: string
+                                            maxLength: 63
+                                            pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                                          maxProperties: 64
+                                        matchExpressions:
+                                          description: Conditions on labels.
+                                          type: array
+                                          items:
+                                            type: object
+                                            properties:
+                                              key:
+                                                description: The label.
+                                                type: string
+                                                maxLength: 317
+                                              operator:
+                                                description: The comparison.
+                                                type: string
+                                                enum:
+                                                - In
+                                                - NotIn
+                                                - Exists
+                                                - DoesNotExist
+                                              values:
+                                                description: The values to compare with.
+                                                type: array
+                                                items:
+                                                  type: string
+                                                  maxLength: 253
+                                                maxItems: 1000
+                                                x-kubernetes-list-type: atomic
+                                            required:
+                                            - key
+                                            - operator
+                                          maxItems: 1000
+                                          x-kubernetes-list-type: atomic
+                                    matchLabelKeys:
+                                      description: Labels whose values must equal those of this pod.
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 317
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                    mismatchLabelKeys:
+                                      description: Labels whose values must differ from those of this pod.
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 317
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                  required:
+                                  - topologyKey
+                              required:
+                              - weight
+                              - podAffinityTerm
+                            maxItems: 1000
+                            x-kubernetes-list-type: atomic
+                  tolerations:
+                    description: Tolerations, as in a Pod.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        key:
+                          description: 'The key of the taint. Default: any.'
+                          type: string
+                          maxLength: 317
+                        operator:
+                          description: 'The comparison. Default: `Equal`.'
+                          type: string
+                          enum:
+                          - Equal
+                          - Exists
+                        value:
+                          description: The value of the taint.
+                          type: string
+                          maxLength: 253
+                        effect:
+                          description: 'The effect of the taint. Default: any.'
+                          type: string
+                          enum:
+                          - ''
+                          - NoSchedule
+                          - PreferNoSchedule
+                          - NoExecute
+                        tolerationSeconds:
+                          description: 'How long the pod stays on a node with a `NoExecute` taint. Default: forever.'
+                          type: integer
+                          minimum: 0
+                          maximum: 9223372036854775807
+                    maxItems: 1000
+                    x-kubernetes-list-type: atomic
+                  topologySpreadConstraints:
+                    description: Spread constraints, as in a Pod. One without `labelSelector` counts the pods of this resource.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        maxSkew:
+                          description: The largest difference between the numbers of pods in two domains.
+                          type: integer
+                          minimum: 1
+                          maximum: 2147483647
+                        topologyKey:
+                          description: The node label that defines a domain.
+                          type: string
+                          maxLength: 317
+                        whenUnsatisfiable:
+                          description: What happens to a pod that would exceed the skew.
+                          type: string
+                          enum:
+                          - DoNotSchedule
+                          - ScheduleAnyway
+                        labelSelector:
+                          description: 'The pods to count. Default: those of this resource.'
+                          type: object
+                          properties:
+                            matchLabels:
+                              description: Labels that must have these values.
+                              type: object
+                              additionalProperties:
+                                type: string
+                                maxLength: 63
+                                pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                              maxProperties: 64
+                            matchExpressions:
+                              description: Conditions on labels.
+                              type: array
+                              items:
+                                type: object
+                                properties:
+                                  key:
+                                    description: The label.
+                                    type: string
+                                    maxLength: 317
+                                  operator:
+                                    description: The comparison.
+                                    type: string
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                  values:
+                                    description: The values to compare with.
+                                    type: array
+                                    items:
+                                      type: string
+                                      maxLength: 253
+                                    maxItems: 1000
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                              maxItems: 1000
+                              x-kubernetes-list-type: atomic
+                        matchLabelKeys:
+                          description: Labels whose values must equal those of this pod.
+                          type: array
+                          items:
+                            type: string
+                            maxLength: 317
+                          maxItems: 1000
+                          x-kubernetes-list-type: atomic
+                        minDomains:
+                          description: The minimum number of domains.
+                          type: integer
+                          minimum: 1
+                          maximum: 2147483647
+                        nodeAffinityPolicy:
+                          description: Whether only nodes that match the pod's node affinity count.
+                          type: string
+                          enum:
+                          - Honor
+                          - Ignore
+                        nodeTaintsPolicy:
+                          description: Whether only nodes whose taints the pod tolerates count.
+                          type: string
+                          enum:
+                          - Honor
+                          - Ignore
+                      required:
+                      - maxSkew
+                      - topologyKey
+                      - whenUnsatisfiable
+                    maxItems: 1000
+                    x-kubernetes-list-type: atomic
+                  priorityClassName:
+                    description: The PriorityClass.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
+                        ends
+                  securityContext:
+                    description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
+                      requires.
+                    type: object
+                    properties:
+                      runAsUser:
+                        description: The user ID; root is not allowed.
+                        type: integer
+                        minimum: 1
+                        maximum: 2147483647
+                      runAsGroup:
+                        description: The primary group ID.
+                        type: integer
+                        minimum: 0
+                        maximum: 2147483647
+                      fsGroup:
+                        description: The group that owns the volumes.
+                        type: integer
+                        minimum: 0
+                        maximum: 2147483647
+                      supplementalGroups:
+                        description: Additional groups.
+                        type: array
+                        items:
+                          type: integer
+                          minimum: 0
+                          maximum: 2147483647
+                        maxItems: 1000
+                        x-kubernetes-list-type: atomic
               sparkConf:
                 description: Further configuration of Spark.
                 type: object

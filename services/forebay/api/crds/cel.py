@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from datetime import timedelta
 
 from forebay.api.quantities import DURATION_PATTERN, SIZE_PATTERN, parse_duration, parse_size
-from forebay.api.values import Number, Size, Span, Texts, Value
+from forebay.api.values import LABEL_KEY, Number, Size, Span, StringMap, Texts, Value
 
 MILLISECOND = timedelta(milliseconds=1)
 DAY = timedelta(days=1) // MILLISECOND
@@ -93,3 +93,11 @@ def keys_fit(value: Texts) -> str:
     """Whether the keys of a map are among those that may be given."""
     denied = f"{literals(value.denied)}.all(key, !(key in self))"
     return f"self.all(key, key.startsWith({literal(value.prefix)})) && {denied}"
+
+
+def keys_allowed(value: StringMap) -> str:
+    """Whether all keys of a map are well formed and none is reserved."""
+    free = (
+        f"!key.startsWith({literal(key)})" if key.endswith("/") else f"key != {literal(key)}" for key in value.reserved
+    )
+    return f"self.all(key, {' && '.join([matches('key', LABEL_KEY), *free])})"

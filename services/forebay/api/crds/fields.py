@@ -39,7 +39,9 @@ def held(annotation: Any, notes: tuple[Any, ...] = ()) -> Held:
     origin = get_origin(annotation)
     if origin is Annotated:
         inner, *more = get_args(annotation)
-        return held(inner, (*more, *notes))
+        # Pydantic unpacks a Field only at the top of an annotation, not inside `X | None`.
+        unpacked = (note for each in more for note in (each.metadata if isinstance(each, FieldInfo) else (each,)))
+        return held(inner, (*unpacked, *notes))
     if origin in (Union, UnionType):
         [inner] = (part for part in get_args(annotation) if part is not NoneType)
         return held(inner, notes)

@@ -15,15 +15,15 @@ from forebay.api.rules import (
     Immutable,
     Kept,
     NotAbove,
+    NotWith,
     OnlyFor,
-    OnlyGrows,
     Paired,
     Problem,
     Settled,
     SomePositive,
     StaysPositive,
 )
-from forebay.api.values import Number, Size, Span, Text, Texts, Value
+from forebay.api.values import Number, Size, Span, StringMap, Text, Texts, Value
 
 REQUIRED, FORBIDDEN = "FieldValueRequired", "FieldValueForbidden"
 
@@ -61,6 +61,9 @@ def of_value(value: Value) -> Iterator[Validation]:
         yield Validation(cel.number_within(value), f"does not fit; give {value.bounds}")
     elif isinstance(value, Texts):
         yield Validation(cel.keys_fit(value), f"does not fit; give {value.form}")
+    elif isinstance(value, StringMap) and value.reserved:
+        # Selectors are nested in lists, where this rule would cost too much.
+        yield Validation(cel.keys_allowed(value), f"has an invalid or reserved key; use {value.bounds}")
 
 
 def of_model(model: type[Model]) -> Iterator[Validation]:
@@ -130,6 +133,12 @@ def _(rule: OnlyFor, model: type[Model]) -> Iterator[Validation]:
 
 
 @of_rule.register
+def _(rule: NotWith, model: type[Model]) -> Iterator[Validation]:
+    conflict = f"{cel.given(rule.other)} && {cel.given(rule.field)} && self.{rule.field} in {cel.literals(rule.values)}"
+    yield told(f"!({conflict})", rule.fault, FORBIDDEN)
+
+
+@of_rule.register
 def _(rule: GivenFor, model: type[Model]) -> Iterator[Validation]:
     needed = f"self.{rule.other} in {cel.literals(rule.values)}"
     yield told(f"!({needed}) || {cel.given(rule.field)}", rule.fault, REQUIRED)
@@ -151,13 +160,6 @@ def _(rule: Kept, model: type[Model]) -> Iterator[Validation]:
 @of_rule.register
 def _(rule: Settled, model: type[Model]) -> Iterator[Validation]:
     yield told(f"has(self.{rule.field}) == has(oldSelf.{rule.field})", rule.fault, FORBIDDEN)
-
-
-@of_rule.register
-def _(rule: OnlyGrows, model: type[Model]) -> Iterator[Validation]:
-    value = ordered(model, rule.field)
-    new, old = f"self.{rule.field}", f"oldSelf.{rule.field}"
-    yield told(f"!{cel.readable(new, value)} || {cel.not_above(old, new, value)}", rule.fault, FORBIDDEN)
 
 
 @of_rule.register

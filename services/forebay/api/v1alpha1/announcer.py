@@ -9,7 +9,7 @@ from typing import Annotated, ClassVar, Literal
 from pydantic import Field
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Differ, Distinct, GivenFor, Kept, NotAbove, OnlyGrows, Rule, Transition
+from forebay.api.rules import Differ, Distinct, GivenFor, Kept, NotAbove, Rule, Transition
 from forebay.api.v1alpha1.metadata import Reference, Resource, ServiceMetadata
 from forebay.api.v1alpha1.service import (
     Access,
@@ -21,6 +21,7 @@ from forebay.api.v1alpha1.service import (
     ServerTls,
 )
 from forebay.api.v1alpha1.spill import GIBIBYTE
+from forebay.api.v1alpha1.workload import ServiceOptions, ServiceSpec, VolumeOptions
 from forebay.api.values import Flag, Number, ParsedText, Size, Span, Text, Whole
 
 MOST_LISTED = 10_000
@@ -184,16 +185,14 @@ class Forwarding(Model):
     retry, a later one is not passed on. `spill`: they wait in the Spill, in order."""
 
 
-class AnnouncerStorage(Model):
+class AnnouncerStorage(VolumeOptions):
     """Space on disk."""
-
-    transitions: ClassVar[tuple[Transition, ...]] = (OnlyGrows("size"),)
 
     size: Annotated[int, Size("1GiB", "1TiB")] = GIBIBYTE
     """Size of the volume in a cluster. A snapshot takes about 100 octets a peer."""
 
 
-class AnnouncerSpec(Model):
+class AnnouncerSpec(ServiceSpec):
     """An announcer service."""
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("clients"), GivenFor("spillRef", "forwarding.overflow", ("spill",)))
@@ -201,6 +200,8 @@ class AnnouncerSpec(Model):
 
     listeners: AnnouncerListeners = AnnouncerListeners()
     """Where it listens."""
+    external_service: ServiceOptions | None = None
+    """The Kubernetes Service `NAME-announce`, for BitTorrent clients."""
     tls: ServerTls | None = None
     """The certificate that gRPC is served with, and whose clients are let in beside ours. Left out: the operator issues
     one; without a cluster the command line names the files."""

@@ -10,6 +10,7 @@ from forebay.api.model import Items, Model
 from forebay.api.rules import Distinct, OnlyFor, Paired, Rule
 from forebay.api.v1alpha1.metadata import WORD, Metadata, Name, Resource
 from forebay.api.v1alpha1.spill import GIBIBYTE
+from forebay.api.v1alpha1.workload import PodOptions
 from forebay.api.values import Flag, Size, Span, Text, Texts, Whole
 
 RunName = Annotated[
@@ -240,6 +241,9 @@ class CompactionSpec(Model):
     """The pod that leads a run; with the engine Job, the one that does it all."""
     executor: SparkExecutor = SparkExecutor()
     """The pods that do the work of a run. The engine Job has none."""
+    pod: PodOptions | None = None
+    """Metadata, placement and identity of the driver and executors. A job on an Outfeed takes `tolerations` and
+    `securityContext` from the Outfeed's `spec.pod` unless they are set here."""
     spark_conf: Annotated[dict[str, str], Texts("spark.", DENIED_KEYS, 100, 4096)] = Field(default_factory=dict)
     """Further configuration of Spark."""
     retries: Annotated[int, Whole(0, 20, "tries")] = 2

@@ -17,6 +17,7 @@ from forebay.api.v1alpha1.service import (
     ServerTls,
 )
 from forebay.api.v1alpha1.spill import GIBIBYTE, MEBIBYTE
+from forebay.api.v1alpha1.workload import ServiceOptions, ServiceSpec
 from forebay.api.values import Flag, Size, Span, Text, Whole
 
 MOST_NODES = 16
@@ -179,7 +180,7 @@ class ConduitLimits(Model):
     """What the system is asked to keep of datagrams that come in. It may keep less."""
 
 
-class ConduitNodeSpec(Model):
+class ConduitNodeSpec(ServiceSpec):
     """Nodes of conduit."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -202,6 +203,8 @@ class ConduitNodeSpec(Model):
     the network of pods does not know it."""
     listeners: ConduitListeners = ConduitListeners()
     """Where it listens."""
+    external_service: ServiceOptions | None = None
+    """The Kubernetes Services `NAME-conduit-N`, one for each pod, which exist unless `hostNetwork` is set."""
     peers: Annotated[Items[PeerPlace], Field(max_length=256)] = ()
     """Places of peers that are looked for one by one, beside the pods of this resource and the multicast group. Host
     names are looked up again and again, and stand for all their addresses."""

@@ -6,7 +6,7 @@ from typing import Annotated, Any, ClassVar, Literal
 from pydantic import Field
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Differ, Distinct, Immutable, NotAbove, OnlyGrows, Rule, Transition
+from forebay.api.rules import Differ, Distinct, Immutable, NotAbove, NotWith, Rule, Transition
 from forebay.api.v1alpha1.metadata import Reference, Resource, ServiceMetadata
 from forebay.api.v1alpha1.peertraits import PeerDefaults
 from forebay.api.v1alpha1.peerwants import Pattern
@@ -20,6 +20,7 @@ from forebay.api.v1alpha1.service import (
     ServerTls,
 )
 from forebay.api.v1alpha1.spill import GIBIBYTE
+from forebay.api.v1alpha1.workload import ServiceSpec, VolumeOptions
 from forebay.api.values import Flag, Size, Span, Text
 
 
@@ -50,10 +51,8 @@ class OutfeedListeners(Model):
     """Where health and metrics are shown, in plain HTTP."""
 
 
-class OutfeedStorage(Model):
+class OutfeedStorage(VolumeOptions):
     """Space on disk."""
-
-    transitions: ClassVar[tuple[Transition, ...]] = (OnlyGrows("size"),)
 
     size: Annotated[int, Size("1GiB", "64TiB")] = 20 * GIBIBYTE
     """Size of the volume in a cluster."""
@@ -95,10 +94,14 @@ class NamedPatterns(Model):
     """The patterns, one an item."""
 
 
-class OutfeedSpec(Model):
+class OutfeedSpec(ServiceSpec):
     """An outfeed service."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (Distinct("clients"), Distinct("patterns", "name"))
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Distinct("clients"),
+        Distinct("patterns", "name"),
+        NotWith("service.type", ("NodePort", "LoadBalancer"), "listeners.nntp", "NNTP has no authentication"),
+    )
     transitions: ClassVar[tuple[Transition, ...]] = (Immutable("spillRef", "the backlogs of its peers lie there"),)
 
     spill_ref: Reference

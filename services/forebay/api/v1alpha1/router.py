@@ -18,6 +18,7 @@ from forebay.api.v1alpha1.service import (
     ServerTls,
 )
 from forebay.api.v1alpha1.spill import GIBIBYTE, MEBIBYTE
+from forebay.api.v1alpha1.workload import ServiceOptions, ServiceSpec
 from forebay.api.values import Size, Span, Text, Whole
 
 MOST_PEERS = 64
@@ -144,7 +145,7 @@ class DomainAccess(Model):
     all are that link over UDP."""
 
 
-class RouterSpec(Model):
+class RouterSpec(ServiceSpec):
     """Routers of a domain."""
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("clients"), Distinct("peers"))
@@ -160,6 +161,8 @@ class RouterSpec(Model):
     """Other routers of the same domain, beside those pods. Its own address may be among them: one list for all."""
     listeners: RouterListeners = RouterListeners()
     """Where it listens."""
+    external_service: ServiceOptions | None = None
+    """The Kubernetes Service `NAME-links`, which exists if `listeners.udp` is set."""
     tls: ServerTls | None = None
     """The certificate that gRPC is served with, that the router shows where it links, and whose clients are let in
     beside ours. Left out: the operator issues one; without a cluster the command line names the files."""

@@ -5,8 +5,9 @@ from enum import StrEnum
 from typing import Annotated, ClassVar, Literal
 
 from forebay.api.model import Model
-from forebay.api.rules import ExactlyOne, OnlyGrows, Paired, Rule, Settled, Transition
+from forebay.api.rules import ExactlyOne, Paired, Rule, Settled, Transition
 from forebay.api.v1alpha1.metadata import BLANKS, WORD, Resource, SecretReference, ServiceMetadata
+from forebay.api.v1alpha1.workload import PodOptions, VolumeOptions
 from forebay.api.values import Size, Span, Text
 
 MEBIBYTE = 1024**2
@@ -74,10 +75,8 @@ class UrlSource(Model):
     """The key of a Secret whose value is the URL, with user and password if need be."""
 
 
-class ManagedSpill(Model):
+class ManagedSpill(VolumeOptions):
     """A Valkey that is run for this Spill."""
-
-    transitions: ClassVar[tuple[Transition, ...]] = (OnlyGrows("storage"),)
 
     storage: Annotated[int, Size("1GiB", "64TiB")] = 8 * GIBIBYTE
     """Size of its volume in a cluster."""
@@ -85,6 +84,8 @@ class ManagedSpill(Model):
     """Memory for the spilled entries. When it is full, appends fail, and what was to be spilled stays on disk here."""
     image: Annotated[str, Text(WORD, "the name of a container image", longest=512)] | None = None
     """Container image of the server in a cluster. Left out: the image of Forebay itself."""
+    pod: PodOptions | None = None
+    """Metadata, placement and identity of its pod in a cluster. A change restarts it."""
 
 
 class SpillSpec(Model):

@@ -5,10 +5,11 @@ from enum import StrEnum
 from typing import Annotated, ClassVar, Literal
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Differ, Distinct, NotAbove, OnlyGrows, Rule, StaysPositive, Transition
+from forebay.api.rules import Differ, Distinct, NotAbove, Rule, StaysPositive, Transition
 from forebay.api.v1alpha1.metadata import Resource, ServiceMetadata
 from forebay.api.v1alpha1.service import Access, ClientName, GrpcListener, HealthListener, Port, ServerTls
 from forebay.api.v1alpha1.spill import GIBIBYTE, MEBIBYTE
+from forebay.api.v1alpha1.workload import ServiceSpec, VolumeOptions
 from forebay.api.values import Number, Size, Span, Whole
 
 
@@ -37,11 +38,10 @@ class StoreListeners(Model):
     """Where health and metrics are shown, in plain HTTP."""
 
 
-class StoreStorage(Model):
+class StoreStorage(VolumeOptions):
     """Space on disk."""
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("freeLimit", "size"),)
-    transitions: ClassVar[tuple[Transition, ...]] = (OnlyGrows("size"),)
 
     size: Annotated[int, Size("1GiB", "64TiB")] = 20 * GIBIBYTE
     """Size of the volume in a cluster."""
@@ -98,7 +98,7 @@ class IndexPlace(StrEnum):
     DISK = "disk"
 
 
-class StoreSpec(Model):
+class StoreSpec(ServiceSpec):
     """A store service."""
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("clients"),)

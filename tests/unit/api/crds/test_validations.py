@@ -12,7 +12,6 @@ from forebay.api.rules import (
     Kept,
     NotAbove,
     OnlyFor,
-    OnlyGrows,
     Paired,
     Settled,
     SomePositive,
@@ -20,7 +19,7 @@ from forebay.api.rules import (
 )
 from forebay.api.values import Number, Size, Span, Text, Texts, Whole
 
-from .samples import Inner, Sample
+from .samples import Sample
 
 
 def bodies(rule, model=Sample):
@@ -81,7 +80,6 @@ def test_secret_text_has_its_rule_on_the_object_around_it():
         (Kept("hush", "so"), [(".hush", "FieldValueForbidden", Kept("hush", "so").fault[1])]),
         (Settled("hush", "so"), [(".hush", "FieldValueForbidden", Settled("hush", "so").fault[1])]),
         (StaysPositive("count", "so"), [(".count", "FieldValueForbidden", StaysPositive("count", "so").fault[1])]),
-        (OnlyGrows("size"), [(".size", "FieldValueForbidden", OnlyGrows("size").fault[1])]),
         (Paired("hush", "side", (("left", "1"),)), [(".hush", None, Paired("hush", "side", ()).fault("left", "1")[1])]),
         (
             OnlyFor("hush", "side", ("left",)),
@@ -95,8 +93,7 @@ def test_secret_text_has_its_rule_on_the_object_around_it():
     ],
 )
 def test_rule_names_field_reason_and_remedy(rule, faults):
-    model = Inner if isinstance(rule, OnlyGrows) else Sample
-    found = bodies(rule, model)
+    found = bodies(rule)
     assert [(body["fieldPath"], body.get("reason"), body["message"]) for body in found] == faults
 
 

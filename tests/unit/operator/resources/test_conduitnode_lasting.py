@@ -62,6 +62,9 @@ CHANGES = {
     "tls": {"secretRef": {"name": "own"}},
     "access": [{"principal": "robot", "methods": ["GetNode"]}],
     "clients": ["robot"],
+    "pod": {"labels": {"team": "plant"}},
+    "service": {"type": "NodePort"},
+    "externalService": {"type": "NodePort"},
 }
 """By field."""
 OF_THE_POD = {"hostNetwork", "listeners.grpc", "listeners.health"}

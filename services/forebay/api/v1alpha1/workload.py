@@ -1,0 +1,88 @@
+"""Kubernetes settings that all resources with pods share. They have no effect outside a cluster."""
+
+from enum import StrEnum
+from typing import Annotated
+
+from forebay.api.model import Items, Model
+from forebay.api.v1alpha1.metadata import Name
+from forebay.api.v1alpha1.scheduling import Affinity, Labels, Toleration, TopologySpreadConstraint
+from forebay.api.values import StringMap, Whole
+
+RESERVED_PREFIX = "forebay.dev/"
+RESERVED_LABELS = (
+    RESERVED_PREFIX,
+    *(f"app.kubernetes.io/{name}" for name in ("name", "instance", "component", "part-of", "managed-by")),
+    "statefulset.kubernetes.io/pod-name",
+    "apps.kubernetes.io/pod-index",
+    "controller-revision-hash",
+)
+"""Labels by which the operator and Kubernetes select pods."""
+Annotations = Annotated[dict[str, str], StringMap((RESERVED_PREFIX,), labels=False)]
+GroupId = Annotated[int, Whole(0, 2**31 - 1, "")]
+
+
+class PodSecurityContext(Model):
+    """The user and groups of a pod. The platform or the image decides those that are omitted."""
+
+    run_as_user: Annotated[int, Whole(1, 2**31 - 1, "")] | None = None
+    """The user ID; root is not allowed."""
+    run_as_group: GroupId | None = None
+    """The primary group ID."""
+    fs_group: GroupId | None = None
+    """The group that owns the volumes."""
+    supplemental_groups: Items[GroupId] = ()
+    """Additional groups."""
+
+
+class PodOptions(Model):
+    """Metadata, placement and identity of pods. A field that is set, even if empty, replaces the chart's value."""
+
+    labels: Annotated[dict[str, str], StringMap(RESERVED_LABELS)] | None = None
+    """Additional labels."""
+    annotations: Annotations | None = None
+    """Additional annotations."""
+    node_selector: Labels | None = None
+    """Labels that a node must have."""
+    affinity: Affinity | None = None
+    """Node affinity, pod affinity and pod anti-affinity, as in a Pod."""
+    tolerations: Items[Toleration] | None = None
+    """Tolerations, as in a Pod."""
+    topology_spread_constraints: Items[TopologySpreadConstraint] | None = None
+    """Spread constraints, as in a Pod. One without `labelSelector` counts the pods of this resource."""
+    priority_class_name: Name | None = None
+    """The PriorityClass."""
+    security_context: PodSecurityContext | None = None
+    """Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift requires."""
+
+
+class ServiceType(StrEnum):
+    """How a Kubernetes Service is exposed."""
+
+    CLUSTER_IP = "ClusterIP"
+    NODE_PORT = "NodePort"
+    LOAD_BALANCER = "LoadBalancer"
+
+
+class ServiceOptions(Model):
+    """Settings of a Kubernetes Service."""
+
+    type: ServiceType | None = None
+    """Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`."""
+    annotations: Annotations | None = None
+    """Annotations of the Service, such as those that configure a load balancer."""
+
+
+class VolumeOptions(Model):
+    """Settings of the PersistentVolumeClaims."""
+
+    storage_class_name: Name | None = None
+    """The StorageClass of new volumes in a cluster; existing volumes keep theirs. Default: the chart's value."""
+
+
+class ServiceSpec(Model):
+    """The Kubernetes settings of every service."""
+
+    pod: PodOptions | None = None
+    """Metadata, placement and identity of the pods in a cluster. A change restarts them."""
+    service: ServiceOptions | None = None
+    """The Kubernetes Service with the gRPC and health ports."""
