@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 
 class Fault(NamedTuple):
-    """Makes Ready False."""
+    """Makes Ready False or, as a warning, Degraded True."""
 
     reason: str
     """One word in CamelCase, as `NameTaken`."""

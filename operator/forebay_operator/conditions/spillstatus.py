@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from forebay_operator.body import Body
 from forebay_operator.conditions.answers import answering
-from forebay_operator.conditions.condition import settled
+from forebay_operator.conditions.condition import FALSE, Verdict, settled
 from forebay_operator.conditions.fault import Fault
 from forebay_operator.conditions.figures import backlog
 from forebay_operator.conditions.spillready import spill_ready
@@ -31,6 +31,8 @@ def spill_status(
     """
     in_use = any("detachedAt" not in service for service in services)
     verdicts = {"Ready": spill_ready(spill, in_use, workload, views, fault)}
+    if "managed" in spill["spec"]:
+        verdicts["Degraded"] = Verdict(FALSE, "AsExpected", "no problem with its volume is known")
     figures = {"services": list(services), "serviceCount": len(services)}
     if told := answering(views):
         figures["backlog"] = backlog([peer for view in told for peer in view.peers])

@@ -6,8 +6,9 @@ from dataclasses import dataclass, field, replace
 from typing import Generic
 
 from forebay.api import Violation
+from forebay.runtime.listeners import loopback_listeners
 from forebay_operator.body import Body, Identity, identity_of
-from forebay_operator.conditions import Fault, RolloutStep, Workload, is_paused, paused_status
+from forebay_operator.conditions import Fault, RolloutStep, Workload, is_paused, paused_status, with_warnings
 from forebay_operator.conditions.wording import violations_text
 from forebay_operator.pods import PodClient, PodView
 from forebay_operator.queue import Depth, Key
@@ -38,6 +39,8 @@ class Scene:
     """What keeps the service from being brought about."""
     faults: Mapping[Identity, Fault] = field(default_factory=dict)
     """What single children lack."""
+    warnings: Sequence[Fault] = ()
+    """Problems that make the service Degraded and block nothing."""
     is_held: bool = False
     """Whether a change of the spec is held back until it is safe."""
 
@@ -100,7 +103,8 @@ class ServiceReconciler(Generic[S]):
         objects = self._kind.objects(service, composition, world)
         scene.workload = replace(scene.workload, annotations=annotations_of(objects))
         await clear_rolling_update(world, scene.workload.statefulset, objects)
-        await ensure_all(world, objects, depth)
+        unreachable = [Fault("LoopbackListener", str(each)) for each in loopback_listeners(service)]
+        scene.warnings = await ensure_all(world, objects, depth) + unreachable
         await self._roll(service, scene)
         if depth >= Depth.VERIFY:
             await self._clear_away(service)
@@ -166,13 +170,14 @@ class ServiceReconciler(Generic[S]):
         former = self.scenes.get(key, Scene(service))
         if former.service["metadata"]["uid"] != service["metadata"]["uid"]:
             return Scene(service, children)
-        return Scene(service, children, former.workload, former.clients, former.views, former.revision)
+        return replace(former, service=service, children=children, fault=None, faults={}, is_held=False)
 
     async def _tell(self, scene: Scene) -> None:
         """Write the statuses of the service and of its children."""
         status = self._kind.status(
             scene.service, scene.workload, scene.views, scene.revision, self._world.now(), scene.fault
         )
+        status = with_warnings(scene.service, status, scene.warnings, self._world.now())
         await self._world.statuses.write(scene.service, status)
         if self._kind.child is None:
             return

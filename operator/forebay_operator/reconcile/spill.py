@@ -6,7 +6,7 @@ from secrets import token_urlsafe
 
 from forebay.api.v1alpha1 import Spill
 from forebay_operator.body import Body
-from forebay_operator.conditions import Fault, Workload, is_paused, paused_status, spill_status
+from forebay_operator.conditions import Fault, Workload, is_paused, paused_status, spill_status, with_warnings
 from forebay_operator.configuration import texts_of
 from forebay_operator.errors import ForbiddenError, MissingError
 from forebay_operator.kube import Kind
@@ -37,6 +37,7 @@ class Scene:
     services: list[Body] = field(default_factory=list)
     workload: Workload = field(default_factory=Workload)
     fault: Fault | None = None
+    warnings: Sequence[Fault] = ()
 
 
 class SpillReconciler:
@@ -69,6 +70,9 @@ class SpillReconciler:
 
     async def _present(self, key: Key, scene: Scene, depth: Depth) -> Outcome:
         known, failure = recorded(scene.spill), None
+        if key in self.scenes:
+            # A pass that ends early must not clear them.
+            scene.warnings = self.scenes[key].warnings
         self.scenes[key] = scene
         try:
             await self._bring_about(key, scene, depth)
@@ -85,7 +89,7 @@ class SpillReconciler:
         check_allowed(scene.spill, self._world.settings)
         spill = modelled(scene.spill, Spill)
         if spill.spec.managed:
-            await self._run_valkey(spill, depth)
+            scene.warnings = await self._run_valkey(spill, depth)
             name = SpillNames.of(spill).valkey
             scene.workload = await workload_of(self._world, spill, "valkey", name)
         found = [each for kind in USERS for each in await self._users(kind, key, scene)]
@@ -107,12 +111,12 @@ class SpillReconciler:
                 raise
             return []
 
-    async def _run_valkey(self, spill: Spill, depth: Depth) -> None:
+    async def _run_valkey(self, spill: Spill, depth: Depth) -> list[Fault]:
         world, name = self._world, SpillNames.of(spill).valkey
         found = await world.secrets.find(spill.metadata.namespace, name)
         password = texts_of(found or {}).get(PASSWORD) or token_urlsafe(32)
         await world.secrets.put(valkey_secret(spill, password), found)
-        await ensure_all(world, valkey_objects(spill, digest(password), world.settings), depth)
+        return await ensure_all(world, valkey_objects(spill, digest(password), world.settings), depth)
 
     async def _check_url(self, spill: Spill, depth: Depth) -> None:
         """Raise `MissingError` where there is no URL in the Secret that is to hold it."""
@@ -133,9 +137,9 @@ class SpillReconciler:
         return Outcome.FAULT if scene and scene.fault else Outcome.OK
 
     async def _tell(self, key: Key, scene: Scene) -> None:
-        views = self._views(key.namespace, key.name)
-        status = spill_status(scene.spill, scene.services, scene.workload, views, self._world.now(), scene.fault)
-        await self._world.statuses.write(scene.spill, status)
+        views, now = self._views(key.namespace, key.name), self._world.now()
+        status = spill_status(scene.spill, scene.services, scene.workload, views, now, scene.fault)
+        await self._world.statuses.write(scene.spill, with_warnings(scene.spill, status, scene.warnings, now))
 
 
 def recorded(spill: Body) -> list[Body]:

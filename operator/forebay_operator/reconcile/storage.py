@@ -1,45 +1,50 @@
-"""Growth of volumes, which a StatefulSet can't do by itself: its claim templates never change."""
+"""Changes to the size and class of volumes, which a StatefulSet cannot make: its claim templates are immutable."""
 
+from collections.abc import Sequence
+
+from forebay.api.quantities import format_size
 from forebay_operator.body import Body
-from forebay_operator.errors import ForbiddenError, InvalidError, PendingError, ReconcileError
+from forebay_operator.conditions import Fault
+from forebay_operator.errors import ForbiddenError, InvalidError, PendingError
 from forebay_operator.kube.kinds import STATEFUL_SET, VOLUME_CLAIM
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.ownership import check_ours
+from forebay_operator.reconcile.relations import name_of
 from forebay_operator.reconcile.world import World
 from forebay_operator.resources import claim
 
-UNITS = {
+TEMPLATES = "volumeClaimTemplates"
+UNITS = {"m": 0.001} | {
     unit: factor
     for power, prefix in enumerate("kMGTPE")
     for unit, factor in ((prefix, 1000 ** (power + 1)), (f"{prefix.upper()}i", 1024 ** (power + 1)))
 }
 
 
-async def ensure_stateful_set(world: World, body: Body, depth: Depth) -> None:
-    """Bring a StatefulSet about; where its storage is to grow, its claims first, and itself made anew around its pods.
+async def ensure_stateful_set(world: World, body: Body, depth: Depth) -> list[Fault]:
+    """Apply a StatefulSet and expand its claims. Returns warnings about claims that cannot have the requested size.
 
-    Killed in between, the next pass goes on: the claims are patched again, or the StatefulSet made.
-    Raises `ReconcileError` where storage would shrink or can't grow, `PendingError` until the old StatefulSet is gone.
+    A changed claim template replaces the StatefulSet and leaves its pods running. Each step can be repeated after a
+    crash. Raises `PendingError` until the old StatefulSet is gone.
     """
     found = await find_stateful_set(world, body)
-    if not storage_of(body):
-        # Its pods have no volume, and have nothing to be grown.
+    if TEMPLATES not in body["spec"]:
         await world.objects.ensure(body, depth)
-        return
-    if found is None:
-        # Claims outlive a resource, and its namesake may want more.
-        await grow(world, body)
-    elif storage_of(found) != storage_of(body):
-        check_growth(found, body)
-        await grow(world, body)
+        return []
+    warnings = await resize_claims(world, body)
+    if found is not None and volume_settings(found) != volume_settings(body):
+        # Apply the other changes first, so that an invalid pod template is rejected while the StatefulSet still exists.
+        if TEMPLATES in found["spec"]:
+            await world.objects.ensure({**body, "spec": {**body["spec"], TEMPLATES: found["spec"][TEMPLATES]}}, depth)
         await world.kube.delete(found, "Orphan")
         world.objects.forget(body)
         await find_stateful_set(world, body)
     await world.objects.ensure(body, depth)
+    return warnings
 
 
 async def find_stateful_set(world: World, body: Body) -> Body | None:
-    """The StatefulSet that is there, which is ours. Raises `PendingError` while it is being deleted."""
+    """Return the existing StatefulSet, which must be ours. Raises `PendingError` while it is being deleted."""
     metadata = body["metadata"]
     found = await world.kube.find(STATEFUL_SET, metadata["namespace"], metadata["name"])
     if found is not None:
@@ -49,46 +54,59 @@ async def find_stateful_set(world: World, body: Body) -> Body | None:
     return found
 
 
-def check_growth(found: Body, body: Body) -> None:
-    """Raise `ReconcileError` where storage would shrink."""
-    if storage_of(found) > storage_of(body):
-        name, size = body["metadata"]["name"], storage_of(found)
-        raise ReconcileError(
-            "StorageShrunk", f"volumes never shrink, those of {name} have {size:,} octets; give no less"
-        )
-
-
-async def grow(world: World, body: Body) -> None:
-    """Ask for larger claims of all pods."""
-    namespace, name = body["metadata"]["namespace"], body["metadata"]["name"]
-    size = template_of(body)["spec"]["resources"]["requests"]["storage"]
-    for ordinal in range(body["spec"]["replicas"]):
-        volume = await world.kube.find(VOLUME_CLAIM, namespace, claim(name, ordinal))
-        if volume is None or octets(volume["spec"]["resources"]["requests"]["storage"]) >= octets(size):
-            continue
-        patch = {"spec": {"resources": {"requests": {"storage": size}}}}
+async def resize_claims(world: World, body: Body) -> list[Fault]:
+    """Expand the claims that are smaller than the StatefulSet's template, and return warnings about the rest."""
+    namespace, size = body["metadata"]["namespace"], storage_of(body)
+    names = (claim(name_of(body), ordinal) for ordinal in range(body["spec"]["replicas"]))
+    claims = [found for name in names if (found := await world.kube.find(VOLUME_CLAIM, namespace, name))]
+    patch = {"spec": {"resources": body["spec"][TEMPLATES][0]["spec"]["resources"]}}
+    warnings = []
+    for small in (each for each in claims if requested(each) < size):
         try:
-            await world.kube.patch(VOLUME_CLAIM, namespace, claim(name, ordinal), patch)
+            await world.kube.patch(VOLUME_CLAIM, namespace, name_of(small), patch)
         except (ForbiddenError, InvalidError) as error:
-            raise ReconcileError(
-                "StorageNotResizable", f"{error}; use a storage class that allows expansion"
-            ) from error
+            warnings.append(not_resizable(small, size, error))
+    # One refusal is enough: the claims of a StatefulSet usually fail for the same reason.
+    return warnings[:1] or not_shrinkable(claims, size)
 
 
-def template_of(stateful_set: Body) -> Body:
-    """The claim template of a StatefulSet."""
-    template: Body = stateful_set["spec"]["volumeClaimTemplates"][0]
-    return template
+def not_resizable(volume: Body, size: int, error: ForbiddenError | InvalidError) -> Fault:
+    """Describe a rejected expansion."""
+    current = format_size(requested(volume))
+    return Fault(
+        "StorageNotResizable",
+        f"claim {name_of(volume)} cannot be expanded from {current} to {format_size(size)}: set the storage size back "
+        f"to {current}, or use a StorageClass with allowVolumeExpansion ({error})",
+    )
+
+
+def not_shrinkable(claims: Sequence[Body], size: int) -> list[Fault]:
+    """Warn if every claim is larger than `size`. Some may be, after an expansion that succeeded in part was undone."""
+    smallest = min(claims, key=requested, default=None)
+    if smallest is None or requested(smallest) <= size:
+        return []
+    current = format_size(requested(smallest))
+    problem = f"claim {name_of(smallest)} has {current} and cannot shrink to {format_size(size)}"
+    return [Fault("StorageShrunk", f"{problem}: set the storage size to {current} or more")]
+
+
+def volume_settings(stateful_set: Body) -> list[tuple[int, str | None]]:
+    """Return the size and storage class of each claim template."""
+    templates = stateful_set["spec"].get(TEMPLATES, ())
+    return [(requested(each), each["spec"].get("storageClassName")) for each in templates]
 
 
 def storage_of(stateful_set: Body) -> int:
-    """Octets that each pod of a StatefulSet claims; 0 where it claims none."""
-    if not stateful_set["spec"].get("volumeClaimTemplates"):
-        return 0
-    return octets(template_of(stateful_set)["spec"]["resources"]["requests"]["storage"])
+    """Return the bytes that each new pod of a StatefulSet claims."""
+    return requested(stateful_set["spec"][TEMPLATES][0])
+
+
+def requested(volume: Body) -> int:
+    """Return the bytes that a claim or claim template requests."""
+    return octets(volume["spec"]["resources"]["requests"]["storage"])
 
 
 def octets(quantity: str) -> int:
-    """A quantity of Kubernetes, as `20Gi`, in octets."""
-    number = quantity.rstrip("kKMGTPEi")
+    """Convert a Kubernetes quantity, such as `20Gi`, to bytes."""
+    number = quantity.rstrip("mkKMGTPEi")
     return int(float(number) * UNITS.get(quantity[len(number) :], 1))

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 
 from forebay.api.v1alpha1 import Resource
 from forebay_operator.body import Body
-from forebay_operator.conditions import Workload
+from forebay_operator.conditions import Fault, Workload
 from forebay_operator.kube import kind_of
 from forebay_operator.kube.kinds import POD, STATEFUL_SET
 from forebay_operator.queue import Depth
@@ -36,10 +36,12 @@ def annotations_of(objects: Sequence[Body]) -> Mapping[str, str]:
     return {name: text for each in templates for name, text in each["metadata"].get("annotations", {}).items()}
 
 
-async def ensure_all(world: World, bodies: Sequence[Body], depth: Depth) -> None:
-    """Bring the objects of a resource about, in their order. Raises `ReconcileError`."""
+async def ensure_all(world: World, bodies: Sequence[Body], depth: Depth) -> list[Fault]:
+    """Apply the objects of a resource in order, and return warnings about its volumes. Raises `ReconcileError`."""
+    warnings = []
     for body in bodies:
         if kind_of(body) is STATEFUL_SET:
-            await ensure_stateful_set(world, body, depth)
+            warnings += await ensure_stateful_set(world, body, depth)
         else:
             await world.objects.ensure(body, depth)
+    return warnings
