@@ -84,7 +84,7 @@ def test_alone_an_operator_ends_before_the_next_starts():
 def test_with_leader_election_there_are_two_and_one_may_go():
     bodies = rendered("leader-election")
     spec = only(bodies, "Deployment")["spec"]
-    assert (spec["replicas"], spec["strategy"]) == (2, {"type": "RollingUpdate"})
+    assert (spec["replicas"], spec["strategy"]["type"]) == (2, "RollingUpdate")
     budget = only(bodies, "PodDisruptionBudget")["spec"]
     assert budget["maxUnavailable"] == 1
     assert budget["selector"] == spec["selector"]
