@@ -37,15 +37,15 @@ class KubeClient:
     each of them is either safe to repeat or guarded by a resourceVersion.
     """
 
-    def __init__(self, api: ApiClient, succeeded: Callable[[], None] = lambda: None) -> None:
-        """`succeeded` is called after every answer that was no failure."""
+    def __init__(self, api: ApiClient, answered: Callable[[], None] = lambda: None) -> None:
+        """`answered` is called whenever the API server proves available, also by a refusal such as 403 or 404."""
         self.may_write: Callable[[], bool] = lambda: True
         """Asked before each write but those of `call`."""
         self.requests: Counter[tuple[Verb, str]] = Counter()
         """How many requests were sent, by verb and resource, as `outfeeds` or `outfeeds/status`."""
         self._dynamic = DynamicClient(api)  # type: ignore[no-untyped-call]
         self._api = api
-        self._succeeded = succeeded
+        self._answered = answered
 
     async def close(self) -> None:
         """Close the connections."""
@@ -172,8 +172,11 @@ class KubeClient:
             )
             body: Body = await response.json()
         except FAILURES as failure:
-            raise translated(f"{method} {path}", failure) from None
-        self._succeeded()
+            error = translated(f"{method} {path}", failure)
+            if not isinstance(error, UnavailableError):
+                self._answered()
+            raise error from None
+        self._answered()
         return body
 
 

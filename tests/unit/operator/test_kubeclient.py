@@ -1,7 +1,10 @@
+from unittest.mock import AsyncMock, Mock
+
 import pytest
 from kubernetes.aio.client import ApiClient, Configuration
+from kubernetes.aio.client.exceptions import ApiException
 
-from forebay_operator.errors import UnavailableError
+from forebay_operator.errors import KubeError, UnavailableError
 from forebay_operator.kube import KubeClient
 from forebay_operator.kube.kinds import SECRET
 
@@ -47,3 +50,14 @@ async def test_reads_go_on(client, busy):
     with pytest.raises(UnavailableError, match="busy"):
         await client.find(SECRET, "news", "one")
     assert busy.tries > 1
+
+
+@pytest.mark.parametrize(("status", "is_available"), [(403, True), (404, True), (401, False), (503, False)])
+async def test_a_refusal_shows_that_the_api_server_is_available(status, is_available, monkeypatch):
+    monkeypatch.setattr("kubernetes.aio.dynamic.DynamicClient.request", AsyncMock(side_effect=ApiException(status)))
+    answered = Mock()
+    client = KubeClient(ApiClient(Configuration(host="https://kubernetes.example")), answered)
+    with pytest.raises(KubeError):
+        await client.call("GET", "/version")
+    await client.close()
+    assert answered.called is is_available
