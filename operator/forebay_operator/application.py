@@ -20,7 +20,7 @@ from forebay_operator.health import HealthPages, Pulse
 from forebay_operator.kube import Kind, KubeClient, connect
 from forebay_operator.kube.kinds import RESOURCES
 from forebay_operator.leadership import leadership
-from forebay_operator.metrics import Metrics, QueueCollector, RunCollector
+from forebay_operator.metrics import Metrics, NamespaceCollector, QueueCollector, RunCollector
 from forebay_operator.pods import PodClients
 from forebay_operator.queue import WorkQueue
 from forebay_operator.reconcile import Reconciler, make_world
@@ -50,6 +50,7 @@ class Application:
         world = make_world(kube, pods, settings, namespace, self._workers.put, lambda: datetime.now(UTC))
         self._reconciler = Reconciler(world)
         self.registry.register(RunCollector(self._reconciler.compactions.counts))
+        self.registry.register(NamespaceCollector(self._reconciler.namespaces))
 
     async def run(self) -> None:
         """Work until cancelled. Raises `TaskCrashedError` when the workers can't go on."""
@@ -60,6 +61,7 @@ class Application:
             tasks.spawn("watches", self._watch, RESTART)
             tasks.spawn("observe", self._reconciler.observe, RESTART)
             tasks.spawn("verify", self._reconciler.verify, RESTART)
+            tasks.spawn("namespaces", self._reconciler.namespaces.monitor, RESTART)
             raise await tasks.crashed()
         finally:
             await tasks.close()
@@ -68,16 +70,19 @@ class Application:
         await self._workers.run(self._reconciler.reconcile)
 
     async def _watch(self) -> None:
-        """Follow all kinds, once the API server knows them, and begin anew when it knows others."""
+        """Follow all kinds, once the API server knows them, and restart when kinds or namespaces come or go."""
         while problem := await self._obstacle():
             log.warning("not watching yet", problem=problem)
             await asyncio.sleep(DEFINITIONS_SECONDS)
         pulse = self.pulses.setdefault("watches", Pulse(SystemClock()))
-        kinds = self._reconciler.optional_kinds
+        kinds, namespaces = self._reconciler.optional_kinds, self._reconciler.namespaces
         await kinds.detect()
+        await namespaces.probe_all()
+        changed = self._reconciler.watches_changed
         while True:
-            kinds.changed.clear()
-            await until(kinds.changed, watch(self._settings, self._notice, pulse.beat, kinds.watched))
+            changed.clear()
+            scope = None if self._settings.cluster_wide else namespaces.accessible
+            await until(changed, watch(scope, self._notice, pulse.beat, kinds.watched))
 
     async def _obstacle(self) -> str:
         """Why kinds can't be followed; empty when they can."""

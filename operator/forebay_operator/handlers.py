@@ -2,7 +2,7 @@
 
 import asyncio
 import threading
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
 import kopf
@@ -20,7 +20,6 @@ from forebay_operator.kube.kinds import (
 )
 from forebay_operator.login import login
 from forebay_operator.resources.labels import MANAGED_BY, MANAGER
-from forebay_operator.settings import Settings
 
 OWNED = (STATEFUL_SET, SERVICE, DISRUPTION_BUDGET, NETWORK_POLICY, POD, JOB)
 """What is followed of the objects that we make; the other kinds are looked at from time to time."""
@@ -82,20 +81,26 @@ def watch_settings() -> kopf.OperatorSettings:
     return settings
 
 
-async def watch(settings: Settings, notice: Notice, beat: Callable[[], None], optional: Iterable[Kind] = ()) -> None:
+async def watch(
+    namespaces: Sequence[str] | None, notice: Notice, beat: Callable[[], None], optional: Iterable[Kind] = ()
+) -> None:
     """Follow all kinds until cancelled; `notice` is called on the running loop, and `beat` while all is well.
 
-    `optional` are those of `OPTIONAL` that the API server knows.
+    `namespaces` is None for the whole cluster. `optional` are those of `OPTIONAL` that the API server knows.
 
     kopf has a loop in a thread of its own, for at its end it cancels whatever runs beside it. Raises what ends it.
     """
+    if namespaces is not None and not namespaces:
+        # kopf would take an empty list for the whole cluster.
+        await beating(beat)
+        return
     loop = asyncio.get_running_loop()
 
     def told(kind: Kind, body: dict[str, Any], deleted: bool) -> None:
         loop.call_soon_threadsafe(notice, kind, body, deleted)
 
     stop = threading.Event()
-    work = watching(settings, handlers(told, optional), lambda: loop.call_soon_threadsafe(beat), stop)
+    work = watching(namespaces, handlers(told, optional), lambda: loop.call_soon_threadsafe(beat), stop)
     run = asyncio.create_task(asyncio.to_thread(asyncio.run, work), name="kopf")
     try:
         await asyncio.shield(run)
@@ -105,7 +110,7 @@ async def watch(settings: Settings, notice: Notice, beat: Callable[[], None], op
 
 
 async def watching(
-    settings: Settings, registry: kopf.OperatorRegistry, beat: Callable[[], object], stop: threading.Event
+    namespaces: Sequence[str] | None, registry: kopf.OperatorRegistry, beat: Callable[[], object], stop: threading.Event
 ) -> None:
     """Run kopf on the current loop until `stop` is set."""
     pulse = asyncio.create_task(beating(beat))
@@ -116,8 +121,8 @@ async def watching(
             # Without one it looks up the name of the user, and the pod's user has none.
             identity="forebay-operator",  # type: ignore[arg-type]  # a NewType that kopf does not show
             standalone=True,
-            clusterwide=settings.cluster_wide,
-            namespaces=[] if settings.cluster_wide else settings.namespaces,
+            clusterwide=namespaces is None,
+            namespaces=namespaces or [],
             stop_flag=stop,
         )
     finally:

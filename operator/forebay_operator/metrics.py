@@ -8,6 +8,7 @@ from prometheus_client.registry import Collector
 
 from forebay_operator.compactions import RunCounts, State
 from forebay_operator.kube import KubeClient
+from forebay_operator.namespaces import NamespaceAccess
 from forebay_operator.queue import Key, WorkQueue
 
 SECONDS = (0.01, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0)
@@ -59,6 +60,27 @@ class QueueCollector(Collector):
         for (verb, resource), count in self._kube.requests.items():
             requests.add_metric((verb, resource), count)
         yield requests
+
+
+class NamespaceCollector(Collector):
+    """Which namespaces the operator cannot access."""
+
+    def __init__(self, access: NamespaceAccess) -> None:
+        self._access = access
+
+    def collect(self) -> Iterator[Metric]:
+        """The current value for each configured namespace."""
+        denied = GaugeMetricFamily(
+            "forebay_operator_namespace_denied",
+            "1 while a configured namespace is not reconciled because it or the operator's Role in it is missing.",
+            # Prometheus sets the label `namespace` to that of the operator's pod.
+            labels=("watched_namespace",),
+        )
+        for namespace in self._access.accessible:
+            denied.add_metric((namespace,), 0)
+        for namespace in self._access.denied:
+            denied.add_metric((namespace,), 1)
+        yield denied
 
 
 class RunCollector(Collector):

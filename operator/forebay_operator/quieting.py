@@ -17,7 +17,9 @@ class Persistent(logging.Filter):
         if found is None:
             return True
         record.levelno, record.levelname = logging.WARNING, "WARNING"
-        return int(found[1]) == TOLD_FIRST or int(found[1]) % TOLD_EVERY == 0
+        # If a whole namespace denies access, `NamespaceAccess` reports that once and stops its watches before long.
+        is_first = int(found[1]) == TOLD_FIRST and "APIForbiddenError" not in record.getMessage()
+        return is_first or int(found[1]) % TOLD_EVERY == 0
 
 
 def quieten_kopf() -> None:

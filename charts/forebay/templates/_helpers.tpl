@@ -64,6 +64,26 @@ imagePullSecrets:
 {{- dict "names" (.Values.namespaces | default (list .Release.Namespace) | uniq) | toJson -}}
 {{- end -}}
 
+{{/* Those of them that can take objects, below `names`, and those that are absent or terminating, below `missing`.
+Only an upgrade finds any missing: a first installation should fail on them, and `helm template` sees no cluster. */}}
+{{- define "forebay.liveNamespaces" -}}
+{{- $names := list -}}
+{{- $missing := list -}}
+{{- $installed := lookup "apps/v1" "Deployment" .Release.Namespace (include "forebay.fullname" .) -}}
+{{- range (include "forebay.namespaces" . | fromJson).names -}}
+{{- $phase := "Active" -}}
+{{- if and $installed (ne . $.Release.Namespace) -}}
+{{- $phase = lookup "v1" "Namespace" "" . | dig "status" "phase" "" -}}
+{{- end -}}
+{{- if eq $phase "Active" -}}
+{{- $names = append $names . -}}
+{{- else -}}
+{{- $missing = append $missing . -}}
+{{- end -}}
+{{- end -}}
+{{- dict "names" $names "missing" $missing | toJson -}}
+{{- end -}}
+
 {{/* What the restricted Pod Security Standard asks of pods, and of containers. */}}
 {{- define "forebay.podSecurity" -}}
 runAsNonRoot: true

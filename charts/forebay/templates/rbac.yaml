@@ -4,7 +4,7 @@
 {{- $rights = concat $everywhere $rights }}
 {{- end }}
 {{- $name := include "forebay.globalName" . }}
-{{- range $namespace := (include "forebay.namespaces" . | fromJson).names }}
+{{- range $namespace := (include "forebay.liveNamespaces" . | fromJson).names }}
 ---
 {{ include "forebay.role" (dict "chart" $ "name" $name "namespace" $namespace "rules" (join "\n" $rights)) }}
 {{- end }}

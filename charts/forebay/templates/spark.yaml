@@ -2,7 +2,7 @@
 {{- $account := include "forebay.sparkAccount" . }}
 {{- $role := printf "%s:spark" (include "forebay.globalName" .) }}
 {{- $labels := include "forebay.labels" . }}
-{{- range $namespace := (include "forebay.namespaces" . | fromJson).names }}
+{{- range $namespace := (include "forebay.liveNamespaces" . | fromJson).names }}
 ---
 apiVersion: v1
 kind: ServiceAccount

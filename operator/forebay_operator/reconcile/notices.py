@@ -73,6 +73,10 @@ class Notices:
         changed = self._objects.notice(body, deleted=deleted)
         return set(owner_of(body)) if changed or kind.kind in TELLING else set()
 
+    def forget(self, namespace: str) -> None:
+        """Treat every resource of a namespace as new the next time that a watch shows it."""
+        self._seen = {each: seen for each, seen in self._seen.items() if Key(*each).namespace != namespace}
+
     def _is_new(self, body: Seen, deleted: bool) -> bool:
         """Whether more than the status has changed: that comes from us."""
         before, now = self._seen.get(identity_of(body)), fingerprint(body)

@@ -2,14 +2,17 @@
 
 import asyncio
 from collections.abc import Sequence
+from typing import Any
 
 import structlog
 
-from forebay_operator.errors import EndingError
+from forebay_operator.errors import EndingError, ForbiddenError
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import ANNOUNCER, COMPACTION, CONDUIT_NODE, OUTFEED, ROUTER, SPILL, STORE
+from forebay_operator.namespaces import NamespaceAccess
 from forebay_operator.pods import PodView
 from forebay_operator.queue import Depth, Key
+from forebay_operator.reconcile.certifying import service_of
 from forebay_operator.reconcile.compaction import CompactionReconciler
 from forebay_operator.reconcile.notices import Notices, Seen
 from forebay_operator.reconcile.optionalkinds import OptionalKinds
@@ -18,6 +21,7 @@ from forebay_operator.reconcile.service import ServiceReconciler
 from forebay_operator.reconcile.servicekinds import ANNOUNCERS, CONDUIT_NODES, OUTFEEDS, ROUTERS, STORES
 from forebay_operator.reconcile.spill import SpillReconciler
 from forebay_operator.reconcile.world import World
+from forebay_operator.resources.names import ServiceNames
 from forebay_operator.workers import Outcome
 
 OBSERVE_SECONDS = 5.0
@@ -40,24 +44,45 @@ class Reconciler:
         self.spills = SpillReconciler(world, self._views)
         self.compactions = CompactionReconciler(world, self._largest)
         self.optional_kinds = OptionalKinds(world)
-        self._passes = {
-            OUTFEED.kind: self.outfeeds.reconcile,
-            STORE.kind: self.stores.reconcile,
-            ANNOUNCER.kind: self.announcers.reconcile,
-            ROUTER.kind: self.routers.reconcile,
-            CONDUIT_NODE.kind: self.conduitnodes.reconcile,
-            SPILL.kind: self.spills.reconcile,
-            COMPACTION.kind: self.compactions.reconcile,
+        self.watches_changed = self.optional_kinds.changed
+        """Set when the watches have to restart, with other kinds or other namespaces."""
+        self.namespaces = NamespaceAccess(world.kube, world.settings.namespaces, self._access_changed)
+        self._by_kind: dict[str, ServiceReconciler[Any] | SpillReconciler | CompactionReconciler] = {
+            OUTFEED.kind: self.outfeeds,
+            STORE.kind: self.stores,
+            ANNOUNCER.kind: self.announcers,
+            ROUTER.kind: self.routers,
+            CONDUIT_NODE.kind: self.conduitnodes,
+            SPILL.kind: self.spills,
+            COMPACTION.kind: self.compactions,
         }
 
     async def reconcile(self, key: Key, depth: Depth) -> Outcome:
-        """One pass over a resource."""
-        try:
-            return await self._passes[key.kind](key, depth)
-        except EndingError as error:
-            # The resource is about to go as well: there is nobody to tell, and nothing to try again.
-            log.debug("nothing is made any more", problem=str(error))
-            return Outcome.OK
+        """One pass over a resource. A resource of a namespace that denies access is forgotten instead."""
+        if key.namespace not in self.namespaces.denied:
+            try:
+                return await self._by_kind[key.kind].reconcile(key, depth)
+            except EndingError as error:
+                # The resource is about to go as well: there is nobody to tell, and nothing to try again.
+                log.debug("nothing is made any more", problem=str(error))
+                return Outcome.OK
+            except ForbiddenError:
+                await self.namespaces.probe(key.namespace)
+                if key.namespace not in self.namespaces.denied:
+                    raise
+        await self._forget(key)
+        return Outcome.OK
+
+    async def _forget(self, key: Key) -> None:
+        """Drop the state, metrics and connections of a resource; nothing changes in the cluster."""
+        self._by_kind[key.kind].scenes.pop(key, None)
+        self.compactions.counts.pop(key, None)
+        self._world.forget(key)
+        await self._world.pods.retain(service_of(ServiceNames(*key)), [])
+
+    def _access_changed(self, namespace: str) -> None:
+        self._notices.forget(namespace)
+        self.watches_changed.set()
 
     def notice(self, kind: Kind, body: Seen, *, deleted: bool) -> None:
         """A watch showed an object."""
@@ -68,8 +93,7 @@ class Reconciler:
         """Ask for a look at the pods of all services, again and again."""
         while True:
             await asyncio.sleep(OBSERVE_SECONDS)
-            services = (self.outfeeds, self.stores, self.announcers, self.routers, self.conduitnodes)
-            for reconciler in (*services, self.spills, self.compactions):
+            for reconciler in self._by_kind.values():
                 for key in reconciler.scenes:
                     self._world.put(key, Depth.OBSERVE)
 

@@ -1,9 +1,11 @@
 """A real API server takes what the chart renders, and Helm can install, change, remove and install it again."""
 
 import json
+import re
 from functools import partial
 
 import pytest
+import yaml
 
 from support.kube.helmchart import CHART, HelmError, helm, of_kind, only, render
 
@@ -79,6 +81,49 @@ def test_leader_election_can_be_turned_on_and_off(apiserver, namespace, release)
     release("upgrade", CHART, "--reset-values")
     assert strategy() == (1, "Recreate")
     assert not apiserver.admin.get("poddisruptionbudgets", "-n", namespace)["items"]
+
+
+def apply_server_side(apiserver, manifests):
+    """Apply the Deployment of `manifests` as Helm 4 does, whichever Helm the tests use; return its strategy."""
+    body = only([each for each in yaml.safe_load_all(manifests) if each], "Deployment")
+    options = ("--server-side", "--field-manager=helm", "-o", "json")
+    return json.loads(apiserver.admin.kubectl("apply", *options, "-f", "-", stdin=json.dumps(body)))["spec"]["strategy"]
+
+
+@pytest.fixture
+def deploy(apiserver, namespace, release):
+    """Render the chart against the cluster and apply its Deployment server-side; return the strategy."""
+
+    def run(*, elected, edit=lambda manifests: manifests):
+        options = ("--dry-run=server", "--set", f"crds.enabled=false,leaderElection.enabled={json.dumps(elected)}")
+        manifests = release("template", CHART, "--show-only", "templates/deployment.yaml", *options)
+        return apply_server_side(apiserver, edit(manifests))
+
+    yield run
+    apiserver.admin.kubectl("delete", "deployment", "it-forebay", "-n", namespace, "--ignore-not-found")
+
+
+def test_leader_election_can_be_turned_off_with_server_side_apply(deploy):
+    assert deploy(elected=True)["type"] == "RollingUpdate"
+    assert deploy(elected=False) == {"type": "Recreate"}
+
+
+def test_leader_election_can_be_turned_off_where_an_earlier_chart_left_the_default_strategy(deploy):
+    defaulted = deploy(elected=True, edit=partial(re.sub, r" +(rollingUpdate|maxSurge|maxUnavailable):.*\n", ""))
+    assert defaulted["rollingUpdate"]["maxSurge"] == "25%"
+    assert deploy(elected=False)["rollingUpdate"] == {"maxSurge": 0, "maxUnavailable": 1}
+    assert deploy(elected=False) == {"type": "Recreate"}
+
+
+def test_an_upgrade_skips_a_missing_namespace_until_it_exists(apiserver, namespace, release):
+    release("install", CHART, "--set", "crds.enabled=false,namespaces={news}")
+    values = ("--set", "crds.enabled=false,namespaces={news,absent}")
+    assert "no Role in them: absent." in release("upgrade", CHART, *values)
+    account = apiserver.account(namespace, "it-forebay")
+    assert account.can("get", "secrets", "news")
+    apiserver.admin.kubectl("create", "namespace", "absent")
+    assert "WARNING" not in release("upgrade", CHART, *values)
+    assert account.can("get", "secrets", "absent")
 
 
 def test_definitions_and_resources_outlive_the_release_and_are_taken_over_again(apiserver, namespace, release):

@@ -3,7 +3,7 @@
 from support.common.eventually import eventually
 from support.kube.access import in_thread
 from support.kube.apiserver import ApiServer
-from support.kube.operatorsite import Site, hub, peerfeed
+from support.kube.operatorsite import Site, hub, peerfeed, resource
 
 
 async def test_a_kind_that_goes_and_comes_back_is_followed_again(site: Site, apiserver: ApiServer):
@@ -40,3 +40,34 @@ async def test_health_tells_of_the_api_server_and_of_the_watches(site: Site):
     await site.until_ready()
     assert await healthy()
     assert "forebay_operator_reconciles_total" in await site.operator.page("/metrics")
+
+
+async def test_a_deleted_namespace_is_reported_once_and_reconciled_again_when_it_returns(make_site, apiserver):
+    admin, other = apiserver.admin, apiserver.namespace("other")
+    site = await make_site()
+    site.operator.kill()
+    site.values = {"namespaces": [site.namespace, other]}
+    site.install()
+    site.operator.start()
+
+    async def is_reconciled(namespace: str, name: str) -> None:
+        await in_thread(admin.apply, resource("Spill", name, url="redis://redis.example"), namespace=namespace)
+
+        async def has_status() -> bool:
+            return "status" in await site.client.get("Spill", namespace, name)
+
+        await eventually(has_status, within=90, every=0.1)
+
+    def warnings() -> list[str]:
+        return [entry.get("namespace", entry) for entry in site.operator.entries() if entry["level"] != "info"]
+
+    await is_reconciled(other, "before")
+    rights = admin.get("roles,rolebindings", "-n", other)["items"]
+    await in_thread(admin.kubectl, "delete", "namespace", other, within=120)
+    await eventually(warnings, within=90)
+    await is_reconciled(site.namespace, "meanwhile")
+    assert f'forebay_operator_namespace_denied{{watched_namespace="{other}"}} 1' in await site.operator.page("/metrics")
+    await in_thread(admin.kubectl, "create", "namespace", other)
+    await in_thread(admin.apply, *rights)
+    await is_reconciled(other, "after")
+    assert warnings() == [other]

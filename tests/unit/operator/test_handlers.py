@@ -1,6 +1,7 @@
+import asyncio
 from itertools import islice
 
-from forebay_operator.handlers import OPTIONAL, OWNED, Backoffs, handler, handlers, watch_settings
+from forebay_operator.handlers import OPTIONAL, OWNED, Backoffs, handler, handlers, watch, watch_settings
 from forebay_operator.kube.kinds import OUTFEED, PEERFEED, RESOURCES
 
 
@@ -45,3 +46,13 @@ def test_a_silent_watch_is_begun_anew_within_a_minute():
 def test_nothing_is_written_that_is_named_after_kopf():
     persistence = watch_settings().persistence
     assert persistence.finalizer.startswith("forebay.dev/")
+
+
+async def test_without_a_namespace_nothing_is_watched_and_the_operator_stays_healthy(monkeypatch):
+    monkeypatch.delattr("kopf.operator")
+    beat = asyncio.Event()
+    watching = asyncio.create_task(watch([], lambda *notice: None, beat.set))
+    await beat.wait()
+    watching.cancel()
+    await asyncio.wait([watching])
+    assert watching.cancelled()

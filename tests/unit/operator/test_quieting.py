@@ -3,6 +3,7 @@ import logging
 from io import StringIO
 
 import pytest
+from kopf._cogs.clients.errors import APIForbiddenError
 
 from forebay.runtime import configure_logs
 from forebay_operator.quieting import Persistent, quieten_kopf
@@ -17,6 +18,13 @@ def test_a_request_that_is_tried_again_is_told_of_when_that_lasts(attempt, told)
     line = record(f"Request attempt #{attempt} failed; will retry: GET https://k/pods -> TimeoutError()")
     assert Persistent().filter(line) is told
     assert line.levelname == "WARNING"
+
+
+@pytest.mark.parametrize(("attempt", "logged"), [(3, False), (12, True)])
+def test_a_forbidden_request_is_logged_only_if_it_outlasts_the_namespace_probe(attempt, logged):
+    error = APIForbiddenError({"message": "pods is forbidden"}, status=403, headers={})
+    line = record(f"Request attempt #{attempt} failed; will retry: GET https://k/pods -> {error!r}")
+    assert Persistent().filter(line) is logged
 
 
 @pytest.mark.parametrize("message", ["Request attempt #9 failed; escalating: GET https://k -> x", "anything"])

@@ -1,0 +1,80 @@
+"""Which of the configured namespaces the operator can access."""
+
+import asyncio
+from collections.abc import Callable, Sequence
+
+import structlog
+
+from forebay_operator.errors import ForbiddenError, KubeError
+from forebay_operator.kube import KubeClient
+from forebay_operator.kube.kinds import SERVICE_ACCOUNT
+
+PROBE_SECONDS = 5.0
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+class NamespaceAccess:
+    """Detects the loss and the return of the operator's Role in each namespace.
+
+    The operator may not read Namespace objects, but a deleted namespace takes the Role with it.
+    """
+
+    def __init__(self, kube: KubeClient, namespaces: Sequence[str], changed: Callable[[str], None]) -> None:
+        """`changed` is called with a namespace after access to it was lost or has returned."""
+        self.denied: set[str] = set()
+        self._kube = kube
+        self._namespaces = namespaces
+        self._changed = changed
+        self._locks = {namespace: asyncio.Lock() for namespace in namespaces}
+
+    @property
+    def accessible(self) -> list[str]:
+        """The configured namespaces that are not denied."""
+        return [namespace for namespace in self._namespaces if namespace not in self.denied]
+
+    async def monitor(self) -> None:
+        """Probe all namespaces periodically, until cancelled."""
+        while True:
+            await asyncio.sleep(PROBE_SECONDS)
+            await self.probe_all()
+
+    async def probe_all(self) -> None:
+        """Probe every namespace, one at a time so that reconciliation keeps its connections."""
+        for namespace in self._namespaces:
+            await self.probe(namespace)
+
+    async def probe(self, namespace: str) -> None:
+        """Update `denied` for one namespace, and log a change. Without a clear answer, nothing changes."""
+        if namespace not in self._locks:
+            return
+        # A late answer must not overwrite a newer one.
+        async with self._locks[namespace]:
+            try:
+                # Only the namespace's Role grants this, also with `clusterWide`. The account need not exist.
+                await self._kube.find(SERVICE_ACCOUNT, namespace, "default")
+            except ForbiddenError as error:
+                self._deny(namespace, error)
+            except KubeError as error:
+                log.debug("namespace probe failed", namespace=namespace, problem=str(error))
+            else:
+                self._allow(namespace)
+
+    def _deny(self, namespace: str, error: ForbiddenError) -> None:
+        if namespace in self.denied:
+            return
+        self.denied.add(namespace)
+        log.warning(
+            "namespace is not reconciled: it was deleted, or the operator has no Role in it",
+            namespace=namespace,
+            problem=str(error),
+            remedy="create the namespace and run helm upgrade, or remove it from the chart value namespaces",
+        )
+        self._changed(namespace)
+
+    def _allow(self, namespace: str) -> None:
+        if namespace not in self.denied:
+            return
+        self.denied.remove(namespace)
+        log.info("namespace is reconciled again", namespace=namespace)
+        self._changed(namespace)
