@@ -1,5 +1,5 @@
 # A BitTorrent tracker on port 6969, HTTP and UDP. It returns the peers that it knows and asks the trackers in
-# forwarders.yaml for more. Set `address: "::"` to accept clients from other machines.
+# forwarders.yaml for more. It listens on loopback under `forebay up`, and on all addresses in a cluster.
 apiVersion: forebay.dev/v1alpha1
 kind: Announcer
 metadata:
@@ -7,11 +7,6 @@ metadata:
 spec:
   spillRef:
     name: announces
-  listeners:
-    http:
-      address: 127.0.0.1
-    udp:
-      address: 127.0.0.1
   announces:
     interval: 30m
   forwarding:

@@ -7,7 +7,7 @@ spec:
   routerRef:
     name: east-0
   domain: west
-  addresses: ["127.0.0.1:7722"]
+  addresses: ["west-0-router:7722"]
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: RouterLink
@@ -17,5 +17,5 @@ spec:
   routerRef:
     name: east-1
   domain: west
-  addresses: ["127.0.0.1:7722"]
+  addresses: ["west-0-router:7722"]
   cost: 10

@@ -1,12 +1,12 @@
-# Two domains on one machine: east with two routers, and west with one. Processes of east may attach to either of its routers;
-# both know all its threads.
+# Two domains: east with two routers, and west with one. Processes of east may attach to either of its routers; both know all
+# its threads. NAME-router is the Kubernetes Service of a Router; `forebay up` resolves such names too.
 apiVersion: forebay.dev/v1alpha1
 kind: Router
 metadata:
   name: east-0
 spec:
   domain: east
-  peers: ["127.0.0.1:7720", "127.0.0.1:7721"]
+  peers: ["east-1-router:7721"]
   spillRef:
     name: overflow
 ---
@@ -16,7 +16,7 @@ metadata:
   name: east-1
 spec:
   domain: east
-  peers: ["127.0.0.1:7720", "127.0.0.1:7721"]
+  peers: ["east-0-router:7720"]
   listeners:
     grpc: {port: 7721}
     health: {port: 9721}

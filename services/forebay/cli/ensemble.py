@@ -20,7 +20,7 @@ from forebay.cli.options import Output
 from forebay.cli.revision import next_revision
 from forebay.cli.servicekind import kind_of, services_of
 from forebay.cli.summary import print_summary
-from forebay.cli.targets import nntp_host
+from forebay.cli.targets import nntp_host, service_aliases
 from forebay.cli.valkey import Valkeys
 from forebay.outfeed import Surroundings
 from forebay.runtime import ConfigDocument, FileLease, Host, HostSettings, Service, serve
@@ -145,7 +145,9 @@ class Ensemble:
     def _host(self, resource: ServiceResource, document: ConfigDocument) -> LateHost:
         hosting = self._gathering.hosting
         identity = resource.metadata.namespace, resource.metadata.name
-        surroundings = Surroundings(self._managed_url, nntp_host)
+        # With TLS the host name is checked against the certificate, so it must stay as written.
+        aliases = {} if hosting.tls else service_aliases(self.resources.values(), resource.metadata.namespace)
+        surroundings = Surroundings(self._managed_url, nntp_host, aliases=aliases)
         service = kind_of(resource).make(identity, hosting.folder(resource), surroundings, hosting.tls)
         return LateHost(service, hosting.settings(resource), document)
 

@@ -59,7 +59,9 @@ def make_router(
     identity: tuple[str, str], folder: Path, surroundings: Surroundings, tls: Path | None
 ) -> ResourceService:
     """A Router; it listens over UDP where an Outfeed takes NNTP, and shows other routers its certificate."""
-    around = RouterSurroundings(surroundings.managed_url, surroundings.nntp_address, tls=tls)
+    around = RouterSurroundings(
+        surroundings.managed_url, surroundings.nntp_address, tls=tls, aliases=surroundings.aliases
+    )
     return RouterService(identity, folder, around)
 
 
@@ -75,7 +77,7 @@ def make_conduitnode(
     identity: tuple[str, str], folder: Path, surroundings: Surroundings, _: Path | None
 ) -> ResourceService:
     """A ConduitNode; peers reach it where NNTP peers reach an Outfeed."""
-    around = ConduitSurroundings(surroundings.managed_url, surroundings.nntp_address)
+    around = ConduitSurroundings(surroundings.managed_url, surroundings.nntp_address, aliases=surroundings.aliases)
     return ConduitNodeService(identity, folder, around)
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import re
+import sys
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -13,6 +14,7 @@ from forebay.cli.servicekind import kind_of, services_of
 from forebay.cli.targets import nntp_host
 from forebay.outfeed import Surroundings
 from forebay.runtime.changes import Identity
+from forebay.runtime.listeners import loopback_listeners
 from forebay.spill.planning import placeholder_url
 
 
@@ -22,14 +24,21 @@ def validate_files(files: Sequence[Path], output: Output) -> None:
         manifests = read_files(files, check=lambda manifests: asyncio.run(refusals(manifests)))
     except ManifestError as error:
         if output is Output.JSON:
-            print_json({"valid": False, "problems": error.problems, "resources": []})
+            print_json({"valid": False, "problems": error.problems, "warnings": [], "resources": []})
         raise
     identities = [resource.identity for resource in manifests.resources]
+    warnings = [
+        f"{service.kind}/{service.metadata.name}: {warning}"
+        for service in services_of(manifests)
+        for warning in loopback_listeners(service)
+    ]
     if output is Output.JSON:
         resources = [{"kind": kind, "namespace": namespace, "name": name} for kind, namespace, name in identities]
-        print_json({"valid": True, "problems": [], "resources": resources})
+        print_json({"valid": True, "problems": [], "warnings": warnings, "resources": resources})
     else:
         print_table(f"{len(identities)} resources, no fault", ("kind", "namespace", "name"), identities)
+        for warning in warnings:
+            print(f"Warning: {warning}", file=sys.stderr)
 
 
 async def refusals(manifests: Manifests) -> dict[Identity, list[Violation]]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from forebay.api import Reading, read_objects
@@ -13,7 +13,7 @@ from forebay.runtime.readings import result_of
 from forebay.spill.resource import ManagedUrl, is_used, url_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
     from forebay.api.v1alpha1 import Durability
     from forebay.conduit.core.settings import NodeSettings
@@ -42,6 +42,8 @@ class Surroundings:
     """Its number among the pods of the resource."""
     others: Callable[[ConduitNode], list[str]] = alone
     """Places of the other pods of the resource, as `udp/host:port`."""
+    aliases: Mapping[str, str] = field(default_factory=dict)
+    """Addresses of the services in this process, by the names of their Kubernetes Services."""
 
 
 @dataclass(frozen=True)
@@ -110,6 +112,8 @@ def parts_of(node: ConduitNode, document: ConfigDocument, surroundings: Surround
     """What it means here. Raises `FieldError`."""
     spec = node.spec
     transport = transport_settings(spec, surroundings.address, surroundings.others(node))
+    peers = (each._replace(host=surroundings.aliases.get(each.host, each.host)) for each in transport.peers)
+    transport = replace(transport, peers=tuple(peers))
     keys = _keys(node, document)
     return NodeParts(node_settings(spec, peer_id_of(node, surroundings.ordinal), keys), transport, keys)
 

@@ -1,6 +1,6 @@
 """What one outfeed reads out of a configuration document: itself, its Spill, and its peers."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from forebay.api import Reading, complete, read_objects
@@ -30,6 +30,8 @@ class Surroundings:
     """Where another Outfeed can be reached."""
     nntp_address: str = "127.0.0.1"
     """Where NNTP is served when an Outfeed names no address."""
+    aliases: Mapping[str, str] = field(default_factory=dict)
+    """Addresses of the services in this process, by the names of their Kubernetes Services."""
 
 
 @dataclass

@@ -13,7 +13,7 @@ from forebay.runtime.readings import result_of
 from forebay.spill.resource import ManagedUrl, is_used, url_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
     from pathlib import Path
 
     from forebay.api.v1alpha1 import Durability
@@ -46,6 +46,8 @@ class Surroundings:
     """Folder with the certificate that it shows to other routers; None: plain text."""
     server_name: str = ""
     """Name that the certificates of those others have; empty: their hosts."""
+    aliases: Mapping[str, str] = field(default_factory=dict)
+    """Addresses of the services in this process, by the names of their Kubernetes Services."""
 
 
 @dataclass
@@ -112,12 +114,12 @@ def _taken(
     except FieldError as error:
         return [error.violation]
     if isinstance(resource, RouterLink) and _parent(resource) == identity:
-        return _linked(resource, selection)
+        return _linked(link_settings(resource, surroundings.aliases), selection)
     return []
 
 
-def _linked(link: RouterLink, selection: Selection) -> list[FieldViolation]:
-    settings, router = link_settings(link), selection.router
+def _linked(settings: LinkSettings, selection: Selection) -> list[FieldViolation]:
+    router = selection.router
     if router and settings.domain == router.spec.domain:
         return [
             FieldViolation(

@@ -13,7 +13,7 @@ from forebay.router.node import RouterNode
 from forebay.router.servicemetrics import service_metrics
 from forebay.router.servicer import SERVICE, RouterServicer, add_to_server
 from forebay.router.specs import domain_rules, retry_settings, router_settings
-from forebay.runtime.address import Address
+from forebay.runtime.address import Address, with_alias
 from forebay.runtime.changes import Plan
 from forebay.runtime.clock import SystemClock
 from forebay.runtime.datafolder import DataFolder
@@ -140,7 +140,9 @@ class RouterService(ResourceService):
         if spec.listeners.udp and key:
             listen = str(Address(spec.listeners.udp.address or around.address, spec.listeners.udp.port))
         return LinksSettings(
-            peers=tuple(dict.fromkeys([*around.others(router), *spec.peers])),
+            peers=tuple(
+                dict.fromkeys([*around.others(router), *(with_alias(each, around.aliases) for each in spec.peers)])
+            ),
             links=(*selection.links, *kept),
             tls=around.tls,
             udp_listen=listen,

@@ -8,9 +8,10 @@ from forebay.api.v1alpha1 import LinkTransport
 from forebay.router.links.settings import DomainRule, LinkSettings
 from forebay.router.links.window import RetrySettings
 from forebay.router.settings import NameRule, OutletLimits, RouterSettings
+from forebay.runtime.address import with_alias
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from forebay.api.v1alpha1 import LinkRetry, RouterLink, RouterQueues, RouterSpec
 
@@ -44,12 +45,12 @@ def domain_rules(spec: RouterSpec) -> Sequence[DomainRule]:
     return tuple(DomainRule(rule.domain, rule.principals) for rule in spec.domains)
 
 
-def link_settings(link: RouterLink) -> LinkSettings:
-    """One link to another domain."""
+def link_settings(link: RouterLink, aliases: Mapping[str, str]) -> LinkSettings:
+    """One link to another domain; `aliases` replace host names."""
     spec = link.spec
     return LinkSettings(
         name=link.metadata.name,
-        addresses=spec.addresses,
+        addresses=tuple(with_alias(each, aliases) for each in spec.addresses),
         udp=spec.transport is LinkTransport.UDP,
         cost=spec.cost,
         domain=spec.domain,

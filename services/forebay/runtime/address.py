@@ -1,5 +1,6 @@
 """Addresses that servers listen on: `host:port`, `[v6]:port` or `unix:/path`."""
 
+from collections.abc import Mapping
 from ipaddress import ip_address
 from typing import NamedTuple
 
@@ -57,3 +58,9 @@ def check_plaintext(address: Address, allowed: bool) -> None:
             f"{address} without TLS would be open to other machines: give a folder with tls.crt, tls.key and ca.crt, "
             "listen on 127.0.0.1, or allow plain text on purpose (insecure)"
         )
+
+
+def with_alias(address: str, aliases: Mapping[str, str]) -> str:
+    """Return `host:port` with the host replaced by its entry in `aliases`, if it has one."""
+    host, port = parse_address(address)
+    return str(Address(aliases[host], port)) if host in aliases else address

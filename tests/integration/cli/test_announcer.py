@@ -37,9 +37,7 @@ class Example:
     def moved(self, manifest):
         """A manifest, on free ports."""
         if manifest["kind"] == "Announcer":
-            listeners = manifest["spec"]["listeners"]
-            for name in ("http", "udp"):
-                listeners[name]["port"] = self.port
+            listeners = manifest["spec"]["listeners"] = {name: {"port": self.port} for name in ("http", "udp")}
             listeners |= {"grpc": {"port": self.grpc}, "health": {"port": free_port()}}
         elif manifest["kind"] == "Forwarder":
             for port, free in self.trackers.items():

@@ -156,9 +156,9 @@ Told = Callable[[Change], Awaitable[None]]
 
 
 def names(metadata: Body) -> list[str]:
-    """The names of a Service in the cluster's DNS."""
+    """The names of a Service in the cluster's DNS. All namespaces share one hosts file, and so the bare name."""
     short = f"{metadata['name']}.{metadata['namespace']}"
-    return [short, f"{short}.svc", f"{short}.svc.cluster.local"]
+    return [short, f"{short}.svc", f"{short}.svc.cluster.local", metadata["name"]]
 
 
 def is_ready(pod: Body) -> bool:

@@ -85,6 +85,16 @@ def test_validate_tells_resources_to_programs(forebay):
     assert {"kind": "Outfeed", "namespace": "default", "name": "hub"} in found["resources"]
 
 
+def test_validate_warns_about_a_listener_on_loopback(forebay, tmp_path):
+    listeners = {"http": {"address": "::1"}, "udp": {"address": "127.0.0.1", "enabled": False}}
+    head = {"apiVersion": "forebay.dev/v1alpha1", "kind": "Announcer", "metadata": {"name": "lan"}}
+    (tmp_path / "lan.yaml").write_text(json.dumps(head | {"spec": {"listeners": listeners}}))
+    [warning] = json.loads(forebay("validate", "-f", tmp_path, "-o", "json")[1])["warnings"]
+    assert warning.startswith("Announcer/lan: spec.listeners.http.address: ::1 is unreachable from outside a pod")
+    status, _, err = forebay("validate", "-f", tmp_path)
+    assert (status, err) == (0, f"Warning: {warning}\n")
+
+
 @pytest.mark.parametrize("command", ["up", "apply"])
 def test_faulty_files_start_and_send_nothing(forebay, faulty, command):
     status, _, err = forebay(command, "-f", faulty, "--data", faulty / "data")

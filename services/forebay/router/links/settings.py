@@ -1,5 +1,6 @@
 """How links are to be."""
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
@@ -7,6 +8,9 @@ from pathlib import Path
 
 from forebay.router.links.window import RetrySettings
 from forebay.runtime.backoff import BackoffSettings
+
+ROUTER_SERVICE = re.compile(r"(?P<name>[a-z0-9-]+-router)(\.(?P<namespace>[a-z0-9-]+\.svc)(\.[^:]+)?)?:\d+")
+"""The address of a Router's Kubernetes Service."""
 
 
 @dataclass(frozen=True)
@@ -70,10 +74,18 @@ class LinksSettings:
     def wanted(self, domain: str) -> list[LinkSettings]:
         """All links that a router of a domain makes, those to its peers among them."""
         peers = [
-            LinkSettings(f"peer {address}", [address], domain=domain, server_name=self.server_name, peer=True)
+            LinkSettings(f"peer {address}", [address], domain=domain, server_name=self._name_of(address), peer=True)
             for address in self.peers
         ]
         return [*peers, *self.links]
+
+    def _name_of(self, address: str) -> str:
+        """Return the name in a peer's certificate. The Service of another Router has a certificate of its own."""
+        service = ROUTER_SERVICE.fullmatch(address)
+        if not (service and self.server_name):
+            return self.server_name
+        own_namespace = self.server_name.partition(".")[2]
+        return f"{service['name']}.{service['namespace'] or own_namespace}"
 
     def admits(self, principals: Sequence[str], domain: str) -> bool:
         """Whether a router of a domain with one of these certificate names may link."""

@@ -1,7 +1,8 @@
 from forebay.runtime import Degradation
-from forebay_operator.conditions.degraded import degraded
+from forebay_operator.conditions import Fault, Verdict, set_condition
+from forebay_operator.conditions.degraded import degraded, with_warnings
 
-from .known import SILENT, SPILL_AWAY, view
+from .known import NOW, SILENT, SPILL_AWAY, view
 
 
 def test_false_at_full_strength():
@@ -43,3 +44,9 @@ def test_unreadable_certificates_are_one():
 
 def test_unknown_while_no_pod_answers():
     assert degraded([SILENT])[:2] == degraded([])[:2] == ("Unknown", "ServiceUnreachable")
+
+
+def test_a_warning_does_not_hide_what_the_pods_report():
+    status = {"conditions": set_condition([], "Degraded", Verdict("True", "DiskFull", "no space"), 1, NOW)}
+    [merged] = with_warnings({"metadata": {}}, status, [Fault("StorageShrunk", "too small")], NOW)["conditions"]
+    assert (merged["reason"], merged["message"]) == ("DiskFull", "no space; StorageShrunk: too small")

@@ -5,7 +5,7 @@ import pytest
 from forebay_operator.kube.kinds import ANNOUNCER, FORWARDER, JOB, SERVICE, SPILL, STATEFUL_SET
 from forebay_operator.permissions import PERMISSIONS
 from forebay_operator.queue import Depth, Key
-from support.kube.operatorworld import SWARM, announcer, forwarder, outfeed, resource, spill, stored
+from support.kube.operatorworld import SWARM, OperatorWorld, announcer, forwarder, outfeed, resource, spill, stored
 
 CONFIG, CLIENTS = "swarm-announcer-config", "swarm-announce"
 ON_MAIN = {"spillRef": {"name": "main"}}
@@ -191,3 +191,14 @@ async def test_an_announcer_and_an_outfeed_of_one_name_are_two_services(world):
     assert service(world).children("Forwarder") == {"east"}
     assert set(world.reconciler.announcers.scenes) == {SWARM}
     assert set(world.reconciler.outfeeds.scenes) == {Key("Outfeed", "news", "swarm")}
+
+
+async def test_a_listener_on_loopback_is_reported_until_it_is_changed():
+    world = OperatorWorld()
+    world.apply(announcer(listeners={"udp": {"address": "127.0.0.1"}}))
+    await world.settle()
+    assert world.condition(ANNOUNCER, "swarm", "Degraded") == ("True", "LoopbackListener")
+    assert ("swarm", "LoopbackListener") in world.kube.events()
+    world.apply(announcer(listeners={"udp": {"address": "::"}}))
+    await world.settle()
+    assert world.condition(ANNOUNCER, "swarm", "Degraded")[0] == "False"

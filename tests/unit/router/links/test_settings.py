@@ -31,3 +31,17 @@ def test_peers_are_links_within_the_domain():
         "peer a:1", ["a:1"], "east", "n", True,
     )  # fmt: skip
     assert link.name == "west"
+
+
+@pytest.mark.parametrize(
+    ("address", "name"),
+    [
+        ("own-router-1.own-router-pods.chat.svc:7720", "own-router.chat.svc"),
+        ("192.0.2.1:7720", "own-router.chat.svc"),
+        ("other-router:7720", "other-router.chat.svc"),
+        ("other-router.lab.svc.cluster.local:7720", "other-router.lab.svc"),
+    ],
+)
+def test_a_peer_behind_another_service_is_verified_by_that_name(address, name):
+    [peer] = LinksSettings(peers=[address], server_name="own-router.chat.svc").wanted("east")
+    assert peer.server_name == name

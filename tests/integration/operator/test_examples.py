@@ -1,0 +1,98 @@
+"""The announcer, router and conduit examples in a cluster, and changes to the volumes of their pods."""
+
+import asyncio
+
+import pytest
+import pytest_asyncio
+
+from forebay.client.conduitservice import ConduitClient
+from support.common.eventually import eventually
+from support.kube.operatorobjects import POD_OPTIONS
+from support.kube.operatorsite import EXAMPLES, Site, read_manifests, resource
+
+pytestmark = pytest.mark.asyncio(loop_scope="module")
+FIXED = {"metadata": {"name": "without-expansion"}, "provisioner": "kubernetes.io/no-provisioner"}
+
+
+@pytest_asyncio.fixture(scope="module", loop_scope="module")
+async def site(shared_site):
+    """The examples without their Spills, which would only add to the start-up time."""
+    manifests = [body for name in ("announcer", "router", "conduit") for body in read_manifests(EXAMPLES / name)]
+    for body in (each for each in manifests if each["kind"] != "Spill"):
+        spec = {name: value for name, value in body["spec"].items() if name not in ("spillRef", "forwarding")}
+        await shared_site.apply(body | {"spec": spec})
+    await shared_site.until_ready(within=300)
+    return shared_site
+
+
+async def has_reason(site: Site, kind: str, name: str, type_: str, reason: str) -> bool:
+    found = await site.condition(kind, name, type_)
+    assert found["reason"] == reason, found
+    return True
+
+
+async def test_the_announcer_is_reachable_from_outside_its_pod(site):
+    pod = await site.client.get("Pod", site.namespace, "lan-announcer-0")
+    reader, writer = await asyncio.open_connection(pod["status"]["podIP"], 6969)
+    writer.write(b"GET /stats HTTP/1.0\r\n\r\n")
+    assert b" 200 " in await reader.readline()
+    writer.close()
+    await writer.wait_closed()
+
+
+async def test_the_routers_link_to_their_peers_and_to_the_other_domain(site):
+    for link in ("to-west", "to-west-as-well"):
+        await eventually(lambda link=link: has_reason(site, "RouterLink", link, "LinkDown", "Up"), within=120)
+
+    async def linked() -> bool:
+        async with site.router("east-0") as client:
+            links = (await client.router()).links
+        assert any(link.router.startswith("east-1-router-0") for link in links), links
+        return await has_reason(site, "Router", "east-0", "Degraded", "AsExpected")
+
+    await eventually(linked, within=120, every=0.2)
+
+
+async def test_the_conduit_nodes_find_each_other(site):
+    async def has_peer() -> bool:
+        # A status with new figures alone is written only once a minute.
+        async with site.channel(
+            "oven", await site.client_certificate("oven", kind="ConduitNode"), "ConduitNode"
+        ) as channel:
+            return bool((await ConduitClient(channel).node()).peers)
+
+    await eventually(has_peer, within=120, every=0.2)
+
+
+async def test_a_refused_expansion_blocks_nothing_and_can_be_undone(site):
+    await site.client.create("StorageClass", "", FIXED)
+    await site.apply(resource("Spill", "fixed", managed={"storage": "1GiB", "storageClassName": "without-expansion"}))
+    await site.until_ready(("Spill", "fixed"))
+    before = await site.pods()
+    await site.edit("Spill", "fixed", managed={"storage": "2GiB", "storageClassName": "standard"})
+    await eventually(lambda: has_reason(site, "Spill", "fixed", "Degraded", "StorageNotResizable"), within=120)
+    await site.until_ready(("Spill", "fixed"))
+    assert await site.pods() == before
+
+    await site.edit("Spill", "fixed", managed={"pod": POD_OPTIONS})
+
+    async def changed() -> bool:
+        spec = (await site.client.get("StatefulSet", site.namespace, "fixed-valkey"))["spec"]
+        assert spec["volumeClaimTemplates"][0]["spec"]["storageClassName"] == "standard"
+        return spec["template"]["spec"].get("affinity") == POD_OPTIONS["affinity"]
+
+    await eventually(changed, within=120)
+    await site.edit("Spill", "fixed", managed={"storage": "1GiB"})
+    await eventually(lambda: has_reason(site, "Spill", "fixed", "Degraded", "AsExpected"), within=120)
+
+
+async def test_the_type_of_a_service_can_be_changed(site):
+    await site.edit("Announcer", "lan", service={"type": "NodePort"}, externalService={"type": "ClusterIP"})
+
+    async def changed() -> bool:
+        services = [
+            await site.client.get("Service", site.namespace, name) for name in ("lan-announcer", "lan-announce")
+        ]
+        return [each["spec"]["type"] for each in services] == ["NodePort", "ClusterIP"]
+
+    await eventually(changed, within=120)
