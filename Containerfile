@@ -30,7 +30,8 @@ LABEL org.opencontainers.image.title="Forebay" \
       org.opencontainers.image.licenses="Apache-2.0"
 COPY --from=build /opt/forebay /opt/forebay
 ENV PATH=/opt/forebay/bin:$PATH HOME=/tmp
-# A number, since Kubernetes can't tell that a name is not root. Pods run as the same.
+# A number, since Kubernetes can't tell that a name is not root. Any other user works too: the image is only read, and
+# nothing needs an entry in /etc/passwd.
 USER 10001:10001
 # No entry point: a container's command is `forebay …`, `forebay-operator …` or `valkey-server …`. Each ends on SIGTERM
 # by itself and leaves no child behind, so there is nothing for an init process to do.
@@ -60,7 +61,8 @@ LABEL org.opencontainers.image.title="Forebay's Spark jobs" \
       org.opencontainers.image.description="Spark, and the jobs of Forebay at local:///opt/forebay/jobs.py" \
       org.opencontainers.image.licenses="Apache-2.0"
 COPY --from=spark-build /opt/forebay /opt/forebay
-# Pods run as the services do, whose files on a volume they read and write. Java has to know a name for the number.
+# Pods run as the services do, whose files on a volume they read and write. Java has to know a name for the number;
+# for another `runAsUser`, the operator mounts an /etc/passwd.
 USER 0:0
 RUN echo 'forebay:x:10001:10001::/tmp:/usr/sbin/nologin' >> /etc/passwd
 ENV PYSPARK_PYTHON=/opt/forebay/bin/python HOME=/tmp

@@ -148,6 +148,8 @@ def bounds(schema: dict[str, Any]) -> str:
         return ", ".join(f"`{each}`" for each in schema["enum"] if each != "")
     if schema["type"] == "boolean":
         return "`true`, `false`"
+    if schema["type"] == ["object", "null"]:
+        return "map or `null`"
     return {"array": "list", "object": "map", "string": "text"}[schema["type"]]
 
 

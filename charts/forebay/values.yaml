@@ -39,6 +39,11 @@ leaderElection:
   # Run two replicas that share a Lease; the second takes over when the first is gone. Otherwise one runs alone.
   enabled: false
 
+# The user and groups of the operator's pods and of all pods whose resource sets no `securityContext`: a map with any
+# of `runAsUser`, `runAsGroup`, `fsGroup` and `supplementalGroups`. Null: user and group 10001. Use `{}` on OpenShift,
+# which assigns them.
+podSecurityContext: null
+
 # The operator's own pods.
 operator:
   # Their requests and limits. The memory grows with the number of resources: 500 Peerfeeds need some 200 MiB.
@@ -79,7 +84,7 @@ service:
   priorityClassName: ""
   # Topology spread constraints. The pods' own labels are filled in where `labelSelector` is left out.
   topologySpread: []
-  # Storage class of their volumes. Empty: the cluster's default.
+  # Storage class of their new volumes; existing ones keep theirs. Empty: the cluster's default.
   storageClass: ""
 
 # What the pods of managed Valkeys get.
@@ -98,7 +103,7 @@ valkey:
   priorityClassName: ""
   # Topology spread constraints. The pods' own labels are filled in where `labelSelector` is left out.
   topologySpread: []
-  # Storage class of their volumes. Empty: the cluster's default.
+  # Storage class of their new volumes; existing ones keep theirs. Empty: the cluster's default.
   storageClass: ""
 
 # How Compactions run.

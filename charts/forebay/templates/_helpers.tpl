@@ -87,9 +87,15 @@ Only an upgrade finds any missing: a first installation should fail on them, and
 {{/* What the restricted Pod Security Standard asks of pods, and of containers. */}}
 {{- define "forebay.podSecurity" -}}
 runAsNonRoot: true
+{{- if kindIs "map" .Values.podSecurityContext }}
+{{- range $field, $value := .Values.podSecurityContext }}
+{{ $field }}: {{ toJson $value }}
+{{- end }}
+{{- else }}
 runAsUser: 10001
 runAsGroup: 10001
 fsGroup: 10001
+{{- end }}
 seccompProfile:
   type: RuntimeDefault
 {{- end -}}
@@ -110,6 +116,9 @@ image:
   name: {{ include "forebay.image" . | quote }}
   pullPolicy: {{ .Values.image.pullPolicy }}
   pullSecrets: {{ .Values.image.pullSecrets | toJson }}
+{{- if kindIs "map" .Values.podSecurityContext }}
+podSecurityContext: {{ toJson .Values.podSecurityContext }}
+{{- end }}
 spark:
   image:
     name: {{ include "forebay.imageName" (dict "chart" . "image" .Values.spark.image) | quote }}

@@ -1,6 +1,9 @@
 """All pods of the chart fit the restricted Pod Security Standard."""
 
 import pytest
+import yaml
+
+from support.kube.helmchart import only, render
 
 from .samples import each_sample, rendered
 
@@ -20,6 +23,16 @@ def test_pods_run_as_nobody_in_particular(sample):
         assert security["runAsNonRoot"] is True
         assert security["runAsUser"] == 10001
         assert security["seccompProfile"] == {"type": "RuntimeDefault"}
+
+
+@pytest.mark.parametrize("identity", [{}, {"runAsUser": 1000680000, "supplementalGroups": [0]}])
+def test_the_user_can_be_replaced_or_left_to_the_platform(identity):
+    bodies = render({"podSecurityContext": identity})
+    for spec in pod_specs(bodies):
+        assert (
+            spec["securityContext"] == {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}} | identity
+        )
+    assert yaml.safe_load(only(bodies, "ConfigMap")["data"]["settings.yaml"])["podSecurityContext"] == identity
 
 
 @each_sample

@@ -7,7 +7,7 @@ from forebay.cli.kubectl.program import Body
 
 DATA = "/var/lib/forebay"
 USER = 10001
-"""The user and group of the service's pods, which must own the restored files."""
+"""The default user and group of the service's pods, which must own the restored files."""
 PART_OF = {"app.kubernetes.io/part-of": "forebay"}
 PLACEMENT = ("nodeSelector", "tolerations", "affinity", "priorityClassName")
 MAX_SECONDS = 24 * 3600
@@ -64,11 +64,11 @@ def restore_pod(target: RestoreTarget, settings: Body) -> Body:
             "capabilities": {"drop": ["ALL"]},
         },
     }
-    identity = {"runAsNonRoot": True, "runAsUser": USER, "runAsGroup": USER, "fsGroup": USER}
+    identity = settings.get("podSecurityContext", {"runAsUser": USER, "runAsGroup": USER, "fsGroup": USER})
     spec = {
         "containers": [container],
         "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": target.claim}}],
-        "securityContext": {**identity, "seccompProfile": {"type": "RuntimeDefault"}},
+        "securityContext": {"runAsNonRoot": True, **identity, "seccompProfile": {"type": "RuntimeDefault"}},
         "imagePullSecrets": [{"name": name} for name in image.get("pullSecrets", ())],
         "automountServiceAccountToken": False,
         "enableServiceLinks": False,

@@ -67,6 +67,12 @@ def test_the_volume_is_created_where_the_operator_would_create_it(kubectl, resto
     assert (pod["nodeSelector"], kubectl.deleted) == ({"zone": "a"}, ["pod"])
 
 
+def test_the_files_are_restored_as_the_user_that_the_chart_sets(kubectl, restore):
+    kubectl.objects["configmaps"] = [{"data": {"settings.yaml": json.dumps(SETTINGS | {"podSecurityContext": {}})}}]
+    restore()
+    assert set(kubectl.created[1]["spec"]["securityContext"]) == {"runAsNonRoot", "seccompProfile"}
+
+
 def test_without_the_operators_settings_an_image_is_required(kubectl, restore):
     kubectl.objects.clear()
     with pytest.raises(CliError, match="0 operators"):
