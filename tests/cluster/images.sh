@@ -1,7 +1,7 @@
 #!/bin/bash
 # images.sh IMAGE SPARK_IMAGE: builds Forebay's images with buildah and loads them into the test cluster.
 # No registry is used. The base images are stand-ins made from Debian, conda-forge and PyPI, with the versions of
-# Python and Spark that the Containerfile names.
+# Python and Spark that the Containerfile names. IMAGE-84a5cdb, for upgrade tests, has the sources of that commit.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd)
 . "$HERE/lib.sh"
@@ -38,3 +38,9 @@ fi
 make --silent image image-spark BUILDER=buildah IMAGE="$1" BASE="$base" SPARK_IMAGE="$2" SPARK_BASE="$spark_base"
 "$HERE/load-image.sh" "$1"
 "$HERE/load-image.sh" "$2"
+
+released=84a5cdb
+mkdir "$context/released"
+git archive "$released" services/forebay operator/forebay_operator | tar -x -C "$context/released"
+buildah build -q -f "$HERE/released.Containerfile" --build-arg BASE="$1" -t "$1-$released" "$context/released" >/dev/null
+"$HERE/load-image.sh" "$1-$released"

@@ -22,6 +22,8 @@ from support.kube.operatorsite import QUICKSTART
 
 RELEASE, NEWS, SCRATCH = "forebay-e2e", "forebay-e2e-news", "forebay-e2e-scratch"
 RESTORED = "forebay-e2e-restored"
+UPGRADED = "forebay-e2e-upgraded"
+"""Has a release of its own, so that an upgrade restarts no other test's pods."""
 LONGEST = 1200
 """Seconds for a test, its waits in all."""
 CLUSTER = pytest.StashKey[Cluster]()
@@ -87,7 +89,7 @@ def pytest_runtest_makereport(item, call):
     report = yield
     cluster = item.config.stash.get(CLUSTER, None)
     if report.failed and cluster:
-        report.sections += [(name, told_by(cluster, name)) for name in (RELEASE, NEWS, SCRATCH, RESTORED)]
+        report.sections += [(name, told_by(cluster, name)) for name in (RELEASE, NEWS, SCRATCH, RESTORED, UPGRADED)]
     return report
 
 

@@ -1,17 +1,34 @@
 """The chart as one release on the cluster."""
 
+import io
 import json
 import os
+import subprocess
+import tarfile
 from collections.abc import Sequence
 from pathlib import Path
 
 from e2e.cluster import Body, Cluster, until
+from support.common.environment import CHECKOUT
 from support.kube.access import KubectlError
 from support.kube.helmchart import CHART, helm
 from support.kube.operatorprocess import is_fault
 
 GROUP = "forebay.dev"
 OPERATOR = "app.kubernetes.io/name=forebay-operator"
+RELEASED = "84a5cdb"
+"""The commit of the last release; tests/cluster/images.sh appends it to the tag of that release's image."""
+
+
+def git(*arguments: str) -> bytes:
+    return subprocess.run(["git", "-C", CHECKOUT, *arguments], check=False, capture_output=True).stdout
+
+
+def chart_of(commit: str, folder: Path) -> Path:
+    """The chart of a commit, extracted below `folder`."""
+    with tarfile.open(fileobj=io.BytesIO(git("archive", commit, "charts/forebay"))) as archive:
+        archive.extractall(folder, filter="data")
+    return folder / "charts" / "forebay"
 
 
 class Release:

@@ -1,6 +1,7 @@
-"""Cuts a pod off from all others, where its node is this machine."""
+"""Cuts a pod off from all others, or crashes it, where its node is this machine."""
 
 import os
+import signal
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -10,21 +11,22 @@ from support.common.prerequisites import missing
 from support.kube.access import program
 
 TABLE = "severed"
-RULES = f"""
-table inet {TABLE} {{
-  chain in {{ type filter hook input priority -300; policy drop; iifname lo accept; }}
-  chain out {{ type filter hook output priority -300; policy drop; oifname lo accept; }}
-}}
-"""
 
 
 @contextmanager
-def severed(uid: str) -> Iterator[None]:
-    """Drop every packet to and from the pod of that uid; its own loopback works."""
-    process = process_of(uid)
-    if process is None or os.geteuid() != 0 or not program("nft"):
-        missing("needs pods whose node is this machine, root and nft")
-    in_network(process, "nft", "-f", "-", rules=RULES)
+def severed(uid: str, port: int | None = None) -> Iterator[None]:
+    """Drop every packet to and from the pod of that uid, or only those of a TCP port; its own loopback works."""
+    if not program("nft"):
+        missing("needs nft")
+    process = service_process(uid)
+    drop = f"tcp dport {port} drop; tcp sport {port} drop;" if port else "drop;"
+    rules = f"""
+    table inet {TABLE} {{
+      chain in {{ type filter hook input priority -300; iifname lo accept; {drop} }}
+      chain out {{ type filter hook output priority -300; oifname lo accept; {drop} }}
+    }}
+    """
+    subprocess.run(["nsenter", f"--net=/proc/{process}/ns/net", "nft", "-f", "-"], input=rules, text=True, check=True)
     # The container may end meanwhile; the pod's network is that of its sandbox.
     network = os.open(f"/proc/{process}/ns/net", os.O_RDONLY)
     try:
@@ -35,18 +37,19 @@ def severed(uid: str) -> Iterator[None]:
         os.close(network)
 
 
-def process_of(uid: str) -> int | None:
-    """A process of that pod."""
+def crash(uid: str) -> None:
+    """Kill the service in the pod of that uid. Even a forced deletion would send it SIGTERM first."""
+    os.kill(service_process(uid), signal.SIGKILL)
+
+
+def service_process(uid: str) -> int:
+    """The process id of `forebay serve` in that pod."""
     names = uid, uid.replace("-", "_")
-    for path in Path("/proc").glob("[0-9]*/cgroup"):
+    for folder in Path("/proc").glob("[0-9]*") if os.geteuid() == 0 else ():
         try:
-            text = path.read_text()
+            is_in_pod = any(name in (folder / "cgroup").read_text() for name in names)
+            if is_in_pod and b"forebay\0serve\0" in (folder / "cmdline").read_bytes():
+                return int(folder.name)
         except OSError:
             continue  # it has ended
-        if any(name in text for name in names):
-            return int(path.parent.name)
-    return None
-
-
-def in_network(process: int, *command: str, rules: str) -> None:
-    subprocess.run(["nsenter", f"--net=/proc/{process}/ns/net", *command], input=rules, text=True, check=True)
+    return missing("needs root, and pods whose node is this machine")

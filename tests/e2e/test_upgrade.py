@@ -1,9 +1,6 @@
 """Uninstalling, installing again, and upgrading keep what users have."""
 
-import io
 import shutil
-import subprocess
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -11,8 +8,7 @@ import yaml
 
 from e2e.cluster import Cluster, until
 from e2e.news import News
-from e2e.release import Release
-from support.common.environment import CHECKOUT
+from e2e.release import Release, chart_of, git
 from support.kube.helmchart import CHART, helm
 
 
@@ -23,8 +19,7 @@ def older_chart(tmp_path_factory: pytest.TempPathFactory) -> Path:
     chart = folder / "charts" / "forebay"
     # Sources without a history have the present chart only.
     if commits := git("log", "--format=%H", "--", str(CHART / "Chart.yaml")).decode().split():
-        with tarfile.open(fileobj=io.BytesIO(git("archive", commits[-1], "charts/forebay"))) as archive:
-            archive.extractall(folder, filter="data")
+        chart_of(commits[-1], folder)
     else:
         shutil.copytree(CHART, chart)
     for path in (chart / "files" / "crds").glob("*.yaml"):
@@ -33,10 +28,6 @@ def older_chart(tmp_path_factory: pytest.TempPathFactory) -> Path:
         path.write_text(yaml.safe_dump(definition))
     helm("package", chart, "--version", "0.0.1", "--destination", folder)
     return folder / "forebay-0.0.1.tgz"
-
-
-def git(*arguments: str) -> bytes:
-    return subprocess.run(["git", "-C", CHECKOUT, *arguments], check=False, capture_output=True).stdout
 
 
 def identities(news: News) -> dict[str, str]:
