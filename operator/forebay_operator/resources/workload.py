@@ -58,8 +58,9 @@ def claim(stateful_set: str, ordinal: int) -> str:
 
 
 def disruption_budget(owner: Resource, role: str, name: str) -> Body:
-    """At most one pod is evicted at a time, and a drain is never held up.
+    """At most one pod is evicted at a time, and a pod that is not ready can always be evicted.
 
+    A pod of a Store with mirrors is ready only while it is in sync, so a drain waits for replication to catch up.
     With one pod, a stricter budget would hold up every drain for ever, and protect nothing: an eviction ends a pod as
     gracefully as a roll does, and what it has not sent yet is on its volume.
     """
