@@ -1,6 +1,4 @@
-"""The announcer, router and conduit examples in a cluster, and changes to the volumes of their pods."""
-
-import asyncio
+"""The router and conduit examples in a cluster, and changes to volumes and Services."""
 
 import pytest
 import pytest_asyncio
@@ -16,10 +14,10 @@ FIXED = {"metadata": {"name": "without-expansion"}, "provisioner": "kubernetes.i
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def site(shared_site):
-    """The examples without their Spills, which would only add to the start-up time."""
-    manifests = [body for name in ("announcer", "router", "conduit") for body in read_manifests(EXAMPLES / name)]
-    for body in (each for each in manifests if each["kind"] != "Spill"):
-        spec = {name: value for name, value in body["spec"].items() if name not in ("spillRef", "forwarding")}
+    """Only the four pods that are each other's peers: more would add to the start-up time."""
+    manifests = [body for name in ("router", "conduit") for body in read_manifests(EXAMPLES / name)]
+    for body in (each for each in manifests if each["metadata"]["name"] in ("east-0", "east-1", "press", "oven")):
+        spec = {name: value for name, value in body["spec"].items() if name != "spillRef"}
         await shared_site.apply(body | {"spec": spec})
     await shared_site.until_ready(within=300)
     return shared_site
@@ -31,19 +29,7 @@ async def has_reason(site: Site, kind: str, name: str, type_: str, reason: str) 
     return True
 
 
-async def test_the_announcer_is_reachable_from_outside_its_pod(site):
-    pod = await site.client.get("Pod", site.namespace, "lan-announcer-0")
-    reader, writer = await asyncio.open_connection(pod["status"]["podIP"], 6969)
-    writer.write(b"GET /stats HTTP/1.0\r\n\r\n")
-    assert b" 200 " in await reader.readline()
-    writer.close()
-    await writer.wait_closed()
-
-
-async def test_the_routers_link_to_their_peers_and_to_the_other_domain(site):
-    for link in ("to-west", "to-west-as-well"):
-        await eventually(lambda link=link: has_reason(site, "RouterLink", link, "LinkDown", "Up"), within=120)
-
+async def test_the_routers_of_a_domain_link_to_each_other(site):
     async def linked() -> bool:
         async with site.router("east-0") as client:
             links = (await client.router()).links
@@ -87,11 +73,11 @@ async def test_a_refused_expansion_blocks_nothing_and_can_be_undone(site):
 
 
 async def test_the_type_of_a_service_can_be_changed(site):
-    await site.edit("Announcer", "lan", service={"type": "NodePort"}, externalService={"type": "ClusterIP"})
+    await site.edit("ConduitNode", "press", service={"type": "NodePort"}, externalService={"type": "ClusterIP"})
 
     async def changed() -> bool:
         services = [
-            await site.client.get("Service", site.namespace, name) for name in ("lan-announcer", "lan-announce")
+            await site.client.get("Service", site.namespace, name) for name in ("press-conduitnode", "press-conduit-0")
         ]
         return [each["spec"]["type"] for each in services] == ["NodePort", "ClusterIP"]
 

@@ -95,6 +95,13 @@ def test_validate_warns_about_a_listener_on_loopback(forebay, tmp_path):
     assert (status, err) == (0, f"Warning: {warning}\n")
 
 
+@pytest.mark.parametrize(
+    "file", ["announcer/announcer.yaml", "router/routers.yaml", "router/links.yaml", "conduit/nodes.yaml"]
+)
+def test_examples_name_no_address_that_fails_in_a_cluster(file):
+    assert "127.0.0.1" not in (QUICKSTART.parent / file).read_text()
+
+
 @pytest.mark.parametrize("command", ["up", "apply"])
 def test_faulty_files_start_and_send_nothing(forebay, faulty, command):
     status, _, err = forebay(command, "-f", faulty, "--data", faulty / "data")
