@@ -14,16 +14,17 @@ TABLE = "severed"
 
 
 @contextmanager
-def severed(uid: str, port: int | None = None) -> Iterator[None]:
-    """Drop every packet to and from the pod of that uid, or only those of a TCP port; its own loopback works."""
+def severed(uid: str, open_port: int) -> Iterator[None]:
+    """Drop every packet to and from the pod of that uid, except on its loopback and on one TCP port."""
     if not program("nft"):
         missing("needs nft")
     process = service_process(uid)
-    drop = f"tcp dport {port} drop; tcp sport {port} drop;" if port else "drop;"
     rules = f"""
     table inet {TABLE} {{
-      chain in {{ type filter hook input priority -300; iifname lo accept; {drop} }}
-      chain out {{ type filter hook output priority -300; oifname lo accept; {drop} }}
+      chain in {{ type filter hook input priority -300; policy drop;
+        iifname lo accept; tcp dport {open_port} accept; }}
+      chain out {{ type filter hook output priority -300; policy drop;
+        oifname lo accept; tcp sport {open_port} accept; }}
     }}
     """
     subprocess.run(["nsenter", f"--net=/proc/{process}/ns/net", "nft", "-f", "-"], input=rules, text=True, check=True)

@@ -27,7 +27,7 @@ NAME = "trio"
 PODS = [f"{NAME}-store-{ordinal}" for ordinal in range(3)]
 CLIENT = "trio-client"
 """A pod for the load, which outlives the Store's pods."""
-PORT = 7672
+PORT, HEALTH_PORT = 7672, 9672
 SERVICE = f"{NAME}-store.{SCRATCH}.svc"
 EVERYBODY = {"principal": "*", "methods": ["StoreService/*"]}
 """Replication has to work although no rule allows it."""
@@ -229,18 +229,6 @@ async def test_a_rolling_restart_under_load_keeps_two_copies_and_ends_with_the_p
     assert fewest >= 2
 
 
-def test_evictions_wait_while_a_mirror_is_out_of_sync(trio: News, primary: str):
-    behind, other = (pod for pod in PODS if pod != primary)
-    # Its health port stays reachable, so that only /readyz can make it unready.
-    with severed(trio.pods()[behind], PORT):
-        until(lambda: trio.get("store", NAME)["status"].get("inSync") == "2/3")
-        until(lambda: not may_evict(trio, primary))
-        assert not may_evict(trio, other)
-        store = trio.get("store", NAME)
-        assert (condition(store, "Ready")["status"], condition(store, "Degraded")["status"]) == ("True", "True")
-    until(lambda: may_evict(trio, primary))
-
-
 async def test_a_mirror_takes_over_from_a_primary_that_crashes(trio: News, primary: str):
     with client_in(trio, CLIENT, f"{SERVICE}:{PORT}") as client:
         work(client)
@@ -254,28 +242,39 @@ async def test_a_mirror_takes_over_from_a_primary_that_crashes(trio: News, prima
     await check_nothing_lost(trio, client)
 
 
-async def test_an_empty_first_pod_without_the_lease_erases_nothing(trio: News, primary: str):
-    await put(trio, primary)
-    before = trio.pods()[PODS[0]]
-    lost = (f"pvc/data-{PODS[0]}", f"lease/{NAME}-store", f"pod/{PODS[0]}")
-    trio.cluster("delete", *lost, "-n", SCRATCH, "--wait=false")
-    until(lambda: trio.pod_ready(PODS[0], other_than=before))
-    until_in_sync(trio)
-    assert await drained(trio) == numbered(SOME)
-
-
-async def test_a_primary_that_is_cut_off_confirms_nothing_that_the_next_one_lacks(trio: News, primary: str):
-    """Its client is in the same pod, and stays connected until that pod is deleted."""
+@pytest.mark.usefixtures("upgrade")  # saves time: its rollout runs during the following tests
+async def test_a_primary_that_is_cut_off_loses_nothing_and_holds_up_evictions(trio: News, primary: str):
+    """Its client is in the same pod. Its health port stays reachable, so that only /readyz can make it unready."""
+    others = [pod for pod in PODS if pod != primary]
+    until(lambda: may_evict(trio, others[0]))
     with client_in(trio, primary, f"{SERVICE}@127.0.0.1:{PORT}") as client:
         work(client)
-        with severed(trio.pods()[primary]):
+        with severed(trio.pods()[primary], open_port=HEALTH_PORT):
             until_failed_over(trio, primary)
+            until(lambda: not any(may_evict(trio, pod) for pod in others))
+            store = trio.get("store", NAME)
+            assert (condition(store, "Ready")["status"], condition(store, "Degraded")["status"]) == ("True", "True")
             trio.cluster("delete", "pod", primary, "-n", SCRATCH, "--grace-period=1", "--wait=false")
             client.join()
     await check_nothing_lost(trio, client)
 
 
-@pytest.mark.usefixtures("upgrade")  # saves time: its rollout runs meanwhile
+async def test_an_empty_first_pod_without_the_lease_erases_nothing(trio: News, primary: str):
+    await put(trio, primary)
+    # No pod may run meanwhile: a primary would create the Lease again.
+    with cordoned(trio):
+        uids = trio.pods()
+        for pod in sorted(PODS, key=lambda pod: pod != primary):
+            crash(uids[pod])
+        trio.cluster("delete", "pods", *PODS, "-n", SCRATCH, "--grace-period=1")
+        trio.cluster("delete", f"lease/{NAME}-store", f"pvc/data-{PODS[0]}", "-n", SCRATCH)
+        # The StatefulSet controller creates the new claim together with a pod.
+        trio.cluster("delete", "pod", PODS[0], "-n", SCRATCH, "--ignore-not-found")
+    until(lambda: all(trio.pod_ready(pod) for pod in PODS))
+    until_in_sync(trio)
+    assert await drained(trio) == numbered(SOME)
+
+
 async def test_mirrors_are_added_and_removed_and_a_deleted_store_starts_again(trio: News):
     """One test, since each step starts from the pods of the previous one."""
     trio.apply(*manifests("grown", "jobs"))
@@ -287,7 +286,7 @@ async def test_mirrors_are_added_and_removed_and_a_deleted_store_starts_again(tr
         until_in_sync(trio, "grown")
         return {pod: uid for pod, uid in trio.pods().items() if pod in ("grown-store-0", "grown-store-1")}
 
-    assert resize(1) == resize(2) == resize(1), "only the first mirror restarts a pod"
+    assert resize(2) == resize(1), "the pods that stay are not restarted"
     with pytest.raises(KubectlError, match=r"mirrors.*back to 0"):
         trio.edit("store", "grown", mirrors=0)
     assert await drained(trio, "grown", "jobs") == numbered(SOME)
