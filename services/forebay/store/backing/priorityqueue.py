@@ -6,6 +6,7 @@ from math import inf
 from typing import TypeVar
 
 from forebay.msgstore import Taken
+from forebay.msgstore.queuemarks import PINNED
 from forebay.store.backing.optional import QueueDamage, damage_of, set_deliveries
 from forebay.store.backing.protocol import BackingQueue, Batch, Browsed, Insides
 from forebay.store.backing.run import Arrival, Run, Span, total
@@ -275,12 +276,11 @@ class PriorityQueue:
             queue.mark(name, value)
 
     def marks(self) -> dict[bytes, int]:
-        """See `BackingQueue`."""
-        found: dict[bytes, int] = {}
-        for queue in self._levels:
-            for name, value in queue.marks().items():
-                found[name] = max(value, found.get(name, 0))
-        return found
+        """See `BackingQueue`. A crash can separate the writes of two levels, so a value counts once all have it."""
+        levels = [queue.marks() for queue in self._levels]
+        pinned = {name: value for marks in levels for name, value in marks.items() if name.startswith(PINNED)}
+        common = [name for name in levels[0] if all(name in marks for marks in levels)]
+        return {name: min(marks[name] for marks in levels) for name in common} | pinned
 
     async def unmarked(self) -> list[Run]:
         """See `BackingQueue`."""

@@ -27,7 +27,12 @@ class Numbers:
             if not name.startswith(PINNED):
                 self._highest[name] = max(number, self._highest.pop(name, -1))
         self._gaps.restore(marks, self._highest)
-        for name, number in unmarked:
+        reached = dict(marks)
+        for name, number in sorted(unmarked):
+            # The numbers in between may have gone to a priority level whose write the crash prevented.
+            if skipped := range(reached.get(name, -1) + 1, number):
+                self._gaps.add(name, skipped)
+            reached[name] = max(number, reached.get(name, -1))
             self._gaps.fill(name, range(number, number + 1))
             self._news[name] = self._highest[name]
 

@@ -105,7 +105,7 @@ async def test_insides_are_told_of_each_level_and_counts_are_sums(stores, queue)
     assert (len(queue), queue.octets) == (3, 30)
 
 
-async def test_marks_are_in_every_level_and_the_highest_counts(stores):
+async def test_marks_are_in_every_level(stores):
     queue = await stores.open_levels(TOP)
     queue.mark(b"p", 7)
     settle(queue)
