@@ -10,7 +10,7 @@ begins with the marks and with the first number that was never used, for the mes
 """
 
 import logging
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from threading import Lock
 from time import perf_counter
@@ -155,6 +155,32 @@ class QueueIndex:
             self._marks.set(name, value)
             self._buffer.add([encode_mark(self._codec, name, value)], 1)
 
+    def replace_marks(self, values: Mapping[bytes, int]) -> None:
+        """Replace all marks, also by lower values. Blocks until that is durable; errors as those of `checkpoint`."""
+        with self._buffer_lock:
+            self._marks = QueueMarks()
+            for name, value in values.items():
+                self._marks.set(name, value)
+        self.checkpoint()
+
+    def has_acknowledged(self, seqs: range) -> bool:
+        """Return whether `publish_batch` would skip any of these numbers as acknowledged."""
+        with self._buffer_lock:
+            return any(segment.has_acknowledged(part) for segment, part in self._table.known(seqs))
+
+    def republish(self, batch: EntryBatch) -> None:
+        """Publish entries under numbers that may have been acknowledged, to repair a replica.
+
+        Blocks until they are durable, and nothing else may change the index meanwhile. After an error, reopen it.
+        """
+        # Replaying a journal skips acknowledged numbers, so neither the old nor the new records may remain in one.
+        self.checkpoint()
+        with self._buffer_lock:
+            for segment, part in self._table.known(batch.seqs):
+                segment.release(part)
+        self.publish_batch(batch)
+        self.checkpoint()
+
     def marks(self) -> dict[bytes, int]:
         """The value of each mark."""
         with self._buffer_lock:
@@ -242,6 +268,12 @@ class QueueIndex:
         """The numbers of that range that are not acknowledged."""
         with self._buffer_lock:
             return self._table.holding(seqs)
+
+    def delivery_counts(self, seqs: range) -> list[tuple[range, int]]:
+        """Return the held numbers of a range that were delivered, grouped by how often."""
+        with self._buffer_lock:
+            known = self._table.known(seqs)
+            return [(each, times) for segment, part in known for each, times in segment.delivery_counts(part) if times]
 
     def soonest(self, seqs: range) -> int:
         """When the first message of that range expires, or a time before it; 0 for never."""

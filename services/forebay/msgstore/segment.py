@@ -127,6 +127,8 @@ class Segment:
     def restore(self, first: int, offsets: "array[int]", expiries: "array[int] | None") -> None:
         """The file says that consecutive messages came in; their records are at these places in it."""
         start, count = first - self.start, len(offsets)
+        # In a segment file, a record that follows the acknowledgement of its number was written by `republish`.
+        self.release(range(first, first + count))
         self._offsets[start : start + count] = offsets
         if self._state.count(_NONE, start, start + count) == count:
             self._enter(start, count, expiries)
@@ -159,7 +161,19 @@ class Segment:
             _extend(self.unsaved.acknowledged, seqs)
             self._forget()
 
+    def release(self, seqs: range) -> None:
+        """Make the acknowledged numbers of a range available for publishing again."""
+        start, stop = seqs.start - self.start, seqs.stop - self.start
+        while (start := self._state.find(_ACKNOWLEDGED, start, stop)) >= 0:
+            self._state[start], self._offsets[start] = _NONE, 0
+            if self._expiries is not None:
+                self._expiries.set(start, array("Q", [0]))
+
     # What is there
+    def has_acknowledged(self, seqs: range) -> bool:
+        """Return whether any of these numbers is recorded as acknowledged."""
+        return self._state.find(_ACKNOWLEDGED, seqs.start - self.start, seqs.stop - self.start) >= 0
+
     def holds(self, seqs: range) -> int:
         """How many of these are here and not acknowledged."""
         return self._state.count(_PUBLISHED, seqs.start - self.start, seqs.stop - self.start)
@@ -188,6 +202,18 @@ class Segment:
             return None
         part = self._deliveries[seqs.start - self.start : seqs.stop - self.start]
         return part if any(part) else None
+
+    def delivery_counts(self, seqs: range) -> Iterator[tuple[range, int]]:
+        """Yield the held numbers of a range, grouped by how often they were delivered."""
+        for held in self.holding(seqs):
+            if (counts := self.deliveries(held)) is None:
+                yield held, 0
+                continue
+            first = held.start
+            for times, group in groupby(counts):
+                stop = first + sum(1 for _ in group)
+                yield range(first, stop), times
+                first = stop
 
     def soonest(self, seqs: range) -> int:
         """The first expiry of the held messages in the range, or a time before it; 0 for none."""
@@ -254,11 +280,7 @@ class Segment:
 
     def _deliver_records(self, ranges: list[range], codec: Codec) -> Iterator[bytes]:
         for part in _merged(ranges):
-            for seqs in self.holding(part):
-                counts = zip(self.deliveries(seqs) or bytes(len(seqs)), seqs, strict=False)
-                for times, group in groupby(counts, key=lambda item: item[0]):
-                    alike = [seq for _, seq in group]
-                    yield encode_deliver(codec, range(alike[0], alike[-1] + 1), times)
+            yield from (encode_deliver(codec, seqs, times) for seqs, times in self.delivery_counts(part))
 
     def _acknowledge_records(self, ranges: list[range], codec: Codec) -> Iterator[bytes]:
         """Of what the file has: the others came and went without it."""
