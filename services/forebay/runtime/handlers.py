@@ -14,6 +14,9 @@ Around: TypeAlias = Callable[[Context], AbstractAsyncContextManager[None]]
 """Gives what a call of a handler runs within."""
 Behavior: TypeAlias = Callable[[Any, Context], Any]
 
+LOCAL = "forebay-local"
+"""Metadata key of a call that the pod which receives it must answer itself, and not forward."""
+
 
 def wrapped(handler: Handler, around: Around) -> Handler:
     """The same handler with each call inside `around(context)`.

@@ -99,7 +99,8 @@ class Host:
         self._pages = Pages(self.state, self._registry, service.pages())
         self._health = Health()
         self._calls = OpenCalls()
-        self._server = make_server(self.settings.grpc, [Interceptor(self._guard())])
+        route = service.route if isinstance(service, ResourceService) else None
+        self._server = make_server(self.settings.grpc, [Interceptor(self._guard(), route)])
 
     async def _apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
         return await self.service.apply(document)

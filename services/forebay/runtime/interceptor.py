@@ -29,6 +29,8 @@ REQUEST_ID = "x-request-id"
 REQUEST_ID_FORM = re.compile(r"[A-Za-z0-9._:-]{1,64}")
 LOOPBACK_PEERS = ("unix:", "ipv4:127.", "ipv6:[::1]", "ipv6:%5B::1%5D")
 
+Route = Callable[[grpc.HandlerCallDetails, Handler], Awaitable[Handler]]
+
 log = structlog.stdlib.get_logger(__name__)
 
 
@@ -170,8 +172,10 @@ def caller_of(context: Context) -> Caller:
 class Interceptor(grpc.aio.ServerInterceptor):
     """Puts a guard around every handler of a server."""
 
-    def __init__(self, guard: Guard) -> None:
+    def __init__(self, guard: Guard, route: Route | None = None) -> None:
+        """`route` may replace the handler of a call."""
         self._guard = guard
+        self._route = route
 
     async def intercept_service(
         self,
@@ -182,5 +186,7 @@ class Interceptor(grpc.aio.ServerInterceptor):
         handler = await continuation(handler_call_details)
         if handler is None:
             return None
+        if self._route:
+            handler = await self._route(handler_call_details, handler)
         method = handler_call_details.method.removeprefix("/")
         return wrapped(handler, partial(self._guard.around, method, handler.response_streaming))

@@ -11,6 +11,7 @@ from prometheus_client.metrics_core import Metric
 from forebay.api.v1alpha1 import AccessRule
 from forebay.runtime.changes import Identity, Plan
 from forebay.runtime.document import ConfigDocument
+from forebay.runtime.handlers import Handler as RpcHandler
 from forebay.runtime.revisions import ResourceResult
 from forebay.runtime.tasks import Supervisor
 
@@ -100,6 +101,14 @@ class ResourceService(Service):
         """Have the current configuration applied again, to update the results that depend on stored data."""
         if self.on_data_changed:
             await self.on_data_changed()
+
+    def ready(self) -> bool:
+        """Return whether the started service should get traffic."""
+        return True
+
+    async def route(self, call: grpc.HandlerCallDetails, handler: RpcHandler) -> RpcHandler:
+        """Return the handler for a call. Like the registered one, it runs only if the caller is authorized."""
+        return handler
 
     @abstractmethod
     async def plan(self, document: ConfigDocument) -> Plan:

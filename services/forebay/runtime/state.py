@@ -4,7 +4,7 @@ from enum import Enum
 
 from forebay.runtime.certificates import CertificateFolder
 from forebay.runtime.errors import UnavailableError
-from forebay.runtime.service import Degradation, Service
+from forebay.runtime.service import Degradation, ResourceService, Service
 
 
 class Phase(Enum):
@@ -27,7 +27,8 @@ class State:
     @property
     def ready(self) -> bool:
         """Whether the service takes requests. What it depends on does not count."""
-        return self.phase is Phase.READY
+        service = self._service
+        return self.phase is Phase.READY and (not isinstance(service, ResourceService) or service.ready())
 
     def degradations(self) -> list[Degradation]:
         """What the service, or its certificates, do without now."""

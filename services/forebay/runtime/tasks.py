@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 from random import Random
+from typing import TypeVar
 
 import structlog
 
@@ -11,9 +12,24 @@ from forebay.runtime.clock import Clock, SystemClock
 from forebay.runtime.cutcalls import is_cancelled
 from forebay.runtime.errors import TaskCrashedError
 
+T = TypeVar("T")
 Work = Callable[[], Awaitable[None]]
 
 log = structlog.stdlib.get_logger(__name__)
+
+
+async def finished(work: Awaitable[T]) -> T:
+    """Run work to its end even if the caller is cancelled; the cancellation is raised after that."""
+    task = asyncio.ensure_future(work)
+    cancelled: asyncio.CancelledError | None = None
+    while not task.done():
+        try:
+            await asyncio.wait([task])
+        except asyncio.CancelledError as error:
+            cancelled = error
+    if cancelled:
+        raise cancelled from None if task.cancelled() else task.exception()
+    return task.result()
 
 
 class Supervisor:

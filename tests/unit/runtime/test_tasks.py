@@ -5,6 +5,7 @@ import pytest
 from structlog.testing import capture_logs
 
 from forebay.runtime import BackoffSettings, Supervisor, TaskCrashedError
+from forebay.runtime.tasks import finished
 from support.common.fakeclock import FakeClock, settle
 
 
@@ -129,3 +130,21 @@ async def test_a_task_that_ends_by_itself_fails_nothing():
     assert not crashed.done()
     crashed.cancel()
     await tasks.close()
+
+
+async def test_finished_work_outlasts_the_cancellation_of_its_caller():
+    release, done = asyncio.Event(), []
+
+    async def work():
+        await release.wait()
+        done.append(True)
+
+    caller = asyncio.ensure_future(finished(work()))
+    for _ in range(2):
+        await settle()
+        caller.cancel()
+    await settle()
+    assert not caller.done()
+    release.set()
+    await asyncio.wait([caller])
+    assert (caller.cancelled(), done) == (True, [True])
