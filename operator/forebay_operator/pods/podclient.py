@@ -21,6 +21,7 @@ from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import ClientChannel, ConfigDocument, UnavailableError, from_rpc_error
 from forebay.runtime.cutcalls import cancellable
 from forebay.runtime.document import encode
+from forebay.runtime.handlers import LOCAL
 from forebay_operator.pods.podview import PodView, viewed
 from forebay_operator.pods.problem import problem_of
 
@@ -93,8 +94,9 @@ async def of_outfeed(channel: Channel) -> dict[str, Any]:
 async def of_store(channel: Channel) -> dict[str, Any]:
     """The queues, and the pods in sync."""
     stub = StoreServiceStub(channel)
-    queues = await stub.ListQueues(store_pb2.ListQueuesRequest(), timeout=STATUS_SECONDS)
-    store = await stub.GetStore(store_pb2.GetStoreRequest(), timeout=STATUS_SECONDS)
+    local = ((LOCAL, "1"),)  # a mirror must not pass the primary's answer off as its own
+    queues = await stub.ListQueues(store_pb2.ListQueuesRequest(), timeout=STATUS_SECONDS, metadata=local)
+    store = await stub.GetStore(store_pb2.GetStoreRequest(), timeout=STATUS_SECONDS, metadata=local)
     return {"queues": queues.queues, "members": store.members}
 
 

@@ -14,20 +14,9 @@ from forebay.cli.options import Output
 from forebay.cli.restoring import STANDARD_STREAM, print_result, verify_file
 from forebay.cli.transferprogress import TransferProgress
 from forebay.client.backup import BackupClient
-from forebay.client.primaryroute import ADDRESS, NOT_PRIMARY
 from forebay.msgstore import RealDisk
 from forebay.pb.backup.v1.backup_pb2 import BackupResponse
-from forebay.runtime.errors import UnavailableError, UnimplementedError
-
-
-async def back_up_primary(kind: str, file: Path, address: str, tls: Path | None, output: Output) -> None:
-    """Like `back_up`, but follow a mirror's redirection to its primary."""
-    try:
-        await back_up(kind, file, address, tls, output)
-    except UnavailableError as error:
-        if error.reason != NOT_PRIMARY:
-            raise
-        await back_up(kind, file, error.facts[ADDRESS], tls, output)
+from forebay.runtime.errors import UnimplementedError
 
 
 async def back_up(kind: str, file: Path, address: str, tls: Path | None, output: Output) -> None:

@@ -5,11 +5,12 @@ from pathlib import Path
 
 from forebay.api.v1alpha1 import Store
 from forebay.client.channels import open_channel
-from forebay.runtime import ClientChannel, KubeLease, LeaseSettings, SystemClock, in_cluster
+from forebay.runtime import ClientChannel, SystemClock, in_cluster
 from forebay.runtime.grpcserver import LARGE_MESSAGE_LIMIT
-from forebay.store.standby.pod import Cluster
+from forebay.store.mirroring.lease import StoreLease
+from forebay.store.standby.cluster import Cluster
 
-LEASE = LeaseSettings(seconds=6.0)
+LEASE_SECONDS = 5.0
 """Short, since nothing is confirmed from the death of a primary to the end of its lease."""
 
 
@@ -21,10 +22,14 @@ def cluster_of(store: Store, service: str, tls: Path | None) -> Cluster:
     """
     namespace, title = store.metadata.namespace, service.split(".", 1)[0]
     pods = StorePods(title, namespace, store.spec.listeners.grpc.port, service if tls else "", tls)
-    record = KubeLease(in_cluster(), namespace, title, SystemClock())
-    return Cluster(
-        socket.gethostname(), pods.name(0), record, pods.connect, pods.address, pods.others, pods.certified, LEASE
-    )
+    owner = {
+        "apiVersion": store.api_version,
+        "kind": store.kind,
+        "name": store.metadata.name,
+        "uid": store.metadata.uid,
+    }
+    lease = StoreLease(in_cluster(), namespace, title, SystemClock(), LEASE_SECONDS, owner)
+    return Cluster(socket.gethostname(), lease, pods.connect, pods.address, pods.others, pods.certified)
 
 
 class StorePods:

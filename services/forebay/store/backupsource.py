@@ -5,8 +5,13 @@ from forebay.backup.export import BackupSource
 from forebay.msgstore.store import TRANSIENT
 from forebay.store.backing.queuefolder import DATA
 from forebay.store.queueing.storage import INDEXES
+from forebay.store.standby import statefile
+from forebay.store.standby.volume import RETAINED
+
+EXCLUDED = (f"{DATA}/{TRANSIENT}", f"{DATA}/{INDEXES}", statefile.NAME, RETAINED)
+"""What each start discards, and what belongs to one replica: a restored Store is a new cluster."""
 
 
 def backup_source(store: Store) -> BackupSource:
-    """Select everything except what each start discards: transient messages and the on-disk message index."""
-    return BackupSource(store, (f"{DATA}/{TRANSIENT}", f"{DATA}/{INDEXES}"), store.spec.storage.free_limit)
+    """Select the Store's durable data."""
+    return BackupSource(store, EXCLUDED, store.spec.storage.free_limit)

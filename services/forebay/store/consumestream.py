@@ -7,7 +7,8 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
 from forebay.store.sessions import ConsumerSession
 
-RETRY_SECONDS = 1.0
+RETRY_SECONDS = 0.1
+"""Short, because a mirror takes over at once when a primary stops."""
 
 
 class ConsumeStream:

@@ -11,7 +11,8 @@ from forebay.runtime.responsesize import (
 from forebay.store.queueing.messages import PublishBatch
 from forebay.store.sessions import PublisherSession
 
-RETRY_SECONDS = 1.0
+RETRY_SECONDS = 0.1
+"""Short, because a mirror takes over at once when a primary stops."""
 MOST_UNCONFIRMED = 65_536
 """Messages whose outcome has not gone out, beyond which no more are read."""
 MOST_OCTETS = 64 * 1024 * 1024

@@ -4,6 +4,8 @@ import asyncio
 import os
 import sys
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from functools import partial
 from itertools import chain
 from pathlib import Path
 from typing import NoReturn
@@ -17,16 +19,15 @@ from forebay.backup.export import BackupSource
 from forebay.backup.servicer import BackupServicer
 from forebay.lifecycle.manager import Desired, LifecycleManager
 from forebay.lifecycle.servicer import LifecycleServicer, not_configured
-from forebay.pb.store.v1 import mirror_pb2
-from forebay.pb.store.v1.mirror_pb2_grpc import add_MirrorServiceServicer_to_server
 from forebay.runtime.changes import Plan
 from forebay.runtime.clock import Clock, SystemClock
 from forebay.runtime.datafolder import DataFolder
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldViolation, UnavailableError
+from forebay.runtime.handlers import Handler
 from forebay.runtime.revisions import ResourceResult, with_violations
 from forebay.runtime.service import Degradation, ResourceService
-from forebay.runtime.tasks import Supervisor
+from forebay.runtime.tasks import Supervisor, finished
 from forebay.store.backupsource import backup_source
 from forebay.store.catalogbackend import KIND, QueueBackend, desired_queues
 from forebay.store.configuration import Identity, select
@@ -36,10 +37,15 @@ from forebay.store.queueing.spec import QueueSpec
 from forebay.store.servicemetrics import service_metrics
 from forebay.store.servicer import SERVICE, StoreServicer, add_to_server
 from forebay.store.sessions import Opening, QueueHub
-from forebay.store.standby.copyfolder import CopyFolder
-from forebay.store.standby.pod import Cluster, Pod
+from forebay.store.standby.cluster import Cluster
+from forebay.store.standby.pod import Pod
+from forebay.store.standby.primary import Primary
+from forebay.store.standby.volume import Volume, leave_cluster
 
 log = structlog.stdlib.get_logger(__name__)
+
+FLUSH_SECONDS = 5.0
+"""How long a handover waits for the last commit."""
 
 _NOT_CONFIGURED = Degradation("NotConfigured", "there is no valid configuration yet: see the results of the last Apply")
 
@@ -67,8 +73,10 @@ class StoreService(ResourceService):
         self._clock = clock or SystemClock()
         self._data = DataFolder(folder)
         self._servicer = StoreServicer()
-        self._pod = Pod(cluster, CopyFolder(folder, self._clock), self._clock) if cluster else None
-        self._leading: asyncio.Task[None] | None = None
+        self._pod = Pod(cluster, Volume(folder, self.resource, self._clock), self._clock) if cluster else None
+        self._election: asyncio.Task[None] | None = None
+        """Runs until this pod is the primary and serves. None if the Store has no mirrors."""
+        self._handover: asyncio.Task[None] | None = None
         self._backups = BackupServicer(folder, self._backup_source)
         self._tasks: Supervisor
         self._hub: QueueHub | None = None
@@ -86,8 +94,7 @@ class StoreService(ResourceService):
             self._backups.register(server),
         ]
         if self._pod:
-            add_MirrorServiceServicer_to_server(self._pod.servicer, server)
-            names.append(mirror_pb2.DESCRIPTOR.services_by_name["MirrorService"].full_name)
+            names.append(self._pod.servicer.register(server))
         return names
 
     async def start(self, tasks: Supervisor) -> None:
@@ -124,34 +131,44 @@ class StoreService(ResourceService):
         self._store = self._backend.store = store
         self._desired = desired
         if self._pod:
-            self._pod.change(store.spec)
-            if store.spec.mirrors and self._hub is None and self._leading is None:
-                self._servicer.standby, self._servicer.members = self._pod.standing, self._pod.members
-                self._leading = self._tasks.spawn("part in the store", self._lead)
-        if self._leading and self._backend.followers is None:
+            await self._pod.configure(store.spec)
+            if store.spec.mirrors and not self._lifecycle.active and self._election is None:
+                self._servicer.standby, self._servicer.members = self._pod.unavailable, self._pod.members
+                self._election = self._tasks.spawn("election", partial(self._become_primary, self._pod))
+        if self._election and self._backend.followers is None:
             return {}
+        if not self._election and not self._lifecycle.active:
+            await leave_cluster(self.folder)
         return await self._lifecycle.apply(desired)
 
     def _unavailable(self) -> UnavailableError:
         return self._servicer.standby() if self._servicer.standby else not_configured()
 
     async def _open(self, spec: StoreSpec, queues: Sequence[QueueSpec]) -> QueueHub:
-        hub = await self._opening(self.folder, spec, queues, self._tasks, self._clock, self._backend.followers)
+        followers = self._backend.followers
+        storage = self._pod.volume.replica.storage if self._pod and followers else None
+        hub = await self._opening(self.folder, spec, queues, self._tasks, self._clock, followers, storage)
         hub.on_blocked = self._servicer.block
         self._servicer.block(hub.blocked)
         self._servicer.hub = self._hub = hub
         return hub
 
-    async def _lead(self) -> None:
-        """Stand by until it is our turn, then be primary to the end of this process."""
-        assert self._pod  # noqa: S101 - else it is not called
-        followers = self._backend.followers = await self._pod.lead()
-        if await self._lifecycle.apply(self._desired):
+    async def _become_primary(self, pod: Pod) -> None:
+        primary = await pod.elected()
+        self._tasks.spawn("replication", partial(_replicate, primary))
+        self._backend.followers = primary.followers
+        violations = await finished(self._lifecycle.apply(self._desired))
+        pod.forwarder.serve_locally()
+        if violations:
             await self.data_changed()
-        try:
-            await self._pod.keep(followers)
-        except* DeposedError as group:
-            end_at_once(str(group.exceptions[0]))
+
+    def ready(self) -> bool:
+        """Return whether calls succeed here. With mirrors, rollouts and evictions rely on it to mean "in sync"."""
+        return self._pod.ready() if self._pod and self._election else True
+
+    async def route(self, call: grpc.HandlerCallDetails, handler: Handler) -> Handler:
+        """Forward client calls to the primary, if that is another pod."""
+        return await self._pod.forwarder.route(call, handler) if self._pod and self._election else handler
 
     def _backup_source(self) -> BackupSource | None:
         if self._hub is None and self._servicer.standby:
@@ -162,18 +179,33 @@ class StoreService(ResourceService):
         """Take nothing in any more, and let streams end once what is due has gone out."""
         self._servicer.end()
         self._backups.end()
-        if self._pod:
-            self._pod.servicer.end()
+        if self._pod and self._election and not self._handover:
+            self._pod.mirror.end()
+            self._pod.forwarder.serve_locally()
+            self._election.cancel()
+            self._handover = self._tasks.spawn("handover", partial(self._hand_over, self._pod))
+
+    async def _hand_over(self, pod: Pod) -> None:
+        """Let a mirror take over now: closing the queues, and slow clients, can take seconds."""
+        if self._hub:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(FLUSH_SECONDS):
+                    await self._hub.flush()
+        if pod.primary:
+            await pod.primary.hand_over()
 
     async def drain(self) -> None:
         """Write everything and close it."""
+        if self._pod and self._election and self._handover:
+            await self._handover
+            if self._pod.primary:
+                self._pod.primary.in_sync.close()
+            await asyncio.wait([self._election])
         await self._lifecycle.close()
         if self._hub:
             await self._hub.close()
-        if self._leading and self._pod:
-            self._leading.cancel()
-            await asyncio.wait([self._leading])
-            await self._pod.leave()
+        if self._pod:
+            await self._pod.close()
         await self._data.release()
 
     def collect(self) -> Iterable[Metric]:
@@ -184,14 +216,24 @@ class StoreService(ResourceService):
     def degradations(self) -> Sequence[Degradation]:
         """What the service does without."""
         if self._hub:
-            mirrors = self._pod.degradations() if self._pod else ()
+            mirrors = self._pod.degradations() if self._pod and self._election else ()
             return [*degradations(self._hub), *mirrors, *self._lifecycle.report.degradations()]
-        return self._pod.degradations() if self._pod and self._leading else [_NOT_CONFIGURED]
+        return self._pod.degradations() if self._pod and self._election else [_NOT_CONFIGURED]
 
     def access(self) -> Sequence[AccessRule]:
         """Who may call what. Rules that the store has leave out its own pods."""
         rules = self._store.spec.access if self._store else ()
         return (*rules, *self._pod.access()) if rules and self._pod else rules
+
+
+async def _replicate(primary: Primary) -> None:
+    try:
+        await primary.run()
+    except* DeposedError as group:
+        error: BaseException = group
+        while isinstance(error, BaseExceptionGroup):
+            error = error.exceptions[0]
+        end_at_once(str(error))
 
 
 def end_at_once(problem: str) -> NoReturn:

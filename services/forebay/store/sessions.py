@@ -14,7 +14,7 @@ from forebay.store.mirroring.followers import Followers
 from forebay.store.queueing.figures import Figures
 from forebay.store.queueing.messages import Messages
 from forebay.store.queueing.spec import QueueSpec
-from forebay.store.queueing.storage import StoredQueue
+from forebay.store.queueing.storage import Storage, StoredQueue
 
 
 class PublisherSession(Protocol):
@@ -149,12 +149,17 @@ class QueueHub(Protocol):
         """Delete a detached queue. Raises `FailedPreconditionError` if the queue is configured."""
         ...
 
+    async def flush(self) -> None:
+        """Return when everything so far is committed."""
+        ...
+
     async def close(self) -> None:
         """Write everything and close it. No session is left."""
         ...
 
 
 Opening = Callable[
-    [Path, StoreSpec, Sequence[QueueSpec], Supervisor, Clock, Followers | None], Coroutine[Any, Any, QueueHub]
+    [Path, StoreSpec, Sequence[QueueSpec], Supervisor, Clock, Followers | None, Storage | None],
+    Coroutine[Any, Any, QueueHub],
 ]
 """Opens the queues in a folder and recovers them; long-lived tasks belong to the supervisor."""

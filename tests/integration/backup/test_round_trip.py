@@ -176,7 +176,7 @@ async def test_the_commands_restore_a_detached_queue_under_another_name(make_sto
     assert await take_all(target, "orders") == numbered(10)
 
 
-async def test_a_mirror_redirects_a_backup_to_the_primary(make_store, tmp_path):
+async def test_a_mirror_forwards_a_backup_to_the_primary(make_store, tmp_path):
     pods, target, file = StorePods(tmp_path, mirrors=1), make_store(), tmp_path / "main.tar"
     pods.queue("orders")
     target.queue("orders")

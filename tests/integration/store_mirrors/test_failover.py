@@ -3,19 +3,23 @@
 import asyncio
 
 import pytest
-from grpc.aio import AioRpcError, insecure_channel
+from grpc.aio import insecure_channel
 
 from forebay.client.store import make_message
 from forebay.pb.store.v1 import store_pb2 as pb
+from support.common.commands import run_command
 from support.common.eventually import eventually
 from support.store.calls import numbered, publish, take
-from support.store.pods import StorePods
 
 
 async def bodies(server, queue="orders", count=1000):
     """Take so many messages, once the server is open."""
     async with insecure_channel(server.address) as channel:
         return await take(channel, queue, count)
+
+
+async def promote(server, *options):
+    return await run_command(["forebay", "store", "promote", "--address", server.address, *options], {})
 
 
 async def test_what_was_confirmed_is_there_after_the_primary_is_killed(pods):
@@ -61,14 +65,6 @@ async def test_a_killed_pod_comes_back_as_a_mirror_and_may_lead_again(pods):
     assert await bodies(await pods.led_by_another(second)) == numbered(100)
 
 
-@pytest.mark.slow
-async def test_a_pod_that_only_keeps_a_copy_names_the_primary(pods):
-    other = next(server for name, server in pods.pods.items() if name != pods.holder)
-    async with insecure_channel(other.address) as channel:
-        with pytest.raises(AioRpcError, match=f"ask {pods.holder}"):
-            await take(channel, "orders")
-
-
 async def test_without_mirrors_the_primary_goes_on_alone(pods):
     for name, server in pods.pods.items():
         if name != pods.holder:
@@ -79,47 +75,39 @@ async def test_without_mirrors_the_primary_goes_on_alone(pods):
 
 
 @pytest.mark.slow
-async def test_a_pod_outside_the_set_is_never_primary(pods):
-    """Both mirrors are gone when something is confirmed: they come back, and wait for who has it."""
-    first = pods.holder
-    others = [name for name in pods.names if name != first]
-    for name in others:
-        await pods.pods[name].kill()
-    async with insecure_channel(pods.primary.address) as channel:
-        await publish(channel, "orders", numbered(10))
-    await pods.primary.kill()
-    pods.shorten_lease()
-    for name in others:
-        await pods.pods[name].start()
-    await asyncio.sleep(5)  # longer than the lease lasts: nobody may take it
-    assert pods.holder == first
-    await pods.pods[first].start()
-    await eventually(lambda: pods.holder == first and "primary now" in pods.pods[first].log_text(), within=30)
-    await pods.whole()
-    assert await bodies(pods.primary) == numbered(10)
-
-
-@pytest.mark.slow
-async def test_a_primary_without_mirrors_that_was_stalled_for_too_long_goes_on_once_it_is_started_again(short_leased):
-    """None but itself may be primary."""
-    pods = short_leased
-    for name, server in pods.pods.items():
-        if name != pods.holder:
+async def test_a_pod_outside_the_set_is_primary_only_by_command(pods):
+    first, (chosen, other) = pods.primary, pods.mirrors()
+    async with insecure_channel(first.address) as channel:
+        await publish(channel, "orders", numbered(3))
+        refused = await promote(chosen, "--accept-data-loss")
+        assert refused.status == 1
+        assert "the Store has a primary" in refused.err
+        for server in (chosen, other):
             await server.kill()
-    async with insecure_channel(pods.primary.address) as channel:
         await publish(channel, "orders", numbered(10))
-    epoch = pods.lease["spec"]["leaseTransitions"]
-    pods.primary.freeze()
-    await asyncio.sleep(pods.lease["spec"]["leaseDurationSeconds"])
-    pods.primary.thaw()
-    await eventually(lambda: pods.lease["spec"]["leaseTransitions"] > epoch)
+    await first.kill()
+    pods.shorten_lease()
+    for server in (chosen, other):
+        await server.start()
+
+    async def blocked():
+        return "NoPrimary" in [each.reason for each in await chosen.degradations()]
+
+    await eventually(blocked)
+    assert (await chosen.page("readyz"))[0] == 503
+    shown = await promote(chosen)
+    assert "main-0 did not answer, and may hold later messages" in shown.out
+    assert "Nothing was changed" in shown.out
+    assert pods.primary is first
+    done = await promote(chosen, "--accept-data-loss")
+    assert "main-1 is now the primary" in done.out
     await pods.opened()
-    assert await bodies(pods.primary) == numbered(10)
+    assert await bodies(chosen) == numbered(3)
 
 
 @pytest.mark.slow
-async def test_clients_find_the_primary_and_follow_it(pods):
-    """A client that knows only a pod which keeps a copy publishes and consumes over a change of the primary."""
+async def test_a_client_of_a_mirror_outlasts_a_failover(pods):
+    """A client that knows only a mirror publishes and consumes across a failover."""
     door = next(name for name in pods.names if name != pods.holder)
     async with pods.pods[door].client() as client, client.publisher() as publisher, client.consume("orders") as orders:
         await publisher.publish(make_message("orders", b"before"))
@@ -148,25 +136,6 @@ async def test_mirrors_come_and_go_while_the_primary_goes_on(pods):
         async with insecure_channel(pods.primary.address) as channel:
             assert await publish(channel, "orders", numbered(10)) == [pb.OUTCOME_CONFIRMED] * 10
     assert (pods.holder, pods.lease["spec"]["leaseTransitions"]) == (pods.names[0], epoch)
-
-
-@pytest.mark.slow
-async def test_without_a_lease_none_begins_but_the_first_pod(tmp_path):
-    """It has what there was before there were mirrors."""
-    alone = StorePods(tmp_path, mirrors=1)
-    alone.queue("orders")
-    server = alone.pods["main-0"]
-    server.spec["mirrors"] = 0
-    await server.start()
-    async with insecure_channel(server.address) as channel:
-        assert await publish(channel, "orders", numbered(10)) == [pb.OUTCOME_CONFIRMED] * 10
-    await server.stop()
-    server.spec["mirrors"] = 1
-    await alone.start("main-1", "main-0")
-    await alone.whole()
-    assert alone.holder == "main-0"
-    assert await bodies(alone.primary) == numbered(10)
-    await alone.close()
 
 
 async def test_pods_tell_what_they_are(pods):

@@ -9,7 +9,6 @@ from typing import Any
 from grpc.aio import AioRpcError, insecure_channel
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import LeaseSettings
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.kube.standin import TOKEN, KubeStandIn
@@ -26,7 +25,8 @@ class StorePods:
     In between a pod that ends since it has lost its lease is started again, as on a node of Kubernetes.
     """
 
-    def __init__(self, folder: Path, mirrors: int = 2, **spec: Any) -> None:
+    def __init__(self, folder: Path, mirrors: int = 2, lease: float = LEASE_SECONDS, **spec: Any) -> None:
+        self._lease = lease
         self.api = KubeStandIn()
         self.names = [f"main-{number}" for number in range(mirrors + 1)]
         self.pods = {name: StoreServer(folder / name, mirrors=mirrors, **spec) for name in self.names}
@@ -45,19 +45,19 @@ class StorePods:
     def queue(self, name: str, **spec: Any) -> None:
         self.pods[self.names[0]].queue(name, **spec)
 
-    async def start(self, *order: str, first_lease: float = LEASE_SECONDS) -> None:
-        """Start the pods, in that order if one is given. `first_lease` (seconds) applies to the first primary only."""
+    async def start(self, first_lease: float = 0) -> None:
+        """Start the pods. `first_lease` (seconds) applies to the first primary only."""
         await self.api.start()
         self._node = asyncio.create_task(self._watch())
-        for name in order or self.names:
-            self._join(name, first_lease if name == self.names[0] else LEASE_SECONDS)
+        for name in self.names:
+            self._join(name, (name == self.names[0] and first_lease) or self._lease)
             await self.ensure_running(self.pods[name])
-            self._join(name, LEASE_SECONDS)
+            self._join(name, self._lease)
         await self.opened()
 
     def _join(self, name: str, lease: float) -> None:
         api = f"http://127.0.0.1:{self.api.port}"
-        self.pods[name].join(Pods(name, self._ports, api, self._account, LeaseSettings(seconds=lease)))
+        self.pods[name].join(Pods(name, self._ports, api, self._account, lease))
 
     async def ensure_running(self, server: StoreServer) -> None:
         """Start a pod, unless it runs or is being restarted already."""
@@ -90,6 +90,9 @@ class StorePods:
     @property
     def primary(self) -> StoreServer:
         return self.pods[self.holder]
+
+    def mirrors(self) -> list[StoreServer]:
+        return [server for name, server in self.pods.items() if name != self.holder]
 
     async def whole(self, names: Sequence[str] | None = None, within: float = 60) -> None:
         """Wait until all these pods have everything."""

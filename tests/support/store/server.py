@@ -1,25 +1,27 @@
 """A Store under test."""
 
+import json
 import tempfile
 from collections.abc import AsyncIterator, Mapping
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any
 
+import aiohttp
+
 from forebay.client import Store
 from forebay.runtime import (
     ClientChannel,
     KubeApi,
-    KubeLease,
-    LeaseSettings,
     SystemClock,
 )
 from forebay.runtime.grpcserver import LARGE_MESSAGE_LIMIT
 from forebay.store import service
+from forebay.store.mirroring.lease import StoreLease
 from forebay.store.queueing.hub import open_hub
-from forebay.store.standby.pod import Cluster
+from forebay.store.standby.cluster import Cluster
 from support.common.harness import Factory, ServiceHarness, Spec
 
 IDENTITY = ("default", "main")
@@ -38,12 +40,12 @@ class Pods:
     """URL of the API server."""
     account: Path
     """Folder of the service account."""
-    lease: LeaseSettings
+    lease: float
+    """Seconds."""
 
     def cluster(self) -> Cluster:
-        clock = SystemClock()
-        record = KubeLease(KubeApi(self.api, self.account), IDENTITY[0], IDENTITY[1], clock)
-        return Cluster(self.name, min(self.ports), record, self.connect, self.address, self.peers, "", self.lease)
+        lease = StoreLease(KubeApi(self.api, self.account), *IDENTITY, SystemClock(), self.lease)
+        return Cluster(self.name, lease, self.connect, self.address, self.peers, "")
 
     def address(self, name: str) -> str:
         return f"127.0.0.1:{self.ports[name]}"
@@ -79,6 +81,13 @@ class StoreServer(ServiceHarness):
     def join(self, pods: Pods) -> None:
         """Be one of several pods."""
         self._pods, self.grpc_port = pods, pods.ports[pods.name]
+
+    async def _is_ready(self) -> bool:
+        """A pod with mirrors has started before it is in sync, which may take other pods."""
+        if self._pods and self.is_running:
+            with suppress(aiohttp.ClientError):
+                return json.loads((await self.page("readyz"))[1])["phase"] == "ready"
+        return await super()._is_ready()
 
     def queue(self, name: str, **spec: Any) -> None:
         """Describe a queue."""

@@ -47,11 +47,11 @@ def outfeed(
 
 
 def _back_up(kind: str, file: Path, address: str, tls: Path | None, output: Output) -> None:
-    from forebay.cli.backingup import back_up_primary
+    from forebay.cli.backingup import back_up
     from forebay.cli.calling import run_call
 
     with exit_on_sigterm():
-        run_call(back_up_primary(kind, file, address, tls, output))
+        run_call(back_up(kind, file, address, tls, output))
 
 
 def restore(

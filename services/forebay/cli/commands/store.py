@@ -12,6 +12,9 @@ from forebay.cli.settling import Ending
 
 group = typer.Typer(no_args_is_help=True, help="Publish to a store and consume from it; see and empty its queues.")
 QueueArgument = Annotated[str, typer.Argument(metavar="QUEUE", help="Name of the StoreQueue.")]
+AcceptDataLossOption = Annotated[
+    bool, typer.Option("--accept-data-loss", help="Promote the pod, although confirmed messages may be lost.")
+]
 
 
 @group.callback()
@@ -175,6 +178,19 @@ def status(
     from forebay.cli.storeviews import show_store
 
     _run(show_store(address, tls, output))
+
+
+@group.command(epilog="Example: `forebay store promote --address 127.0.0.1:7672`")
+def promote(
+    accept_data_loss: AcceptDataLossOption = False,
+    address: StoreAddressOption = DEFAULT_STORE,
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Make the pod at an address the primary of a Store that cannot elect one. By default, show what that may lose."""
+    from forebay.cli import promoting
+
+    _run(promoting.promote(accept_data_loss, address, tls, output))
 
 
 def _run(command: Coroutine[Any, Any, None]) -> None:

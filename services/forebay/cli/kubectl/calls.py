@@ -36,7 +36,7 @@ class Line:
     files: dict[str, bytes] = field(repr=False)
     """Of the client's certificate, by name."""
     primary: str = ""
-    """The primary pod of a Store with mirrors."""
+    """The pod to call, of a Store with mirrors."""
 
     @property
     def place(self) -> str:
@@ -59,10 +59,10 @@ class Line:
         return self.kubectl.command("port-forward", f"pod/{self.pod}", ports, f"--address={LOOPBACK}")
 
 
-def line_to(kubectl: Kubectl, name: str, client: str, kind: type[Service] = Outfeed) -> Line:
-    """See that a service can be called. Raises `CliError` with what to do when not."""
+def line_to(kubectl: Kubectl, name: str, client: str, kind: type[Service] = Outfeed, pod: str = "") -> Line:
+    """Check that a service can be called, in `pod` or else in its primary. Raises `CliError` with the remedy."""
     service = service_of(kubectl, kind, name)
-    primary = primary_of(kubectl, service)
+    primary = pod or primary_of(kubectl, service)
     check_pod(kubectl, service, primary)
     return Line(kubectl, service, certificate_files(kubectl, service, client), primary)
 

@@ -3,7 +3,7 @@
 import os
 from typing import Any
 
-from forebay.cli.kubectl import backupcommands, commands, detachedcommands, outfeedcalls
+from forebay.cli.kubectl import backupcommands, commands, detachedcommands, outfeedcalls, promotecommand
 from forebay.cli.main import Application
 
 HELP = """Forebay on this cluster: how it fares, who may call it, and what its services say.
@@ -47,6 +47,7 @@ app.command(epilog="Example: `kubectl forebay threads chat --routers`")(commands
 app.command(epilog="Example: `kubectl forebay alarms chat`")(commands.alarms)
 app.command(epilog="Example: `kubectl forebay backup store/main main.tar`")(backupcommands.backup)
 app.command(epilog="Example: `kubectl forebay restore main.tar -n recovered`")(backupcommands.restore)
+app.command(epilog="Example: `kubectl forebay promote store/main main-store-1`")(promotecommand.promote)
 app.command(epilog="Example: `kubectl forebay clients hub --save inn ./inn-certificate`")(commands.clients)
 app.command(epilog="Example: `kubectl forebay access hub --check inn Offer`")(commands.access)
 app.command(epilog="Example: `kubectl forebay purges --all-namespaces`")(commands.purges)

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from importlib.metadata import entry_points
 from typing import Any
 
-from forebay.msgstore import Disk
+from forebay.msgstore import Disk, QueueIndex
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import FieldError
 from forebay.store.backing.priorityqueue import PriorityQueue
@@ -29,6 +29,8 @@ class Site:
     clock: Clock
     checked: bool = False
     """The invariants are checked after every operation, for debugging."""
+    open_index: Callable[[Disk, str], QueueIndex] = QueueIndex
+    """Opens the index in a directory, and blocks. Only a queue whose indexes are opened this way can be mirrored."""
 
 
 Opener = Callable[[Site], Coroutine[Any, Any, BackingQueue]]

@@ -2,7 +2,6 @@
 
 import asyncio
 
-from forebay.msgstore import QueueIndex
 from forebay.store.backing.registry import Site
 from forebay.store.backing.variablequeue import VariableQueue
 
@@ -10,5 +9,5 @@ from forebay.store.backing.variablequeue import VariableQueue
 async def open_variable(site: Site) -> VariableQueue:
     """Open a `VariableQueue` in its folder."""
     loop = asyncio.get_running_loop()
-    index = await loop.run_in_executor(None, QueueIndex, site.disk, site.folder)
+    index = await loop.run_in_executor(None, site.open_index, site.disk, site.folder)
     return await VariableQueue.open(index, site.bodies, site.passing, site.clock, checked=site.checked)

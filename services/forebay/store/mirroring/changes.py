@@ -1,23 +1,23 @@
-"""What happens to a queue, in the words in which it is told to mirrors.
+"""Changes to a queue, as the messages that carry them to mirrors.
 
-Only persistent messages are told of: a change of the primary is for the others what a restart is.
+Only persistent messages are replicated: like a restart, a failover loses transient ones.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from hashlib import blake2b
 from itertools import compress, groupby
 
+from forebay.msgstore import QueueIndex
 from forebay.pb.store.v1 import mirror_pb2 as pb
-from forebay.store.backing.protocol import Insides
 from forebay.store.backing.run import Arrival, Run, Span
 
 NOWHERE = bytes(16)
 """Stands for the id of a content that the message store has not."""
 
 
-def opened(uid: str, insides: Sequence[Insides]) -> pb.QueueChange:
-    """There is such a queue; `insides` of all its levels."""
-    ahead = [inside.next_seq for inside in sorted(insides, key=lambda inside: inside.level)]
-    return pb.QueueChange(uid=uid, opened=pb.MirrorOpened(next=ahead))
+def opened(uid: str, indexes: Sequence[QueueIndex]) -> pb.QueueChange:
+    """Declare a queue, given the index of each priority level."""
+    return pb.QueueChange(uid=uid, opened=pb.MirrorOpened(next=[index.next_seq for index in indexes]))
 
 
 def published(uid: str, spans: Sequence[Span], arrivals: Sequence[Arrival]) -> Iterator[pb.QueueChange]:
@@ -56,7 +56,6 @@ def copied(uid: str, run: Run) -> Iterator[pb.QueueChange]:
         sizes=run.sizes,
         expiries=run.expiries or (),
         bodies=[b"" if out else content for out, content in zip(stored, run.contents, strict=True)],
-        deliveries=_unless_zero(handed_out(run)),
     )
     yield pb.QueueChange(uid=uid, level=run.level, published=entries)
 
@@ -73,7 +72,7 @@ def acknowledged(uid: str, runs: Iterable[Run]) -> Iterator[pb.QueueChange]:
     """Messages are done with."""
     for run in runs:
         if run.persistent:
-            gone = pb.MirrorAcknowledged(first=run.first, count=len(run), stored=_stored(run))
+            gone = pb.MirrorAcknowledged(first=run.first, count=len(run), stored=_stored(run), total_bytes=run.octets)
             yield pb.QueueChange(uid=uid, level=run.level, acknowledged=gone)
 
 
@@ -98,6 +97,24 @@ def delivery_count(uid: str, span: Span, times: int) -> pb.QueueChange:
 def marked(uid: str, name: bytes, value: int) -> pb.QueueChange:
     """A small fact is to be kept."""
     return pb.QueueChange(uid=uid, marked=pb.MirrorMark(name=name, value=value))
+
+
+def dropped(uid: str, span: Span) -> pb.QueueChange:
+    """Remove messages that the primary does not hold, and so cannot describe."""
+    return pb.QueueChange(
+        uid=uid, level=span.level, acknowledged=pb.MirrorAcknowledged(first=span.first, count=span.count)
+    )
+
+
+def all_marks(uid: str, level: int, marks: Mapping[bytes, int]) -> pb.QueueChange:
+    """Replace the marks of a priority level."""
+    listed = [pb.MirrorMark(name=name, value=value) for name, value in marks.items()]
+    return pb.QueueChange(uid=uid, level=level, marks=pb.MirrorMarks(marks=listed))
+
+
+def marks_digest(marks: Mapping[bytes, int]) -> bytes:
+    """Return a digest of marks and their order, which decides which of them are evicted first."""
+    return blake2b(all_marks("", 0, marks).SerializeToString(), digest_size=16).digest()
 
 
 def removed(uid: str) -> pb.QueueChange:

@@ -1,8 +1,11 @@
-"""Connections of the primary to the pods that are to be its mirrors, made anew whenever one ends."""
+"""Keeps the primary connected to its mirrors."""
 
 import asyncio
 from collections.abc import Callable, Collection
+from contextlib import AbstractAsyncContextManager
+from functools import partial
 from random import Random
+from typing import Protocol
 
 import structlog
 from grpc.aio import AioRpcError
@@ -10,79 +13,164 @@ from grpc.aio import AioRpcError
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.pb.store.v1.mirror_pb2_grpc import MirrorServiceStub
 from forebay.runtime.backoff import Backoff, BackoffSettings
-from forebay.runtime.channel import ClientChannel
 from forebay.runtime.clock import Clock
 from forebay.runtime.cutcalls import cancellable
 from forebay.runtime.status import from_rpc_error
+from forebay.store.errors import DeposedError
+from forebay.store.mirroring.catchup import CatchUp
 from forebay.store.mirroring.followers import Followers
-from forebay.store.mirroring.link import Link
+from forebay.store.mirroring.link import Link, LinkError, ReplicateCall
 
 log = structlog.stdlib.get_logger(__name__)
 
-RETRY = BackoffSettings(first=0.2, longest=5.0)
+RETRY = BackoffSettings(first=0.1, longest=2.0)
+HANDSHAKE_SECONDS = 30.0
+"""Timeout of each answer in the handshake."""
+STALE_EPOCH = "STALE_EPOCH"
+"""The reason with which a mirror refuses a primary that has been replaced."""
+
+Connect = Callable[[str], AbstractAsyncContextManager[MirrorServiceStub]]
+"""Opens a new connection to the pod of a name, which may have another address by now."""
+
+
+class Source(Protocol):
+    """The primary's own replica."""
+
+    async def size(self) -> int:
+        """Return the disk space that a copy needs, in bytes."""
+        ...
+
+    def has_damage(self) -> bool:
+        """Return whether any of its data is known to be missing or unreadable."""
+        ...
 
 
 class Connector:
-    """Runs for as long as this pod is primary."""
+    """Runs for as long as this pod is the primary."""
 
-    def __init__(
-        self,
-        followers: Followers,
-        begin: pb.FollowBegin,
-        connect: Callable[[str], ClientChannel],
-        clock: Clock,
-    ) -> None:
-        """connect: a channel to the pod of a name."""
-        self.begin = begin
-        """What a mirror is told first."""
+    def __init__(self, followers: Followers, source: Source, connect: Connect, clock: Clock) -> None:
+        self.problems: dict[str, str] = {}
+        """Why the last attempt failed, for each mirror that is not connected."""
         self._followers = followers
+        self._in_sync = followers.in_sync
+        self._source = source
         self._connect = connect
         self._clock = clock
-        self._wanted: frozenset[str] = frozenset()
-        self._kept: set[str] = set()
-        """Those that a task takes care of."""
-        self._news = asyncio.Event()
+        self._relaxed = False
+        self._wanted: Collection[str] = ()
+        self._reconfigured = asyncio.Event()
 
-    def want(self, names: Collection[str]) -> None:
-        """Who is to be a mirror from now on; others are let go."""
-        for name in self._wanted.difference(names):
-            self._followers.drop(name)
-        self._wanted = frozenset(names)
-        self._news.set()
+    @property
+    def must_step_down(self) -> bool:
+        """Whether this replica is damaged while a mirror is not. Catching up would spread the damage."""
+        return self._in_sync.has_successor and self._source.has_damage()
+
+    def configure(self, mirrors: Collection[str], *, relaxed: bool) -> None:
+        """Set the pods to replicate to, and whether they may answer without syncing."""
+        if relaxed != self._relaxed:
+            for link in self._in_sync.links.values():
+                link.fail("the fsync mode has changed")
+        self._wanted, self._relaxed = mirrors, relaxed
+        self._reconfigured.set()
 
     async def run(self) -> None:
-        """Keep all mirrors following. Raises `DeposedError`, in a group."""
+        """Replicate to all configured mirrors. Raises `DeposedError`, in a group."""
+        tasks: dict[str, asyncio.Task[None]] = {}
         async with asyncio.TaskGroup() as group:
             while True:
-                for name in self._wanted - self._kept:
-                    self._kept.add(name)
-                    group.create_task(self._keep(name), name=f"mirror {name}")
-                await self._news.wait()
-                self._news.clear()
+                self._reconfigured.clear()
+                for name in [name for name in tasks if name not in self._wanted]:
+                    tasks[name].cancel()
+                    await asyncio.wait([tasks.pop(name)])
+                    self._in_sync.disconnected(name, may_rejoin=False)
+                for name in self._wanted:
+                    tasks[name] = tasks.get(name) or group.create_task(self._keep(name), name=f"mirror {name}")
+                await self._reconfigured.wait()
 
     async def _keep(self, name: str) -> None:
-        channel = self._connect(name)
-        backoff = Backoff(RETRY, self._clock, Random())  # noqa: S311 - no secret
-        try:
-            while name in self._wanted:
-                begun = self._clock.monotonic()
-                await self._follow(name, channel)
-                if self._clock.monotonic() - begun > RETRY.longest:
-                    backoff.reset()
+        backoff = Backoff(RETRY, self._clock, Random(name))  # noqa: S311 - jitter only
+        while True:
+            try:
+                with cancellable():
+                    await self._replicate(name)
+            except AioRpcError as error:
+                refusal = from_rpc_error(error)
+                if refusal.reason == STALE_EPOCH:
+                    raise DeposedError(refusal.message) from error
+                self._report(name, refusal.message)
+            except (LinkError, OSError) as error:
+                self._report(name, str(error) or "the handshake timed out")
+            link = self._in_sync.links.get(name)
+            # A healthy stream also ends, at the server's maximum connection age.
+            was_healthy = bool(link and 0 < link.complete_at <= link.answered and not link.stalled)
+            self._in_sync.disconnected(name, may_rejoin=was_healthy)
+            if was_healthy:
+                backoff.reset()
+            else:
                 await self._clock.sleep(backoff.fail())
-        finally:
-            self._kept.discard(name)
-            self._news.set()  # it may be wanted again by now
-            await channel.close()
 
-    async def _follow(self, name: str, channel: ClientChannel) -> None:
-        call = MirrorServiceStub(channel.get()).Follow()
+    def _report(self, name: str, problem: str) -> None:
+        if self.problems.get(name) != problem:
+            log.warning("replication to a mirror has stopped", mirror=name, problem=problem)
+        self.problems[name] = problem
+
+    async def _replicate(self, name: str) -> None:
+        """Make one connection, and use it until it fails. Raises `LinkError`, `AioRpcError` or `OSError`."""
+        async with self._connect(name) as stub:
+            call = stub.Replicate()
+            try:
+                await self._stream(name, call, await self._handshake(call))
+            finally:
+                call.cancel()
+
+    async def _handshake(self, call: ReplicateCall) -> CatchUp:
+        term, relaxed, ask = self._in_sync.term, self._relaxed, partial(_ask, call)
+        begin = pb.FollowBegin(
+            epoch=term.epoch, primary=term.holder, relaxed=relaxed, cluster=term.cluster, queues=self._followers.queues
+        )
+        inventory = await ask(pb.FollowRequest(begin=begin))
+        if inventory.full_copy:
+            await ask(pb.FollowRequest(required_bytes=await self._source.size()))
+        catch_up = CatchUp(self._followers, inventory)
+        await catch_up.compare(ask)
+        if relaxed != self._relaxed:
+            raise LinkError("the fsync mode has changed")
+        return catch_up
+
+    async def _stream(self, name: str, call: ReplicateCall, catch_up: CatchUp) -> None:
+        self._check_damage()
+        link = self._in_sync.links[name] = Link(name, call, self._clock, self._in_sync.notify)
+        running = asyncio.ensure_future(link.run())
         try:
-            with cancellable():
-                await call.write(pb.FollowRequest(begin=self.begin))
-                if name in self._wanted:
-                    await self._followers.follow(Link(name, call, self._clock))
-        except AioRpcError as error:
-            log.warning("mirror does not follow", mirror=name, problem=str(from_rpc_error(error)))
+            catch_up.begin(link)
+            self.problems.pop(name, None)
+            await catch_up.copy(link)
+            self._check_damage()
+            if catch_up.full_copy:
+                # The mirror ends the stream to verify the copy. It catches up on the rest over the next connection.
+                self._in_sync.send(link, [pb.FollowRequest(complete=True)])
+            else:
+                self._in_sync.join(link)
+            log.info("mirror has caught up", mirror=name, bytes=catch_up.copied_bytes, full_copy=catch_up.full_copy)
+            await running
+            raise LinkError(link.failure)
         finally:
-            call.cancel()
+            link.fail("the stream was closed")
+            await asyncio.wait([running])
+
+    def _check_damage(self) -> None:
+        if self.must_step_down:
+            raise LinkError("the primary's data is damaged")
+
+
+async def _ask(call: ReplicateCall, request: pb.FollowRequest) -> pb.FollowResponse:
+    async with asyncio.timeout(HANDSHAKE_SECONDS):
+        try:
+            await call.write(request)
+        except asyncio.InvalidStateError as error:  # the call has ended, and reading raises its status
+            await call.read()
+            raise LinkError("the stream has ended") from error
+        response = await call.read()
+    if not isinstance(response, pb.FollowResponse):
+        raise LinkError("the stream has ended")
+    return response

@@ -1,31 +1,28 @@
-"""What the rounds make durable, cut into requests of a size that streams carry well."""
+"""Splits a replication step into requests of a size that a stream carries well."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Sequence
 
 from forebay.msgstore import Put
 from forebay.pb.store.v1 import mirror_pb2 as pb
 
-OCTETS = 1 << 20
-"""Octets of a request, about; a single larger change or content goes alone."""
+REQUEST_BYTES = 1 << 20
+"""Approximate size of a request. A larger change or body is sent alone."""
 
 
 def contents_of(puts: Sequence[Put]) -> list[pb.MirrorContent]:
-    """Contents as the message store gets them."""
+    """Convert the bodies that a round writes to the message store."""
     return [pb.MirrorContent(id=put.id, data=b"".join(map(bytes, put.parts))) for put in puts]
 
 
-def requests(
-    step: int, contents: Sequence[pb.MirrorContent], told: Sequence[pb.QueueChange], *, complete: bool = False
-) -> Iterator[pb.FollowRequest]:
-    """A step as requests, the contents first. The last one ends the step. What has nothing to say has one too."""
-    request, octets = pb.FollowRequest(), 0
-    for field, items in (("contents", contents), ("changes", told)):
+def requests(contents: Sequence[pb.MirrorContent], changes: Iterable[pb.QueueChange]) -> list[pb.FollowRequest]:
+    """Return the requests of one step, without its number. There is at least one."""
+    found, used = [pb.FollowRequest()], 0
+    for field, items in (("contents", contents), ("changes", changes)):
         for item in items:
             size = item.ByteSize()
-            if octets and octets + size > OCTETS:
-                yield request
-                request, octets = pb.FollowRequest(), 0
-            getattr(request, field).append(item)
-            octets += size
-    request.step, request.complete = step, complete
-    yield request
+            if used and used + size > REQUEST_BYTES:
+                found.append(pb.FollowRequest())
+                used = 0
+            getattr(found[-1], field).append(item)
+            used += size
+    return found

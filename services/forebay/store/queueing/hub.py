@@ -276,10 +276,11 @@ class QueueHub:
                 problem = f"queue {process.spec.name} is in use: remove it from the configuration first"
                 raise FailedPreconditionError(problem, reason="NOT_DETACHED")
             self._detached.pop(uid, None)
+            if self._followers:
+                self._followers.forget(uid)
             if uid in self.stored():
                 await self._storage.erase(uid)
             if self._followers:
-                self._followers.forget(uid)
                 await self._rounds.passed()
 
     def _start(self, queue: QueueSpec, go: asyncio.Event | None = None) -> None:
@@ -340,16 +341,22 @@ class QueueHub:
             self.on_blocked(blocked)
 
     # The end
+    async def flush(self) -> None:
+        """Return when everything so far is committed, or committing has failed for good."""
+        passed = asyncio.ensure_future(self._rounds.passed())
+        try:
+            await asyncio.wait([passed, self._running[0]], return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            passed.cancel()
+
     async def close(self) -> None:
         """Write everything and close it. No session is left."""
-        rounds = self._running[0]
-        passed = asyncio.ensure_future(self._rounds.passed())
-        await asyncio.wait([passed, rounds], return_when=asyncio.FIRST_COMPLETED)
+        await self.flush()
         for process in self._queues.values():
             await process.stop()
-        for task in (passed, *self._running):
+        for task in self._running:
             task.cancel()
-        await asyncio.gather(*self._running, passed, return_exceptions=True)
+        await asyncio.gather(*self._running, return_exceptions=True)
         try:
             await self._rounds.close()
         except MessageStoreError as error:
@@ -388,10 +395,11 @@ async def open_hub(
     tasks: Supervisor,
     clock: Clock,
     followers: Followers | None = None,
+    storage: Storage | None = None,
 ) -> QueueHub:
     """Open the queues in a folder and recover them; long-lived tasks belong to the supervisor.
 
-    followers: of a store that has mirrors.
+    A mirror that becomes the primary passes its `followers`, and the `storage` that it has open.
     """
-    storage = await Storage.open(folder, clock, spec.index)
+    storage = storage or await Storage.open(folder, clock, spec.index)
     return await QueueHub.open(storage, spec, queues, tasks, clock, PressureAlarms(clock), followers)

@@ -161,8 +161,7 @@ class LiveQueue:
         def work() -> None:
             nonlocal batch
             core = self.core
-            for name, number in self._numbers.news().items():
-                core.backing.mark(name, number)
+            self._mark_numbers()
             self._round += core.waiting
             core.waiting = []
             self._taken = (core.arriving, core.arriving_octets)
@@ -172,6 +171,14 @@ class LiveQueue:
 
         self._guarded(work)
         return batch
+
+    def mark_numbers(self) -> None:
+        """See `Member`."""
+        self._guarded(self._mark_numbers)
+
+    def _mark_numbers(self) -> None:
+        for name, number in self._numbers.news().items():
+            self.core.backing.mark(name, number)
 
     def write(self, batch: Batch, *, sync: bool) -> None:
         """See `Member`."""

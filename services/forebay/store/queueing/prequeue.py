@@ -5,6 +5,7 @@ from dataclasses import replace
 from enum import Enum
 
 from forebay.msgstore import Disk, QueueIndex
+from forebay.runtime.errors import FieldError
 from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.queuefolder import erase, folder_of, in_thread, index_directories, max_priority_of
 from forebay.store.backing.registry import Site, open_queue
@@ -33,16 +34,34 @@ async def become(role: Role, spec: QueueSpec, site: Site, followers: Followers |
 
     followers: the mirrors of a store that has some; they hear what happens to queues that outlive a restart.
     """
-    folder = folder_of(spec.uid)
-    await in_thread(lambda: _prepare(role, spec, site.disk, folder))
-    queue = await open_queue(spec.implementation, replace(site, folder=folder), spec.max_priority)
+    site = replace(site, folder=folder_of(spec.uid))
+    if followers and not spec.durable:
+        followers.forget(spec.uid)
+    await in_thread(lambda: _prepare(role, spec, site))
     if followers is None or not spec.durable:
-        return queue
-    return followers.lead(MirrorQueue(queue, spec.uid, followers.told))
+        return await open_queue(spec.implementation, site, spec.max_priority)
+    return await _open_mirrored(spec, site, followers)
 
 
-def _prepare(role: Role, spec: QueueSpec, disk: Disk, folder: str) -> None:
+async def _open_mirrored(spec: QueueSpec, site: Site, followers: Followers) -> BackingQueue:
+    indexes: list[QueueIndex] = []
+
+    def open_index(disk: Disk, directory: str) -> QueueIndex:
+        indexes.append(site.open_index(disk, directory))
+        return indexes[-1]
+
+    queue = await open_queue(spec.implementation, replace(site, open_index=open_index), spec.max_priority)
+    if len(indexes) != spec.max_priority + 1:
+        await in_thread(queue.close)
+        problem = f"{spec.implementation} has its own storage format, which mirrors cannot keep: use variable"
+        raise FieldError("spec.implementation", problem)
+    followers.attach(spec.uid, indexes)
+    return MirrorQueue(queue, spec.uid, followers.pending)
+
+
+def _prepare(role: Role, spec: QueueSpec, site: Site) -> None:
     """Clear a directory that the queue cannot continue from, unless it holds durable messages. Blocks."""
+    disk, folder = site.disk, site.folder
     if not disk.exists(folder):
         return
     stored = max_priority_of(disk.names(folder))
@@ -50,7 +69,7 @@ def _prepare(role: Role, spec: QueueSpec, disk: Disk, folder: str) -> None:
     if role is Role.RECOVERING and (stored == spec.max_priority or 0 < stored < spec.max_priority):
         return
     for directory in index_directories(disk, folder):
-        with closing(QueueIndex(disk, directory)) as index:
+        with closing(site.open_index(disk, directory)) as index:
             if len(index):
                 raise StoredQueueConflictError(
                     f"queue {spec.name} has messages stored with spec.durable true and spec.maxPriority {stored}: "

@@ -16,7 +16,6 @@ import structlog
 from forebay.msgstore import DiskFullError, MessageStore, Put, StoreFailedError
 from forebay.runtime.clock import Clock
 from forebay.store.backing.protocol import Batch
-from forebay.store.mirroring.followers import Shipment
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -33,6 +32,10 @@ class Member(Protocol):
 
     def take(self) -> Batch | None:
         """What happened up to now, to be written; None when there is nothing to write."""
+        ...
+
+    def mark_numbers(self) -> None:
+        """Record the publishers' numbers of the messages so far. `take` does so too."""
         ...
 
     def write(self, batch: Batch, *, sync: bool) -> None:
@@ -69,12 +72,12 @@ class Member(Protocol):
 class Followers(Protocol):
     """Others that must have what happened before it counts as safe; see `mirroring.followers`."""
 
-    def collect(self, puts: Sequence[Put]) -> Shipment | None:
-        """What happened up to now."""
+    def ship(self, puts: Sequence[Put]) -> None:
+        """Send them the changes so far, with these bodies."""
         ...
 
-    async def ship(self, shipment: Shipment | None) -> None:
-        """Return when they have it. Raises `DeposedError`: nothing is safe any more."""
+    async def commit(self) -> None:
+        """Return when they have stored what was sent."""
         ...
 
 
@@ -163,7 +166,7 @@ class Rounds:
     async def run(self) -> None:
         """Rounds for ever.
 
-        Raises `StoreFailedError` when the disk has failed: what is on it is unknown then; and `DeposedError`.
+        Raises `StoreFailedError` when the disk has failed: what is on it is unknown then.
         """
         while True:
             await self._work.wait()
@@ -196,14 +199,15 @@ class Rounds:
         batches = [(member, member.take()) for member in members]
         for member in members:
             self._dirty.pop(member, None)
-        followed = self._follow()
-        try:
-            await self._put_all()
-            written = await self._write([(member, batch) for member, batch in batches if batch and batch.needs_disk])
-        except BaseException:
-            followed.cancel()
-            raise
-        await followed
+        if self._followers:
+            # A queue that is being checkpointed skips this round, but its messages are shipped, and need their numbers.
+            for member in list(self._dirty):
+                member.mark_numbers()
+            self._followers.ship(self._puts[0])
+        await self._put_all()
+        written = await self._write([(member, batch) for member, batch in batches if batch and batch.needs_disk])
+        if self._followers:
+            await self._followers.commit()
         failed = {each.member: each.error for each in written if each.error}
         for member, batch in batches:
             if member not in failed:
@@ -212,14 +216,6 @@ class Rounds:
         for future in waiting:
             if not future.done():
                 future.set_result(None)
-
-    def _follow(self) -> asyncio.Future[None]:
-        """Have the followers get what happened up to now, while it is written here."""
-        if self._followers is None:
-            nobody: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-            nobody.set_result(None)
-            return nobody
-        return asyncio.ensure_future(self._followers.ship(self._followers.collect(self._puts[0])))
 
     async def _put_all(self) -> None:
         """Make contents safe that were put before the call, trying for as long as the disk is full."""

@@ -19,6 +19,7 @@ from forebay.msgstore import (
     MessageIndex,
     MessageStore,
     MessageStoreError,
+    QueueIndex,
     RealDisk,
     SlabIndex,
 )
@@ -60,6 +61,8 @@ class CountedBodies:
     def __init__(self, store: MessageStore) -> None:
         self._store = store
         self.counted = store.report.clean or not store.report.files
+        self.complete = store.report.clean
+        """No queue refers to a missing body, as far as a clean stop or a recount has shown."""
 
     async def fetch(self, ids: Sequence[bytes]) -> list[bytes | None]:
         """See `Bodies`."""
@@ -81,6 +84,8 @@ class Storage:
     bodies: CountedBodies
     site: Site
     """What queues are opened with."""
+    preloaded: dict[str, QueueIndex]
+    """Indexes that a mirror keeps open, by directory. Queues take them over, so that a promotion reads no file."""
 
     @classmethod
     async def open(cls, folder: Path, clock: Clock, place: IndexPlace = IndexPlace.MEMORY) -> "Storage":
@@ -106,14 +111,20 @@ class Storage:
         persistent = await in_thread(lambda: MessageStore.open(disk, index=lambda: index("persistent")))
         transient = await in_thread(lambda: MessageStore.open(disk, transient=True, index=lambda: index("transient")))
         bodies = CountedBodies(persistent)
-        return cls(disk, persistent, transient, bodies, Site(disk, "", bodies, transient, clock, checked=checked))
+        preloaded: dict[str, QueueIndex] = {}
+
+        def open_index(disk: Disk, directory: str) -> QueueIndex:
+            return preloaded.pop(directory) if directory in preloaded else QueueIndex(disk, directory)
+
+        site = Site(disk, "", bodies, transient, clock, checked, open_index)
+        return cls(disk, persistent, transient, bodies, site, preloaded)
 
     @property
     def recount_needed(self) -> bool:
         """The last stop was not clean: references have to be counted before anything is published."""
-        return not self.persistent.report.clean
+        return not self.bodies.complete
 
-    async def recount(self, queues: Sequence[BackingQueue], detached: Sequence[str]) -> list[int]:
+    async def recount(self, queues: Sequence[BackingQueue | QueueIndex], detached: Sequence[str]) -> list[int]:
         """Count the references of the open queues and of the detached ones, which are given by uid.
 
         Returns the number of missing bodies for each open queue.
@@ -122,7 +133,7 @@ class Storage:
         async with self._opened(detached) as others:
             references = chain.from_iterable(queue.references() for queue in (*queues, *others))
             missing = set(await in_thread(lambda: self.persistent.recount(references)))
-        self.bodies.counted = True
+        self.bodies.counted, self.bodies.complete = True, not missing
         log.info("references are counted", queues=len(queues), missing=len(missing))
         if not missing:
             return [0] * len(queues)
@@ -172,4 +183,14 @@ class Storage:
 
     async def close(self) -> None:
         """Commit what was put and end the threads."""
-        await asyncio.gather(in_thread(self.persistent.close), in_thread(self.transient.close))
+        try:
+            await in_thread(self._close_preloaded)
+        finally:
+            await asyncio.gather(in_thread(self.persistent.close), in_thread(self.transient.close))
+
+    def _close_preloaded(self) -> None:
+        while self.preloaded:
+            try:
+                self.preloaded.popitem()[1].close()
+            except MessageStoreError as error:
+                log.warning("a queue index could not be closed", problem=str(error))

@@ -1,1 +1,1 @@
-"""Pods of a store that are not primary: they keep a copy, and wait for their turn."""
+"""A pod of a Store with mirrors: its replica, elections, and its roles as mirror and as primary."""

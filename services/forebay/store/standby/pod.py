@@ -1,160 +1,136 @@
-"""A pod of a store with mirrors: it stands by until it is elected, and leads from then on, to its end."""
+"""A pod of a Store with mirrors: a mirror until it is elected, then the primary until its process ends."""
 
-import asyncio
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass
-from random import Random
-from typing import Protocol
+from collections.abc import Iterable
 
-from prometheus_client.metrics_core import GaugeMetricFamily, Metric
+from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from forebay.api.v1alpha1 import AccessRule, StoreSpec
 from forebay.api.v1alpha1.store import FsyncMode
-from forebay.pb.store.v1 import mirror_pb2 as pb
-from forebay.runtime.channel import ClientChannel
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnavailableError
-from forebay.runtime.lease import Lease, LeaseRecord, LeaseSettings
 from forebay.runtime.service import Degradation
-from forebay.store.errors import DeposedError
-from forebay.store.mirroring.connector import Connector
-from forebay.store.mirroring.followers import Followers
-from forebay.store.mirroring.membership import MemberRecord, Members
+from forebay.runtime.tasks import finished
+from forebay.store.standby import forwarding
 from forebay.store.standby.candidate import Candidate
-from forebay.store.standby.copyfolder import CopyFolder
+from forebay.store.standby.cluster import Cluster
+from forebay.store.standby.mirror import Mirror
 from forebay.store.standby.mirrorservicer import MirrorServicer
+from forebay.store.standby.primary import Primary
+from forebay.store.standby.volume import Volume, boot_id
 
 RETRY_SECONDS = 1.0
-"""After which clients may ask again while there is no primary."""
-
-
-class Record(LeaseRecord, MemberRecord, Protocol):
-    """Where lease and set are kept; `KubeLease` is one."""
-
-
-@dataclass(frozen=True)
-class Cluster:
-    """The pods of a store."""
-
-    name: str
-    """Of this pod. Its successor of the same name has the same data, so that it may go on as primary at once."""
-    first: str
-    """Name of the pod that begins where none ever was primary: the one that a store without mirrors has, too."""
-    record: Record
-    connect: Callable[[str], ClientChannel]
-    """A channel to the pod of a name."""
-    address: Callable[[str], str]
-    """Where clients reach the pod of a name."""
-    peers: Callable[[int], list[str]]
-    """Names of the other pods of a store with so many mirrors."""
-    certified: str
-    """Name that the certificate of each pod has, and no other; empty: plain text is spoken."""
-    lease: LeaseSettings
+PROMOTE = "bring the missing pods back, or see what a promotion would lose: kubectl forebay promote STORE POD"
 
 
 class Pod:
-    """Until `lead` returns it stands by: primaries may write to its folder through `servicer`."""
+    """Connects the roles of a pod, and reports on them."""
 
-    def __init__(self, cluster: Cluster, folder: CopyFolder, clock: Clock) -> None:
+    def __init__(self, cluster: Cluster, volume: Volume, clock: Clock) -> None:
+        self.volume = volume
+        self.forwarder = forwarding.Forwarder(cluster.name, cluster.connect)
+        self.mirror = Mirror(cluster.name, volume, cluster.lease, clock, self.forwarder.set_primary)
+        self.primary: Primary | None = None
         self._cluster = cluster
-        self._folder = folder
         self._clock = clock
-        self._lease = Lease(cluster.record, cluster.name, clock, Random(), cluster.lease)  # noqa: S311 - no secret
-        self._candidate = Candidate(cluster.name, self._lease, cluster.record, clock, self._lacks_nothing)
-        self._followers: Followers | None = None
-        self._connector: Connector | None = None
-        self._spec: StoreSpec
-        self.servicer = MirrorServicer(cluster.name, cluster.certified, folder, cluster.record)
+        self._candidate = Candidate(cluster, self.mirror)
+        self._relaxed = False
+        self.servicer = MirrorServicer(cluster.certified, self.mirror, self._candidate)
 
-    def standing(self) -> UnavailableError:
-        """What this pod answers to clients until a store is open on it. The facts tell them whom to ask."""
-        primary = self.servicer.primary or self._candidate.primary
-        if not primary:
-            return UnavailableError("no pod is primary now: try again", reason="NO_PRIMARY", retry_after=RETRY_SECONDS)
-        if primary == self._cluster.name:
-            problem = f"{primary} has become primary and reads what is on its disk: try again"
-            return UnavailableError(problem, reason="NO_PRIMARY", retry_after=RETRY_SECONDS)
-        problem = f"this pod keeps a copy only: ask {primary}, which is primary"
-        facts = {"primary": primary, "address": self._cluster.address(primary)}
-        return UnavailableError(problem, reason="NOT_PRIMARY", retry_after=0.0, facts=facts)
+    async def configure(self, spec: StoreSpec) -> None:
+        """Apply the settings that concern replication, before the queues get them."""
+        self.volume.place = spec.index
+        self._candidate.peers = self._cluster.peers(spec.mirrors)
+        self._relaxed = spec.fsync.mode is not FsyncMode.ALWAYS
+        await self._configure_primary()
 
-    def change(self, spec: StoreSpec) -> None:
-        """This is the specification of the store from now on; there is one before anything else is done."""
-        self._spec = spec
-        if self._followers and self._connector:
-            if self._begin.relaxed != self._connector.begin.relaxed:
-                self._followers.restart("fsync has another mode")
-            self._connector.begin = self._begin
-            self._connector.want(self._cluster.peers(spec.mirrors))
+    async def _configure_primary(self) -> None:
+        if self.primary:
+            self.primary.connector.configure(self._candidate.peers, relaxed=self._relaxed)
+            if self._relaxed and not self.volume.state.unsynced_boot:
+                await self.volume.save(unsynced_boot=boot_id())
 
-    async def lead(self) -> Followers:
-        """Stand by until this pod is primary, with its folder closed for a store to start on it."""
-        self._folder.place = self._spec.index
-        self.servicer.standing_by = True
+    async def elected(self) -> Primary:
+        """Open the replica, and be a mirror until this pod is elected."""
+        await finished(self.volume.open())
+        self.mirror.accepting = True
         await self._candidate.elected()
-        await self.servicer.stop()
-        self._followers = Followers(self._cluster.name, self._cluster.record, self._lease, self._clock)
-        return self._followers
+        self.forwarder.set_primary(self._cluster.name)
+        await self.volume.discard_incoming()
+        self.primary = Primary(self._cluster, self.volume, await self.volume.catalog(), self._clock)
+        await self._configure_primary()
+        return self.primary
 
-    async def keep(self, followers: Followers) -> None:
-        """Have mirrors follow for as long as this pod is primary. Raises `DeposedError` when it is so no more."""
-        self._connector = Connector(followers, self._begin, self._cluster.connect, self._clock)
-        self._connector.want(self._cluster.peers(self._spec.mirrors))
-        following = asyncio.ensure_future(self._connector.run())
-        lost = asyncio.ensure_future(self._lease.lost.wait())
-        try:
-            await asyncio.wait([following, lost], return_when=asyncio.FIRST_COMPLETED)
-            if following.done():
-                await following
-        finally:
-            for task in (following, lost):
-                task.cancel()
-            await asyncio.gather(following, lost, return_exceptions=True)
-        raise DeposedError(f"{self._cluster.name} lost its lease: it is primary no more")
+    async def close(self) -> None:
+        """Close the replica, after the queues of a primary have been closed."""
+        self.mirror.end()
+        await self.mirror.ended()
+        await self.forwarder.close()
+        await self.volume.close()
+
+    # Reports
+    def ready(self) -> bool:
+        """Return whether this pod is a primary that can confirm, or an in-sync mirror."""
+        return self.primary.in_sync.can_commit if self.primary else self.mirror.in_sync
+
+    def unavailable(self) -> UnavailableError:
+        """Return the answer to a call that is neither served nor forwarded."""
+        primary = self.forwarder.primary
+        if primary and primary != self._cluster.name:
+            facts = {"primary": primary, "address": self._cluster.address(primary)}
+            problem = f"this pod is a mirror: ask {primary}, which is the primary"
+            return UnavailableError(problem, reason="NOT_PRIMARY", retry_after=0.0, facts=facts)
+        problem = f"the Store has no primary: {self._candidate.problem or 'one is being elected'}"
+        return UnavailableError(problem, reason="NO_PRIMARY", retry_after=RETRY_SECONDS)
 
     def access(self) -> list[AccessRule]:
-        """What the pods may call of each other, where what may be called is restricted."""
-        name = self._cluster.certified
-        return [AccessRule(principal=name, methods=("MirrorService/Follow",))] if name else []
+        """Return what the pods may call of each other, for a Store with access rules."""
+        methods = ("MirrorService/*", *(f"{service}/*" for service in forwarding.SERVICES))
+        return [AccessRule(principal=self._cluster.certified, methods=methods)] if self._cluster.certified else []
 
-    def members(self) -> Members:
-        """Pods that have all that was confirmed, this one first; none while it is not primary."""
-        return self._followers.members if self._followers else ()
+    def members(self) -> tuple[str, ...]:
+        """Return the in-sync pods, this one first, if it is the primary."""
+        return self.primary.in_sync.members if self.primary else ()
 
     def degradations(self) -> list[Degradation]:
-        """What the store does without, as this pod sees it: mirrors, or a primary."""
-        if self._followers is None:
-            return [] if self.servicer.primary else [_alone(self.standing())]
-        missing = [name for name in self._cluster.peers(self._spec.mirrors) if name not in self._followers.members]
-        if not missing:
-            return []
-        problem = f"{', '.join(missing)} cannot go on if this pod is gone: away, or not caught up yet; see the log"
-        return [Degradation("MirrorsMissing", problem)]
+        """Return the problems of replication that this pod knows of."""
+        found = list(self._as_primary(self.primary) if self.primary else self._as_mirror())
+        if retained := self.volume.retained():
+            problem = f"{self._cluster.name} has set aside data of another cluster in {', '.join(retained)}"
+            found.append(Degradation("DivergedDataRetained", f"{problem}: recover what you need, then delete it"))
+        return found
+
+    def _as_primary(self, primary: Primary) -> Iterable[Degradation]:
+        if not primary.in_sync.can_commit:
+            problem = "confirms are paused: no mirror is in sync, and the Lease cannot be renewed"
+            yield Degradation("NoPrimary", f"{problem}; check the Kubernetes API server")
+        if missing := [name for name in self._candidate.peers if name not in primary.in_sync.members]:
+            causes = "; ".join(f"{name}: {primary.connector.problems.get(name, 'catching up')}" for name in missing)
+            yield Degradation("MirrorsMissing", f"not in sync, and so unable to take over: {causes}")
+
+    def _as_mirror(self) -> Iterable[Degradation]:
+        if self.mirror.disk_problem:
+            yield Degradation("ReplicaDiskFull", self.mirror.disk_problem)
+        if self._candidate.problem:
+            yield Degradation("NoPrimary", f"{self._candidate.problem}; {PROMOTE}")
+        elif not self.mirror.following:
+            yield Degradation("NotFollowing", f"{self._cluster.name} is not connected to a primary")
+        elif not self.mirror.in_sync:
+            yield Degradation("CatchingUp", f"{self._cluster.name} is catching up with {self.mirror.following}")
 
     def collect(self) -> Iterable[Metric]:
-        """Figures of this moment."""
-        primary = GaugeMetricFamily("forebay_store_primary", "1 on the pod that is primary, else 0.")
-        primary.add_metric([], float(self._followers is not None))
-        yield primary
-        if self._followers:
-            members = GaugeMetricFamily("forebay_store_members", "Pods that have all that was confirmed.")
-            members.add_metric([], float(len(self._followers.members)))
-            yield members
-
-    async def leave(self) -> None:
-        """At the end, with everything written: let another be primary."""
-        await self.servicer.stop()
-        await self._lease.release()
-
-    def _lacks_nothing(self, first: bool) -> bool:
-        """Where there were no mirrors before, the others have nothing, and do not know of what there is."""
-        return self._folder.lacks_nothing(first=first) and (not first or self._cluster.name == self._cluster.first)
-
-    @property
-    def _begin(self) -> pb.FollowBegin:
-        relaxed = self._spec.fsync.mode is not FsyncMode.ALWAYS
-        return pb.FollowBegin(epoch=self._lease.epoch, primary=self._cluster.name, relaxed=relaxed)
-
-
-def _alone(answer: UnavailableError) -> Degradation:
-    return Degradation("NotFollowing", f"this pod gets no copy: {answer.message}")
+        """Return the metrics of replication."""
+        yield GaugeMetricFamily(
+            "forebay_store_primary", "1 on the pod that is primary, else 0.", value=bool(self.primary)
+        )
+        if self.primary:
+            yield GaugeMetricFamily(
+                "forebay_store_members", "In-sync replicas, the primary included.", value=len(self.members())
+            )
+            yield GaugeMetricFamily(
+                "forebay_store_epoch", "Epoch of the primary.", value=self.primary.in_sync.term.epoch
+            )
+            yield CounterMetricFamily(
+                "forebay_store_catch_up_bytes",
+                "Bytes of messages sent to mirrors that were catching up.",
+                value=self.primary.followers.catch_up_bytes,
+            )

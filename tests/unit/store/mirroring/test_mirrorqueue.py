@@ -1,13 +1,11 @@
 """What a primary's queue tells its mirrors."""
 
-import asyncio
-
 import pytest
 
 from forebay.store.backing.run import spans_of
 from forebay.store.mirroring.mirrorqueue import MirrorQueue
 from support.common.powerloss import PowerLossDisk
-from support.store.backingqueues import Stores, fetch, publish, seqs, span
+from support.store.backingqueues import Stores, fetch, publish
 
 UID = "uid"
 
@@ -33,7 +31,6 @@ def stores():
 @pytest.fixture
 async def queue(stores):
     queue = Telling(await stores.open(), UID)
-    queue.told()
     yield queue
     queue.close()
 
@@ -90,30 +87,3 @@ async def test_a_purge_is_told_message_by_message(queue, stores):
     ]
     assert [seq for part in gone for seq in part] == list(range(4, 30))
     assert queue.unacked == len(held)
-
-
-async def test_a_copy_leaves_out_what_is_acknowledged_while_it_is_read(queue, stores):
-    publish(queue, stores.arrivals(20, embedded=False))
-    queue.set_target(0)
-    queue.update_rates()
-    queue.requeue(spans_of(await fetch(queue, 20, counted=False)))
-    await fetch(queue, 10, counted=False)
-    reading = asyncio.ensure_future(queue.copy(0))
-    await asyncio.sleep(0)
-    assert not reading.done()
-    queue.ack([span(3, 2)])
-    runs, following = await reading
-    assert seqs(runs) == [0, 1, 2, *range(5, 20)]
-    assert following == 0
-
-
-async def test_messages_that_came_before_it_was_opened_are_told_by_copies_alone(stores):
-    before = await stores.open()
-    publish(before, stores.arrivals(3))
-    before.close()
-    queue = Telling(await stores.open(), UID)
-    (opened,) = queue.told()
-    assert list(opened.opened.next) == [3]
-    runs, _ = await queue.copy(0)
-    assert seqs(runs) == [0, 1, 2]
-    queue.close()

@@ -7,36 +7,166 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class FollowRequest(_message.Message):
-    __slots__ = ("begin", "contents", "changes", "step", "complete", "catalog")
+    __slots__ = ("begin", "contents", "changes", "step", "complete", "catalog", "probes", "required_bytes", "repair", "checkpoint")
     BEGIN_FIELD_NUMBER: _ClassVar[int]
     CONTENTS_FIELD_NUMBER: _ClassVar[int]
     CHANGES_FIELD_NUMBER: _ClassVar[int]
     STEP_FIELD_NUMBER: _ClassVar[int]
     COMPLETE_FIELD_NUMBER: _ClassVar[int]
     CATALOG_FIELD_NUMBER: _ClassVar[int]
+    PROBES_FIELD_NUMBER: _ClassVar[int]
+    REQUIRED_BYTES_FIELD_NUMBER: _ClassVar[int]
+    REPAIR_FIELD_NUMBER: _ClassVar[int]
+    CHECKPOINT_FIELD_NUMBER: _ClassVar[int]
     begin: FollowBegin
     contents: _containers.RepeatedCompositeFieldContainer[MirrorContent]
     changes: _containers.RepeatedCompositeFieldContainer[QueueChange]
     step: int
     complete: bool
     catalog: bytes
-    def __init__(self, begin: _Optional[_Union[FollowBegin, _Mapping]] = ..., contents: _Optional[_Iterable[_Union[MirrorContent, _Mapping]]] = ..., changes: _Optional[_Iterable[_Union[QueueChange, _Mapping]]] = ..., step: _Optional[int] = ..., complete: _Optional[bool] = ..., catalog: _Optional[bytes] = ...) -> None: ...
+    probes: _containers.RepeatedCompositeFieldContainer[MirrorProbe]
+    required_bytes: int
+    repair: bool
+    checkpoint: ReplicaSetRecord
+    def __init__(self, begin: _Optional[_Union[FollowBegin, _Mapping]] = ..., contents: _Optional[_Iterable[_Union[MirrorContent, _Mapping]]] = ..., changes: _Optional[_Iterable[_Union[QueueChange, _Mapping]]] = ..., step: _Optional[int] = ..., complete: _Optional[bool] = ..., catalog: _Optional[bytes] = ..., probes: _Optional[_Iterable[_Union[MirrorProbe, _Mapping]]] = ..., required_bytes: _Optional[int] = ..., repair: _Optional[bool] = ..., checkpoint: _Optional[_Union[ReplicaSetRecord, _Mapping]] = ...) -> None: ...
 
 class FollowBegin(_message.Message):
-    __slots__ = ("epoch", "primary", "relaxed")
+    __slots__ = ("epoch", "primary", "relaxed", "cluster", "queues")
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     PRIMARY_FIELD_NUMBER: _ClassVar[int]
     RELAXED_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_FIELD_NUMBER: _ClassVar[int]
+    QUEUES_FIELD_NUMBER: _ClassVar[int]
     epoch: int
     primary: str
     relaxed: bool
-    def __init__(self, epoch: _Optional[int] = ..., primary: _Optional[str] = ..., relaxed: _Optional[bool] = ...) -> None: ...
+    cluster: str
+    queues: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, epoch: _Optional[int] = ..., primary: _Optional[str] = ..., relaxed: _Optional[bool] = ..., cluster: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class FollowResponse(_message.Message):
-    __slots__ = ("step",)
+    __slots__ = ("step", "queues", "full_copy", "ids")
     STEP_FIELD_NUMBER: _ClassVar[int]
+    QUEUES_FIELD_NUMBER: _ClassVar[int]
+    FULL_COPY_FIELD_NUMBER: _ClassVar[int]
+    IDS_FIELD_NUMBER: _ClassVar[int]
     step: int
-    def __init__(self, step: _Optional[int] = ...) -> None: ...
+    queues: _containers.RepeatedCompositeFieldContainer[QueueInventory]
+    full_copy: bool
+    ids: _containers.RepeatedScalarFieldContainer[bytes]
+    def __init__(self, step: _Optional[int] = ..., queues: _Optional[_Iterable[_Union[QueueInventory, _Mapping]]] = ..., full_copy: _Optional[bool] = ..., ids: _Optional[_Iterable[bytes]] = ...) -> None: ...
+
+class QueueInventory(_message.Message):
+    __slots__ = ("uid", "levels")
+    UID_FIELD_NUMBER: _ClassVar[int]
+    LEVELS_FIELD_NUMBER: _ClassVar[int]
+    uid: str
+    levels: _containers.RepeatedCompositeFieldContainer[LevelInventory]
+    def __init__(self, uid: _Optional[str] = ..., levels: _Optional[_Iterable[_Union[LevelInventory, _Mapping]]] = ...) -> None: ...
+
+class LevelInventory(_message.Message):
+    __slots__ = ("bounds", "marks_digest")
+    BOUNDS_FIELD_NUMBER: _ClassVar[int]
+    MARKS_DIGEST_FIELD_NUMBER: _ClassVar[int]
+    bounds: _containers.RepeatedScalarFieldContainer[int]
+    marks_digest: bytes
+    def __init__(self, bounds: _Optional[_Iterable[int]] = ..., marks_digest: _Optional[bytes] = ...) -> None: ...
+
+class MirrorProbe(_message.Message):
+    __slots__ = ("uid", "level", "seq")
+    UID_FIELD_NUMBER: _ClassVar[int]
+    LEVEL_FIELD_NUMBER: _ClassVar[int]
+    SEQ_FIELD_NUMBER: _ClassVar[int]
+    uid: str
+    level: int
+    seq: int
+    def __init__(self, uid: _Optional[str] = ..., level: _Optional[int] = ..., seq: _Optional[int] = ...) -> None: ...
+
+class ReplicaPosition(_message.Message):
+    __slots__ = ("epoch", "step")
+    EPOCH_FIELD_NUMBER: _ClassVar[int]
+    STEP_FIELD_NUMBER: _ClassVar[int]
+    epoch: int
+    step: int
+    def __init__(self, epoch: _Optional[int] = ..., step: _Optional[int] = ...) -> None: ...
+
+class ReplicaSetRecord(_message.Message):
+    __slots__ = ("members", "floor")
+    MEMBERS_FIELD_NUMBER: _ClassVar[int]
+    FLOOR_FIELD_NUMBER: _ClassVar[int]
+    members: _containers.RepeatedScalarFieldContainer[str]
+    floor: ReplicaPosition
+    def __init__(self, members: _Optional[_Iterable[str]] = ..., floor: _Optional[_Union[ReplicaPosition, _Mapping]] = ...) -> None: ...
+
+class ReplicaState(_message.Message):
+    __slots__ = ("cluster", "epoch", "position", "in_sync", "incomplete", "damaged", "suspect", "unsynced_boot", "swap_to")
+    CLUSTER_FIELD_NUMBER: _ClassVar[int]
+    EPOCH_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    IN_SYNC_FIELD_NUMBER: _ClassVar[int]
+    INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
+    DAMAGED_FIELD_NUMBER: _ClassVar[int]
+    SUSPECT_FIELD_NUMBER: _ClassVar[int]
+    UNSYNCED_BOOT_FIELD_NUMBER: _ClassVar[int]
+    SWAP_TO_FIELD_NUMBER: _ClassVar[int]
+    cluster: str
+    epoch: int
+    position: ReplicaPosition
+    in_sync: ReplicaSetRecord
+    incomplete: bool
+    damaged: bool
+    suspect: bool
+    unsynced_boot: str
+    swap_to: str
+    def __init__(self, cluster: _Optional[str] = ..., epoch: _Optional[int] = ..., position: _Optional[_Union[ReplicaPosition, _Mapping]] = ..., in_sync: _Optional[_Union[ReplicaSetRecord, _Mapping]] = ..., incomplete: _Optional[bool] = ..., damaged: _Optional[bool] = ..., suspect: _Optional[bool] = ..., unsynced_boot: _Optional[str] = ..., swap_to: _Optional[str] = ...) -> None: ...
+
+class ReplicaStatus(_message.Message):
+    __slots__ = ("name", "state", "has_data", "messages", "verified", "available", "primary")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    HAS_DATA_FIELD_NUMBER: _ClassVar[int]
+    MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    VERIFIED_FIELD_NUMBER: _ClassVar[int]
+    AVAILABLE_FIELD_NUMBER: _ClassVar[int]
+    PRIMARY_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    state: ReplicaState
+    has_data: bool
+    messages: int
+    verified: bool
+    available: bool
+    primary: bool
+    def __init__(self, name: _Optional[str] = ..., state: _Optional[_Union[ReplicaState, _Mapping]] = ..., has_data: _Optional[bool] = ..., messages: _Optional[int] = ..., verified: _Optional[bool] = ..., available: _Optional[bool] = ..., primary: _Optional[bool] = ...) -> None: ...
+
+class GetReplicaRequest(_message.Message):
+    __slots__ = ("fence_epoch",)
+    FENCE_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    fence_epoch: int
+    def __init__(self, fence_epoch: _Optional[int] = ...) -> None: ...
+
+class GetReplicaResponse(_message.Message):
+    __slots__ = ("replica",)
+    REPLICA_FIELD_NUMBER: _ClassVar[int]
+    replica: ReplicaStatus
+    def __init__(self, replica: _Optional[_Union[ReplicaStatus, _Mapping]] = ...) -> None: ...
+
+class PromoteRequest(_message.Message):
+    __slots__ = ("accept_data_loss",)
+    ACCEPT_DATA_LOSS_FIELD_NUMBER: _ClassVar[int]
+    accept_data_loss: bool
+    def __init__(self, accept_data_loss: _Optional[bool] = ...) -> None: ...
+
+class PromoteResponse(_message.Message):
+    __slots__ = ("promoted", "problem", "risks", "replicas")
+    PROMOTED_FIELD_NUMBER: _ClassVar[int]
+    PROBLEM_FIELD_NUMBER: _ClassVar[int]
+    RISKS_FIELD_NUMBER: _ClassVar[int]
+    REPLICAS_FIELD_NUMBER: _ClassVar[int]
+    promoted: bool
+    problem: str
+    risks: _containers.RepeatedScalarFieldContainer[str]
+    replicas: _containers.RepeatedCompositeFieldContainer[ReplicaStatus]
+    def __init__(self, promoted: _Optional[bool] = ..., problem: _Optional[str] = ..., risks: _Optional[_Iterable[str]] = ..., replicas: _Optional[_Iterable[_Union[ReplicaStatus, _Mapping]]] = ...) -> None: ...
 
 class MirrorContent(_message.Message):
     __slots__ = ("id", "data")
@@ -47,7 +177,7 @@ class MirrorContent(_message.Message):
     def __init__(self, id: _Optional[bytes] = ..., data: _Optional[bytes] = ...) -> None: ...
 
 class QueueChange(_message.Message):
-    __slots__ = ("uid", "level", "published", "acknowledged", "delivered", "marked", "removed", "opened")
+    __slots__ = ("uid", "level", "published", "acknowledged", "delivered", "marked", "removed", "opened", "marks")
     UID_FIELD_NUMBER: _ClassVar[int]
     LEVEL_FIELD_NUMBER: _ClassVar[int]
     PUBLISHED_FIELD_NUMBER: _ClassVar[int]
@@ -56,6 +186,7 @@ class QueueChange(_message.Message):
     MARKED_FIELD_NUMBER: _ClassVar[int]
     REMOVED_FIELD_NUMBER: _ClassVar[int]
     OPENED_FIELD_NUMBER: _ClassVar[int]
+    MARKS_FIELD_NUMBER: _ClassVar[int]
     uid: str
     level: int
     published: MirrorEntries
@@ -64,7 +195,8 @@ class QueueChange(_message.Message):
     marked: MirrorMark
     removed: MirrorRemoved
     opened: MirrorOpened
-    def __init__(self, uid: _Optional[str] = ..., level: _Optional[int] = ..., published: _Optional[_Union[MirrorEntries, _Mapping]] = ..., acknowledged: _Optional[_Union[MirrorAcknowledged, _Mapping]] = ..., delivered: _Optional[_Union[MirrorDelivered, _Mapping]] = ..., marked: _Optional[_Union[MirrorMark, _Mapping]] = ..., removed: _Optional[_Union[MirrorRemoved, _Mapping]] = ..., opened: _Optional[_Union[MirrorOpened, _Mapping]] = ...) -> None: ...
+    marks: MirrorMarks
+    def __init__(self, uid: _Optional[str] = ..., level: _Optional[int] = ..., published: _Optional[_Union[MirrorEntries, _Mapping]] = ..., acknowledged: _Optional[_Union[MirrorAcknowledged, _Mapping]] = ..., delivered: _Optional[_Union[MirrorDelivered, _Mapping]] = ..., marked: _Optional[_Union[MirrorMark, _Mapping]] = ..., removed: _Optional[_Union[MirrorRemoved, _Mapping]] = ..., opened: _Optional[_Union[MirrorOpened, _Mapping]] = ..., marks: _Optional[_Union[MirrorMarks, _Mapping]] = ...) -> None: ...
 
 class MirrorOpened(_message.Message):
     __slots__ = ("next",)
@@ -89,14 +221,16 @@ class MirrorEntries(_message.Message):
     def __init__(self, first: _Optional[int] = ..., ids: _Optional[bytes] = ..., sizes: _Optional[_Iterable[int]] = ..., expiries: _Optional[_Iterable[int]] = ..., bodies: _Optional[_Iterable[bytes]] = ..., deliveries: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class MirrorAcknowledged(_message.Message):
-    __slots__ = ("first", "count", "stored")
+    __slots__ = ("first", "count", "stored", "total_bytes")
     FIRST_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     STORED_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_BYTES_FIELD_NUMBER: _ClassVar[int]
     first: int
     count: int
     stored: bytes
-    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., stored: _Optional[bytes] = ...) -> None: ...
+    total_bytes: int
+    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., stored: _Optional[bytes] = ..., total_bytes: _Optional[int] = ...) -> None: ...
 
 class MirrorDelivered(_message.Message):
     __slots__ = ("first", "count", "deliveries")
@@ -115,6 +249,12 @@ class MirrorMark(_message.Message):
     name: bytes
     value: int
     def __init__(self, name: _Optional[bytes] = ..., value: _Optional[int] = ...) -> None: ...
+
+class MirrorMarks(_message.Message):
+    __slots__ = ("marks",)
+    MARKS_FIELD_NUMBER: _ClassVar[int]
+    marks: _containers.RepeatedCompositeFieldContainer[MirrorMark]
+    def __init__(self, marks: _Optional[_Iterable[_Union[MirrorMark, _Mapping]]] = ...) -> None: ...
 
 class MirrorRemoved(_message.Message):
     __slots__ = ()

@@ -26,7 +26,7 @@ if _version_not_supported:
 
 
 class MirrorServiceStub:
-    """Spoken between the pods of a store: each of them but the primary serves it, and the primary calls.
+    """Served by every pod of a Store with mirrors. Only `Promote` may be called by anyone but those pods.
     """
 
     def __init__(self, channel):
@@ -40,15 +40,56 @@ class MirrorServiceStub:
                 request_serializer=forebay_dot_store_dot_v1_dot_mirror__pb2.FollowRequest.SerializeToString,
                 response_deserializer=forebay_dot_store_dot_v1_dot_mirror__pb2.FollowResponse.FromString,
                 _registered_method=True)
+        self.Replicate = channel.stream_stream(
+                '/forebay.store.v1.MirrorService/Replicate',
+                request_serializer=forebay_dot_store_dot_v1_dot_mirror__pb2.FollowRequest.SerializeToString,
+                response_deserializer=forebay_dot_store_dot_v1_dot_mirror__pb2.FollowResponse.FromString,
+                _registered_method=True)
+        self.GetReplica = channel.unary_unary(
+                '/forebay.store.v1.MirrorService/GetReplica',
+                request_serializer=forebay_dot_store_dot_v1_dot_mirror__pb2.GetReplicaRequest.SerializeToString,
+                response_deserializer=forebay_dot_store_dot_v1_dot_mirror__pb2.GetReplicaResponse.FromString,
+                _registered_method=True)
+        self.Promote = channel.unary_unary(
+                '/forebay.store.v1.MirrorService/Promote',
+                request_serializer=forebay_dot_store_dot_v1_dot_mirror__pb2.PromoteRequest.SerializeToString,
+                response_deserializer=forebay_dot_store_dot_v1_dot_mirror__pb2.PromoteResponse.FromString,
+                _registered_method=True)
 
 
 class MirrorServiceServicer:
-    """Spoken between the pods of a store: each of them but the primary serves it, and the primary calls.
+    """Served by every pod of a Store with mirrors. Only `Promote` may be called by anyone but those pods.
     """
 
     def Follow(self, request_iterator, context):
-        """Keeps a mirror like the primary. The first request has `begin`: the mirror forgets what it has and is given all anew.
-        A mirror that has heard of a later epoch refuses with FAILED_PRECONDITION.
+        """Replication from a primary that predates `Replicate`, and always sends a full copy. The first request has `begin`.
+        buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Replicate(self, request_iterator, context):
+        """Brings a mirror up to date and keeps it so. The first request has `begin` and is answered with the inventory.
+        A mirror that knows a later epoch refuses with FAILED_PRECONDITION and the reason STALE_EPOCH.
+        buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
+        buf:lint:ignore RPC_REQUEST_STANDARD_NAME
+        buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def GetReplica(self, request, context):
+        """Returns the state of this pod's replica, for an election.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Promote(self, request, context):
+        """Makes this pod the primary when no pod can be elected safely. Confirmed messages may be lost.
+        Fails with FAILED_PRECONDITION if the Store has a primary or can elect one.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -62,6 +103,21 @@ def add_MirrorServiceServicer_to_server(servicer, server):
                     request_deserializer=forebay_dot_store_dot_v1_dot_mirror__pb2.FollowRequest.FromString,
                     response_serializer=forebay_dot_store_dot_v1_dot_mirror__pb2.FollowResponse.SerializeToString,
             ),
+            'Replicate': grpc.stream_stream_rpc_method_handler(
+                    servicer.Replicate,
+                    request_deserializer=forebay_dot_store_dot_v1_dot_mirror__pb2.FollowRequest.FromString,
+                    response_serializer=forebay_dot_store_dot_v1_dot_mirror__pb2.FollowResponse.SerializeToString,
+            ),
+            'GetReplica': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetReplica,
+                    request_deserializer=forebay_dot_store_dot_v1_dot_mirror__pb2.GetReplicaRequest.FromString,
+                    response_serializer=forebay_dot_store_dot_v1_dot_mirror__pb2.GetReplicaResponse.SerializeToString,
+            ),
+            'Promote': grpc.unary_unary_rpc_method_handler(
+                    servicer.Promote,
+                    request_deserializer=forebay_dot_store_dot_v1_dot_mirror__pb2.PromoteRequest.FromString,
+                    response_serializer=forebay_dot_store_dot_v1_dot_mirror__pb2.PromoteResponse.SerializeToString,
+            ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
             'forebay.store.v1.MirrorService', rpc_method_handlers)
@@ -71,7 +127,7 @@ def add_MirrorServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class MirrorService:
-    """Spoken between the pods of a store: each of them but the primary serves it, and the primary calls.
+    """Served by every pod of a Store with mirrors. Only `Promote` may be called by anyone but those pods.
     """
 
     @staticmethod
@@ -91,6 +147,87 @@ class MirrorService:
             '/forebay.store.v1.MirrorService/Follow',
             forebay_dot_store_dot_v1_dot_mirror__pb2.FollowRequest.SerializeToString,
             forebay_dot_store_dot_v1_dot_mirror__pb2.FollowResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Replicate(request_iterator,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.stream_stream(
+            request_iterator,
+            target,
+            '/forebay.store.v1.MirrorService/Replicate',
+            forebay_dot_store_dot_v1_dot_mirror__pb2.FollowRequest.SerializeToString,
+            forebay_dot_store_dot_v1_dot_mirror__pb2.FollowResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def GetReplica(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.store.v1.MirrorService/GetReplica',
+            forebay_dot_store_dot_v1_dot_mirror__pb2.GetReplicaRequest.SerializeToString,
+            forebay_dot_store_dot_v1_dot_mirror__pb2.GetReplicaResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Promote(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.store.v1.MirrorService/Promote',
+            forebay_dot_store_dot_v1_dot_mirror__pb2.PromoteRequest.SerializeToString,
+            forebay_dot_store_dot_v1_dot_mirror__pb2.PromoteResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -1,0 +1,194 @@
+"""Brings a mirror up to date by sending only the differences between its queues and the primary's.
+
+A message never changes, and its ID is unique. Two replicas that hold the same ID under a sequence number therefore
+agree on all lower numbers, and the point where their histories diverge can be found by binary search.
+"""
+
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from dataclasses import dataclass, field
+
+from forebay.msgstore import QueueIndex
+from forebay.pb.store.v1 import mirror_pb2 as pb
+from forebay.store.backing.loader import Loader, run_of
+from forebay.store.backing.queuefolder import in_thread
+from forebay.store.backing.run import Run, Span
+from forebay.store.backing.runqueue import RunQueue
+from forebay.store.mirroring import changes, steps
+from forebay.store.mirroring.followers import Followers
+from forebay.store.mirroring.link import Link, LinkError
+from forebay.store.mirroring.ranges import Ranges, chunks, held_by, intersect, subtract
+
+BATCH_MESSAGES = 512
+BATCH_BYTES = 1 << 20
+WINDOW_BYTES = 8 << 20
+"""Unanswered bytes above which copying waits. It is below the window of commits, which have priority."""
+END = 1 << 64
+
+Ask = Callable[[pb.FollowRequest], Awaitable[pb.FollowResponse]]
+"""Sends a request of the handshake and returns the answer."""
+
+
+@dataclass
+class _Level:
+    """What a mirror holds of one priority level of a queue."""
+
+    held: Ranges = field(default_factory=list)
+    marks_digest: bytes = changes.marks_digest({})
+    unchecked: Ranges = field(default_factory=list)
+    """Numbers that both hold, of which it is not known whether they are the same messages."""
+    same_below: int = 0
+    probed: bool = False
+
+    def next_probe(self) -> int:
+        """The last number, which usually settles the matter; after that, the middle one."""
+        if not self.probed:
+            return self.unchecked[-1][-1]
+        middle = (self.unchecked[0][0] + self.unchecked[-1][-1]) // 2
+        return next(max(each.start, middle) for each in self.unchecked if each.stop > middle)
+
+    def learn(self, seq: int, ours: bytes, theirs: bytes) -> None:
+        """Narrow the search by the IDs under a number. An ID is empty if the message is gone or unreadable."""
+        settled = range(seq, seq + 1)
+        if ours and theirs:
+            self.probed = True
+            settled = range(seq + 1) if ours == theirs else range(seq, END)
+            self.same_below = seq + 1 if ours == theirs else self.same_below
+        self.unchecked = subtract(self.unchecked, [settled])
+
+
+class CatchUp:
+    """One attempt: `compare`, then `begin` once the link receives the live changes, then `copy`."""
+
+    def __init__(self, followers: Followers, inventory: pb.FollowResponse) -> None:
+        self.full_copy = inventory.full_copy
+        self.copied_bytes = 0
+        self._followers = followers
+        self._restarts = followers.restarts
+        self._theirs = {queue.uid for queue in inventory.queues}
+        self._levels = {
+            (queue.uid, number): _Level(list(map(range, level.bounds[::2], level.bounds[1::2])), level.marks_digest)
+            for queue in inventory.queues
+            for number, level in enumerate(queue.levels)
+        }
+        self._common: dict[tuple[str, int], Ranges] = {}
+        self._missing: dict[tuple[str, int], Ranges] = {}
+
+    async def compare(self, ask: Ask) -> None:
+        """Find out which of the mirror's messages are the primary's."""
+        for key, level in self._levels.items():
+            self._common[key] = level.unchecked = intersect(level.held, self._held(*key))
+        while probes := {key: level.next_probe() for key, level in self._levels.items() if level.unchecked}:
+            wanted = [(self._index(*key), seq) for key, seq in probes.items()]
+            ours = await in_thread(lambda: [message_id(*each) for each in wanted])  # noqa: B023 - awaited at once
+            asked = [pb.MirrorProbe(uid=uid, level=number, seq=seq) for (uid, number), seq in probes.items()]
+            theirs = (await ask(pb.FollowRequest(probes=asked))).ids
+            for (key, seq), our_id, their_id in zip(probes.items(), ours, theirs, strict=True):
+                level = self._levels[key]
+                level.learn(seq, our_id, their_id)
+                level.unchecked = intersect(level.unchecked, self._held(*key))
+
+    def begin(self, link: Link) -> None:
+        """Send what must precede the live changes: the list of queues, their marks, and the removals.
+
+        It does not await, so it sees the queues at the instant from which the link gets their changes.
+        """
+        followers = self._followers
+        if followers.restarts != self._restarts:
+            raise LinkError("a queue was restarted during the comparison")
+        setup = [changes.removed(uid) for uid in sorted(self._theirs.difference(followers.queues))]
+        removals: list[list[pb.QueueChange]] = []
+        unsent = _unsent(followers.pending)
+        for uid, indexes in followers.queues.items():
+            setup.append(changes.opened(uid, indexes))
+            for number, index in enumerate(indexes):
+                level = self._levels.get((uid, number), _Level())
+                sent = intersect(held_by(index), [range(unsent.get((uid, number), END))])
+                keep = intersect(intersect(self._common.get((uid, number), ()), [range(level.same_below)]), sent)
+                self._missing[uid, number] = subtract(sent, keep)
+                if changes.marks_digest(marks := index.marks()) != level.marks_digest:
+                    setup.append(changes.all_marks(uid, number, marks))
+                setup += _delivery_counts(uid, number, index, keep)
+                removals += (
+                    [changes.dropped(uid, Span(number, each.start, len(each))) for each in chunk]
+                    for chunk in chunks(subtract(level.held, keep), BATCH_MESSAGES * 8)
+                )
+        requests = steps.requests((), setup)
+        requests[-1].catalog = followers.catalog
+        requests[-1].repair = bool(removals) or any(self._missing.values())
+        followers.in_sync.send(link, requests)
+        for removal in removals:
+            followers.in_sync.send(link, steps.requests((), removal))
+
+    async def copy(self, link: Link) -> None:
+        """Send the messages that the mirror lacks, and wait until it has stored them. Raises `LinkError`."""
+        in_sync = self._followers.in_sync
+        for (uid, number), missing in self._missing.items():
+            for chunk in chunks(missing, BATCH_MESSAGES):
+                for runs in _batches(await self._read(uid, number, chunk)):
+                    await self._send(link, uid, number, runs)
+                    await in_sync.until(lambda: bool(link.failure) or link.unanswered_bytes <= WINDOW_BYTES)
+                    if link.failure:
+                        raise LinkError(link.failure)
+        sent = link.sent
+        await in_sync.until(lambda: bool(link.failure) or link.answered >= sent)
+        if link.failure:
+            raise LinkError(link.failure)
+
+    async def _read(self, uid: str, number: int, chunk: Ranges) -> list[Run]:
+        if (index := self._index(uid, number)) is None:
+            return []
+        batches = await in_thread(lambda: [batch for seqs in chunk for batch in index.read_batches(seqs)])
+        return [run_of(batch).at_level(number) for batch in batches if batch.persistent]
+
+    async def _send(self, link: Link, uid: str, number: int, runs: list[Run]) -> None:
+        if (index := self._index(uid, number)) is None:
+            return
+        loaded = await Loader(index, self._followers, self._followers).contents(runs)
+        if (index := self._index(uid, number)) is None:
+            return
+        # The mirror has ignored the acknowledgements and deliveries that overtook these messages.
+        held = [
+            run.part(each.start - run.first, each.stop - run.first)
+            for run in loaded
+            for each in index.holding(run.seqs)
+        ]
+        copied = [change for run in held for change in changes.copied(uid, run)]
+        copied += _delivery_counts(uid, number, index, [run.seqs for run in held])
+        size = sum(run.octets for run in held)
+        self.copied_bytes += size
+        self._followers.catch_up_bytes += size
+        self._followers.in_sync.send(link, steps.requests(list(changes.contents(held)), copied))
+
+    def _index(self, uid: str, number: int) -> QueueIndex | None:
+        indexes = self._followers.queues.get(uid, ())
+        return indexes[number] if number < len(indexes) else None
+
+    def _held(self, uid: str, number: int) -> Ranges:
+        index = self._index(uid, number)
+        return [] if index is None else held_by(index)
+
+
+def message_id(index: QueueIndex | None, seq: int) -> bytes:
+    """Return the ID of the message with a sequence number, or nothing if there is none. Blocks."""
+    batches = [] if index is None else index.read_batches(range(seq, seq + 1))
+    return batches[0].ids[0] if batches else b""
+
+
+def _unsent(pending: Sequence[pb.QueueChange]) -> dict[tuple[str, int], int]:
+    """Return the first number in each level that the next round will send."""
+    return {(each.uid, each.level): each.published.first for each in reversed(pending) if each.HasField("published")}
+
+
+def _delivery_counts(uid: str, number: int, index: QueueIndex, ranges: Ranges) -> Iterator[pb.QueueChange]:
+    for seqs in ranges:
+        for each, times in index.delivery_counts(seqs):
+            yield changes.delivery_count(uid, Span(number, each.start, len(each)), times)
+
+
+def _batches(runs: Sequence[Run]) -> Iterator[list[Run]]:
+    """Split messages into batches of about `BATCH_BYTES`."""
+    queue = RunQueue()
+    for run in runs:
+        queue.append(run)
+    while queue:
+        yield queue.take(BATCH_MESSAGES, BATCH_BYTES)

@@ -1,0 +1,51 @@
+"""Sets of sequence numbers, as ascending lists of disjoint ranges."""
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from forebay.msgstore import QueueIndex
+
+Ranges = list[range]
+
+
+def held_by(index: QueueIndex) -> Ranges:
+    """Return the sequence numbers of all messages in an index."""
+    return index.holding(range(index.low_seq, index.next_seq))
+
+
+def subtract(ranges: Sequence[range], others: Sequence[range]) -> Ranges:
+    """Return the numbers of `ranges` that are not in `others`."""
+    left: Ranges = []
+    at = 0
+    for each in ranges:
+        start = each.start
+        while at < len(others) and others[at].start < each.stop:
+            if others[at].start > start:
+                left.append(range(start, others[at].start))
+            start = max(start, others[at].stop)
+            if start > each.stop:
+                break
+            at += 1
+        if start < each.stop:
+            left.append(range(start, each.stop))
+    return left
+
+
+def intersect(ranges: Sequence[range], others: Sequence[range]) -> Ranges:
+    """Return the numbers that are in both."""
+    return subtract(ranges, subtract(ranges, others))
+
+
+def chunks(ranges: Iterable[range], size: int) -> Iterator[Ranges]:
+    """Split into consecutive parts of at most `size` numbers."""
+    chunk: Ranges = []
+    room = size
+    for each in ranges:
+        rest = each
+        while rest:
+            chunk.append(rest[:room])
+            rest, room = rest[room:], room - len(chunk[-1])
+            if not room:
+                yield chunk
+                chunk, room = [], size
+    if chunk:
+        yield chunk

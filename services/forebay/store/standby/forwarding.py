@@ -1,0 +1,137 @@
+"""Forwards client calls from a mirror to the primary, so that any pod's address works for any gRPC client."""
+
+import asyncio
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+import grpc
+from grpc.aio import AioRpcError
+
+from forebay.runtime.channel import ClientChannel
+from forebay.runtime.cutcalls import cut_off
+from forebay.runtime.errors import UnavailableError
+from forebay.runtime.handlers import LOCAL, Context, Handler
+from forebay.runtime.interceptor import REQUEST_ID
+from forebay.runtime.status import DETAILS_KEY
+
+SERVICES = ("forebay.store.v1.StoreService", "forebay.lifecycle.v1.LifecycleService", "forebay.backup.v1.BackupService")
+WAIT_SECONDS = 10.0
+"""How long a call waits for a primary to be elected."""
+LOCAL_WAIT_SECONDS = 2.0
+"""How long a call that must not be forwarded waits for this pod to finish its promotion."""
+UNARY_GRACE_SECONDS = 10.0
+"""How long a forwarded call with one response may take once its connection is to be closed."""
+PASSED_METADATA = (REQUEST_ID, "traceparent", "tracestate")
+
+
+class _Upstream:
+    """The connection to one primary, and the calls on it."""
+
+    def __init__(self, channel: ClientChannel) -> None:
+        self.channel = channel
+        self.streams: set[grpc.aio.Call] = set()
+        self.unary: set[grpc.aio.Call] = set()
+
+    async def close(self) -> None:
+        """End the streams now. Other calls may finish: the messages of a Get are lost if its response is."""
+        for call in list(self.streams):
+            call.cancel()
+        with suppress(TimeoutError):
+            async with asyncio.timeout(UNARY_GRACE_SECONDS):
+                while self.unary:  # noqa: ASYNC110 - rare and short
+                    await asyncio.sleep(0.01)
+        await self.channel.close()
+
+
+class Forwarder:
+    """Chooses where each client call is served. Messages are passed on without being parsed."""
+
+    def __init__(self, name: str, connect: Callable[[str], ClientChannel]) -> None:
+        self.primary = ""
+        """The pod that calls go to; this pod's own name while it is being promoted."""
+        self._name = name
+        self._connect = connect
+        self._target = ""
+        self._upstream: _Upstream | None = None
+        self._closing: set[asyncio.Future[None]] = set()
+        self._local = False
+        self._decided = asyncio.Event()
+
+    def set_primary(self, name: str) -> None:
+        """Forward to another pod from now on. Without a name calls wait, and those in progress go on."""
+        if self._local or name == self.primary:
+            return
+        self.primary = name
+        if name in ("", self._name):
+            self._decided.clear()
+        else:
+            self._decided.set()
+        if name and name != self._target:
+            self._disconnect()
+            self._target = name
+
+    def serve_locally(self) -> None:
+        """Stop forwarding for good, because this pod is the primary or is stopping."""
+        self._local = True
+        self._decided.set()
+        self._disconnect()
+
+    async def close(self) -> None:
+        """End all forwarded calls."""
+        self.serve_locally()
+        await asyncio.gather(*self._closing)
+
+    def _disconnect(self) -> None:
+        upstream, self._upstream = self._upstream, None
+        if upstream:
+            closing = asyncio.ensure_future(upstream.close())
+            self._closing.add(closing)
+            closing.add_done_callback(self._closing.discard)
+
+    async def route(self, call: grpc.HandlerCallDetails, handler: Handler) -> Handler:
+        """Return the handler for a call: the local one, or one that forwards it."""
+        if self._local or call.method.split("/")[1] not in SERVICES:
+            return handler
+        local = any(key == LOCAL for key, _ in call.invocation_metadata or ())
+        if not self._decided.is_set() and (not local or self.primary == self._name):
+            with suppress(TimeoutError):
+                async with asyncio.timeout(LOCAL_WAIT_SECONDS if local else WAIT_SECONDS):
+                    await self._decided.wait()
+        if local or self._local or not self._decided.is_set():
+            return handler
+        shape = "_".join(
+            "stream" if each else "unary" for each in (handler.request_streaming, handler.response_streaming)
+        )
+        forwarding: Handler = getattr(grpc, f"{shape}_rpc_method_handler")(partial(self._forward, call.method, shape))
+        return forwarding
+
+    async def _forward(self, method: str, shape: str, request: Any, context: Context) -> Any:
+        if self._local:
+            raise _primary_changed()
+        upstream = self._upstream = self._upstream or _Upstream(self._connect(self._target))
+        metadata = [(key, value) for key, value in context.invocation_metadata() or () if key in PASSED_METADATA]
+        invoke = getattr(upstream.channel.get(), shape)(method)
+        call = invoke(request, timeout=context.time_remaining(), metadata=(*metadata, (LOCAL, "1")))
+        calls = upstream.unary if shape.endswith("unary") else upstream.streams
+        calls.add(call)
+        try:
+            with cut_off(_primary_changed):
+                if calls is upstream.unary:
+                    return await call
+                async for response in call:
+                    await context.write(response)
+        except AioRpcError as error:
+            details = [(key, value) for key, value in error.trailing_metadata() or () if key == DETAILS_KEY]
+            if not details and error.code() in (grpc.StatusCode.INTERNAL, grpc.StatusCode.CANCELLED):
+                raise _primary_changed() from error  # gRPC's own report of a broken connection
+            await context.abort(error.code(), error.details() or "", tuple(details))
+        finally:
+            calls.discard(call)
+            call.cancel()
+        return None
+
+
+def _primary_changed() -> UnavailableError:
+    return UnavailableError("the connection to the primary has ended: try again", reason="NO_PRIMARY", retry_after=0.0)

@@ -1,0 +1,51 @@
+"""The file with a replica's identity and position."""
+
+import shutil
+
+import pytest
+
+from forebay.pb.store.v1 import mirror_pb2 as pb
+from forebay.runtime.errors import SettingsError
+from forebay.store.standby import statefile
+from support.common.environment import DATA
+
+STATE = pb.ReplicaState(
+    cluster="5d1c9c1e-7d0b-4c55-9a53-0d6f4f1f8a10",
+    epoch=4,
+    position=pb.ReplicaPosition(epoch=3, step=1200),
+    in_sync=pb.ReplicaSetRecord(members=["main-store-1", "main-store-0"], floor=pb.ReplicaPosition(epoch=3, step=1100)),
+    incomplete=True,
+    damaged=True,
+    suspect=True,
+    unsynced_boot="boot",
+    swap_to="discarded",
+)
+
+
+def test_version_1_is_read(tmp_path):
+    shutil.copy(DATA / "replica-v1.state", tmp_path / statefile.NAME)
+    assert statefile.read(tmp_path) == STATE
+
+
+@pytest.mark.parametrize("offset", [20, statefile.SLOT_BYTES + 20])
+def test_a_torn_slot_loses_nothing(tmp_path, offset):
+    statefile.write(tmp_path, pb.ReplicaState(epoch=1))
+    statefile.write(tmp_path, STATE)
+    with (tmp_path / statefile.NAME).open("r+b") as file:
+        file.seek(offset)
+        file.write(bytes(50))
+    assert statefile.read(tmp_path) == STATE
+
+
+@pytest.mark.parametrize("content", [b"", b"00000000", b"garbage" * 2000])
+def test_an_unreadable_file_marks_the_replica_as_damaged(tmp_path, content):
+    (tmp_path / statefile.NAME).write_bytes(content)
+    assert statefile.read(tmp_path) == pb.ReplicaState(damaged=True)
+
+
+def test_a_newer_version_is_refused(tmp_path, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(statefile, "VERSION", 2)
+        statefile.write(tmp_path, STATE)
+    with pytest.raises(SettingsError, match="has format version 2, and this release reads 1: upgrade Forebay"):
+        statefile.read(tmp_path)
