@@ -1,0 +1,273 @@
+"""A simulated pod: its volume, and the processes that run on it one after another."""
+
+import asyncio
+import os
+import shutil
+from contextlib import ExitStack, contextmanager, suppress
+from contextvars import Context
+from functools import cache
+from importlib.metadata import entry_points
+from pathlib import Path
+from queue import Empty
+from types import SimpleNamespace
+from unittest.mock import patch
+
+from forebay.msgstore import collector, committer, disk
+from forebay.msgstore.diskobservers import OBSERVERS
+from forebay.runtime.tasks import Supervisor
+from forebay.store import configuration, service
+from forebay.store.backing import registry
+from forebay.store.mirroring.lease import StoreLease
+from forebay.store.queueing.hub import open_hub
+from forebay.store.standby import statefile, volume
+from forebay.store.standby.cluster import Cluster
+from support.store.simulation.loop import PROCESS
+from support.store.simulation.network import Channel
+
+IDENTITY = ("default", "main")
+LEASE_SECONDS = 5.0
+SIZES = {
+    "forebay.msgstore.slabindex.SHARDS": 4,
+    "forebay.msgstore.slabindex._SHARD_MASK": 3,
+    "forebay.msgstore.segment.ENTRIES": 32,
+    "forebay.msgstore.expiries.BLOCK": 8,
+    "forebay.msgstore.queueindex.JOURNAL_LIMIT": 24,
+    "forebay.store.mirroring.catchup.BATCH_MESSAGES": 3,
+    "forebay.store.mirroring.catchup.WINDOW_BYTES": 1000,
+    "forebay.store.mirroring.steps.REQUEST_BYTES": 2000,
+}
+"""So small that a few dozen messages take several segments, checkpoints and steps."""
+
+
+class Process:
+    """One run of the service. Once it is dead, its tasks only clean up a directory that nobody reads any more."""
+
+    def __init__(self, node):
+        self.node, self.name, self.world = node, node.name, node.world
+        self.directory = node.directory
+        self.interrupted = set(node.interrupted)
+        self.alive, self.listening = True, False
+        self.paused = None
+        """While it is paused: the callbacks that became due."""
+        self.crash_in = 0
+        """Disk operations until it is killed; 0 for never."""
+        self.files = []
+        self.tasks = {}
+        self.calls = []
+        """The tasks of its clients."""
+        self.context = Context()
+        self.context.run(PROCESS.set, self)
+        world, loop = self.world, self.world.loop
+        lease = StoreLease(world.api.client(self), *IDENTITY, loop, LEASE_SECONDS)
+        cluster = Cluster(self.name, lease, lambda name: Channel(world.network, self, name), str, self._peers, "")
+        self.service = service.StoreService(IDENTITY, self.directory, open_hub, loop, cluster)
+        self.supervisor = Supervisor(loop, loop.random)
+        self._configuring = asyncio.Lock()
+        self.spawn(self._run())
+
+    def _peers(self, mirrors):
+        return [name for name in list(self.world.nodes)[: mirrors + 1] if name != self.name]
+
+    @property
+    def pod(self):
+        return self.service._pod
+
+    @property
+    def hub(self):
+        """The queues, if this process serves clients. A replaced primary does until it finds out."""
+        return self.service._hub if self.listening else None
+
+    def spawn(self, coroutine):
+        task = self.world.loop.create_task(coroutine, context=self.context.copy())
+        task.add_done_callback(self._check, context=Context())
+        return task
+
+    def _check(self, task):
+        if not task.cancelled() and task.exception() and self.alive:
+            self.world.errors.append(task.exception())
+
+    async def _run(self):
+        async with self._configuring:
+            await self.service.start(self.supervisor)
+            await self.service.apply(self.node.document)
+        self.listening = self.alive
+        raise await self.supervisor.crashed()
+
+    async def configure(self):
+        async with self._configuring:
+            if self.listening:
+                await self.service.apply(self.node.document)
+
+    async def shut_down(self):
+        """Do what the host does on SIGTERM."""
+        self.listening = False
+        self.service.quiesce()
+        await asyncio.sleep(self.world.loop.random.expovariate(20))
+        for call in self.calls:
+            call.cancel()
+        async with asyncio.timeout(30):
+            await self.service.drain()
+        self.node.kill()
+
+    def cancel_tasks(self):
+        for task in list(self.tasks):
+            task.cancel()
+
+    def close_files(self):
+        for file in self.files:
+            file.close()
+        with suppress(OSError):
+            self.service._data._lock._release()
+
+
+class Node:
+    def __init__(self, world, name, volume_name=""):
+        self.world, self.name, self._volume_name = world, name, volume_name or name
+        self.document = None
+        """The newest configuration that has reached this pod."""
+        self.process = None
+        self.interrupted = set()
+        """Bodies that were unconfirmed when one of its processes ended."""
+        self.boot = 0
+        self.synced = {}
+        """Durable size of each file that has been written since the last power loss, by its relative path."""
+        self._runs = 0
+        self.directory = self._new_directory()
+        self.directory.mkdir()
+
+    def _new_directory(self):
+        self._runs += 1
+        return self.world.root / f"{self._volume_name}.{self._runs}"
+
+    @property
+    def state(self):
+        return statefile.read(self.directory)
+
+    def start(self):
+        if self.process is None:
+            self.process = Process(self)
+            self.world.processes.append(self.process)
+
+    def stop(self):
+        if (process := self.process) and process.listening and process.paused is None:
+            process.spawn(process.shut_down())
+
+    def kill(self, *, power_loss=False, silent=False):
+        """End the process now. `silent` leaves its connections open, as the death of a machine does."""
+        process, self.process = self.process, None
+        if process is None:
+            return
+        process.alive = process.listening = False
+        self.interrupted |= self.world.unconfirmed()
+        self.directory = Path(shutil.copytree(self.directory, self._new_directory(), copy_function=shutil.copyfile))
+        if power_loss:
+            self._lose_unsynced()
+        if silent:
+            self.world.loop.call_later(20, self.world.network.reset, process, context=Context())
+        else:
+            self.world.network.reset(process)
+        self.world.loop.resume(process)
+        process.cancel_tasks()
+
+    def _lose_unsynced(self):
+        self.boot += 1
+        for name, size in self.synced.items():
+            path = self.directory / name
+            if path.exists() and path.stat().st_size > size:
+                os.truncate(
+                    path, self.world.random.choice([size, self.world.random.randint(size, path.stat().st_size)])
+                )
+        self.synced.clear()
+
+    def wipe(self):
+        self.kill()
+        self.synced.clear()
+        shutil.rmtree(self.directory)
+        self.directory.mkdir()
+
+
+class _Disks:
+    """Kills a process at a chosen disk operation, and tracks what each has synced."""
+
+    def before_write(self, path):
+        process = PROCESS.get()
+        if process and process.alive and process.crash_in:
+            process.crash_in -= 1
+            if not process.crash_in:
+                process.world.crashed(process)
+
+    before_remove = before_write
+
+    def before_truncate(self, path, size):
+        pass
+
+
+def _tracked_file(real):
+    class TrackedFile(real):
+        def __init__(self, path, name, flags):
+            super().__init__(path, name, flags)
+            self._process = PROCESS.get()
+            if self._process:
+                self._process.files.append(self)
+                self._key = str(path)[len(str(self._process.directory)) + 1 :]
+
+        def append(self, buffers):
+            if self._process and self._process.alive:
+                self._process.node.synced.setdefault(self._key, self.size())
+            return super().append(buffers)
+
+        def datasync(self):
+            if self._process and self._process.alive:
+                self._process.node.synced.pop(self._key, None)
+
+    return TrackedFile
+
+
+class _InlineCommitter(committer.Committer):
+    """Commits on the virtual loop instead of in a thread."""
+
+    def send(self, item, weight=1):
+        asyncio.get_running_loop().run_in_executor(None, self._commit_queued)
+        return super().send(item, weight)
+
+    def close(self):
+        self._commit_queued()
+        super().close()
+
+    def _commit_queued(self):
+        with suppress(Empty):
+            if first := self._queue.get_nowait():
+                batch = [first]
+                self._gather(batch)
+                self._settle(batch, self._attempt(batch))
+
+
+def _deposed(problem):
+    process = PROCESS.get()
+    if process.alive:
+        process.world.deposed(process, problem)
+
+
+@contextmanager
+def simulated():
+    """Replace threads, syncs, the end of the process, the boot ID and some sizes."""
+    no_thread = SimpleNamespace(start=int, join=int)
+    observer, cached_entry_points = _Disks(), cache(entry_points)
+    with ExitStack() as stack:
+        for target, name, fake in (
+            (committer, "Thread", lambda **_: no_thread),
+            (collector, "Thread", lambda **_: no_thread),
+            (disk, "RealFile", _tracked_file(disk.RealFile)),
+            (disk, "_sync", id),
+            (statefile, "sync_data", id),
+            (service, "end_at_once", _deposed),
+            (volume, "BOOT_ID", SimpleNamespace(read_text=lambda: str(PROCESS.get().node.boot))),
+            (registry, "entry_points", cached_entry_points),
+            (configuration, "entry_points", cached_entry_points),
+        ):
+            stack.enter_context(patch.object(target, name, fake))
+        for name, value in {**SIZES, "forebay.msgstore.store.Committer": _InlineCommitter}.items():
+            stack.enter_context(patch(name, value))
+        OBSERVERS.add(observer)
+        stack.callback(OBSERVERS.discard, observer)
+        yield

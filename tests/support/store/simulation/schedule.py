@@ -1,0 +1,254 @@
+"""Random schedules of faults under load. `python -m support.store.simulation.schedule FIRST COUNT` runs many."""
+
+import asyncio
+import shutil
+import sys
+import traceback
+from collections import Counter
+
+from forebay.store.standby import statefile
+from support.store.simulation.network import API
+from support.store.simulation.world import simulate
+
+FAULTS = 7
+OPTIONAL = "optional"
+"""A queue that configurations add and remove, so that it is often detached."""
+
+
+class Schedule:
+    def __init__(self, world):
+        self.world, self.random = world, world.random
+        self.counts = Counter()
+        self.lost_volume = None
+        """The pod whose volume was lost or damaged, until it is in sync again."""
+
+    async def run(self):
+        world = self.world
+        world.queues[OPTIONAL] = {}
+        if self.random.random() < 0.2:
+            world.spec["fsync"] = {"mode": "none"}
+        await world.start()
+        load = asyncio.ensure_future(self._load())
+        faults = [self.kill, self.kill, self.crash_on_disk, self.power_loss, self.stop, self.pause, self.partition]
+        faults += [self.partition, self.api_outage, self.reset, self.lose_lease, self.lose_volume, self.damage]
+        faults += [self.reconfigure, self.crash_queue, self.isolate, self.isolate, self.lose_lease]
+        for _ in range(FAULTS):
+            await self._wait()
+            fault, node = self.random.choice(faults), self._target()
+            if fault(node) is not False:
+                world.note(f"{fault.__name__} {node.name}")
+                self.counts[fault.__name__] += 1
+        await asyncio.sleep(self.random.uniform(0, 15))
+        await self._heal()
+        load.cancel()
+        await self._check()
+        return self.counts
+
+    async def _wait(self):
+        """Wait for a random time, or until just after some pod logs an event: races cluster around those."""
+        world = self.world
+        if self.random.random() < 0.5:
+            events, deadline = len(world.log) + self.random.randint(1, 4), world.loop.now + 8
+            await world.until(lambda: len(world.log) >= events or world.loop.now > deadline, every=0.01)
+        await asyncio.sleep(self.random.choice([0.002, 0.002, 0.05, 0.5, 2, 7]) * self.random.random())
+
+    async def _load(self):
+        """Use every process that serves, as clients that are still connected to a replaced primary do."""
+        world, busy = self.world, {}
+        while True:
+            await asyncio.sleep(self.random.choice([0.003, 0.03, 0.3, 0.6]))
+            for process in [node.process for node in world.nodes.values() if node.process and node.process.hub]:
+                kind = self.random.choice(
+                    ["numbered", "numbered", "unnamed", "unnamed", "consume", "consume", "transient"]
+                )
+                if (process, kind) not in busy or busy[process, kind].done():
+                    busy[process, kind] = asyncio.ensure_future(self._call(process, kind))
+
+    async def _call(self, process, kind):
+        world, count = self.world, self.random.randint(1, 4)
+        if kind == "numbered":
+            await world.publish_numbered(process, self.random.choice(["plain", "ranked", "both"]), count)
+        elif kind == "transient":
+            await world.publish_transient(process, self.random.choice(["plain", "both"]))
+        elif kind == "unnamed":
+            await world.publish(self.random.choice(["plain", "both", OPTIONAL]), count, process=process)
+        else:
+            await world.consume(process, self.random.choice(["plain", "ranked", OPTIONAL]), count + 1)
+
+    def _target(self):
+        primary = self.world.primary
+        return (
+            primary.node if primary and self.random.random() < 0.4 else self.random.choice([*self.world.nodes.values()])
+        )
+
+    def _duration(self):
+        return self.random.choice([0.3, 3, 8, 15]) * self.random.uniform(0.3, 1)
+
+    # Faults. One that returns False did not apply.
+    def kill(self, node, **how):
+        node.kill(silent=self.random.random() < 0.3, **how)
+        self.world.later(self._duration(), node.start)
+
+    def power_loss(self, node):
+        if "fsync" in self.world.spec:  # unsynced writes are lost, so this is a loss of part of the volume
+            if not self._may_lose(node):
+                return False
+            self.lost_volume = node
+        return self.kill(node, power_loss=True)
+
+    def crash_on_disk(self, node):
+        if node.process:
+            node.process.crash_in = self.random.randint(1, 20)
+        return node.process is not None
+
+    def stop(self, node):
+        node.stop()
+        self.world.later(6 + self._duration(), node.start)
+
+    def pause(self, node):
+        if not (process := node.process) or process.paused is not None:
+            return False
+        process.paused = []
+        return self.world.later(self._duration(), self.world.loop.resume, process)
+
+    def partition(self, node):
+        others = [name for name in (API, *self.world.nodes) if name != node.name and self.random.random() < 0.7]
+        ways = [(node.name, name) for name in others] + [(name, node.name) for name in others]
+        self._cut({way for way in ways if self.random.random() < 0.8})
+
+    def isolate(self, node):
+        """Cut a pod off for long enough to be replaced. The other pods may return before the API server does."""
+        seconds = self.random.uniform(6, 20)
+        self._cut({(node.name, API)}, seconds + self.random.choice([0, 0, 5]))
+        self._cut({way for name in self.world.nodes for way in ((node.name, name), (name, node.name))}, seconds)
+        if self.random.random() < 0.4 and (process := node.process) and process.paused is None:
+            process.paused = []
+            self.world.later(seconds, self.world.loop.resume, process)
+
+    def api_outage(self, _):
+        self._cut({(name, API) for name in self.world.nodes})
+
+    def _cut(self, ways, seconds=0):
+        self.world.network.cut |= ways
+        self.world.later(seconds or self._duration(), self.world.network.cut.difference_update, ways)
+
+    def reset(self, node):
+        self.world.network.reset(node.process)
+
+    def lose_lease(self, _):
+        self.world.api.lease = None
+
+    def lose_volume(self, node):
+        if not self._may_lose(node):
+            return False
+        self.lost_volume = node
+        self.kill(node)
+        return node.wipe()
+
+    def damage(self, node):
+        if not self._may_lose(node):
+            return False
+        self.lost_volume = node
+        self.kill(node)
+        data = node.directory / "data"
+        # Damage to a body shows when it is read. Without the snapshot of a clean stop, that is at the start.
+        for path in data.glob("**/*snapshot*"):
+            path.unlink()
+        files = sorted(path for path in data.rglob("*") if path.is_file() and path.stat().st_size > 1000)
+        target = self.random.choice([*files, *files, *sorted(data.glob("queues/*")), node.directory / statefile.NAME])
+        if target.is_dir():
+            shutil.rmtree(target)
+        elif target.name == statefile.NAME:
+            target.write_bytes(b"garbage")
+        elif target.suffix != ".journal" and self.random.random() < 0.3:
+            target.unlink()
+        else:
+            content = bytearray(target.read_bytes())
+            content[self.random.randrange(len(content) - 500)] ^= 0x10
+            target.write_bytes(content)
+        return None
+
+    def _may_lose(self, node):
+        """Return whether an in-sync copy survives the loss of this pod's volume."""
+        world = self.world
+        lost = self.lost_volume
+        repaired = lost and lost.process and lost.process.pod.volume.verified and lost.name in world.api.members
+        if lost not in (None, node) and not repaired:
+            return False
+        states = [world.nodes[name].state for name in world.api.members if name != node.name]
+        return any(state and not (state.incomplete or state.damaged) for state in states)
+
+    def crash_queue(self, _):
+        if not (primary := self.world.primary) or primary.paused is not None:
+            return False
+        self.world.repeatable |= self.world.unconfirmed()
+        queue = self.random.choice(list(primary.hub._queues.values()))
+        return queue.live is not None and primary.context.run(queue.live.crash, RuntimeError("injected"))
+
+    def reconfigure(self, _):
+        if self.world.queues.pop(OPTIONAL, None) is None:
+            self.world.queues[OPTIONAL] = {}
+        self.world.configure(delay=self._duration())
+
+    # The end
+    async def _heal(self):
+        world = self.world
+        world.note("all faults end")
+        world.network.cut.clear()
+        world.queues[OPTIONAL] = {}
+        world.configure()
+        began = world.loop.now
+
+        def settled():
+            for node in world.nodes.values():
+                node.start()
+                node.process.crash_in = 0
+                world.loop.resume(node.process)
+            return world.is_whole() or (world.loop.now > began + 40 and not world.primary)
+
+        await world.until(settled, every=0.25)
+        if not world.primary:
+            assert self.lost_volume, f"no primary although no volume was lost: {world.problems()}"
+            await self._promote()
+        await asyncio.sleep(0.5)
+        await world.until(settled, every=0.25)
+
+    async def _promote(self):
+        """Promote the best replica, as an administrator would. That happens if the Lease lost its last mirror late."""
+        self.counts["promote"] += 1
+        self.world.note(f"promote: {self.world.problems()}")
+        others = [node for node in self.world.nodes.values() if node is not self.lost_volume]
+        process = max(others, key=lambda node: (node.state.position.epoch, node.state.position.step)).process
+        await self.world.on(process, process.pod._candidate.promote(accept_data_loss=True))
+        await self.world.until(self.world.is_whole)
+
+    async def _check(self):
+        world = self.world
+        await asyncio.sleep(1)
+        await world.until(world.is_whole)
+        assert await world.publish("both")
+        await world.check_replicas()
+        await world.check_messages()
+        self.counts["confirmed"] += len(world.confirmed)
+        self.counts["elections"] += world.primary.pod.primary.in_sync.term.epoch
+
+
+def run(seed):
+    """Run one schedule, and return how often each thing happened in it."""
+    return simulate(lambda world: Schedule(world).run(), seed, mirrors=(2, 2, 2, 1, 2, 2, 1, 3)[seed % 8])
+
+
+def main(first, count):
+    totals, failed = Counter(), []
+    for seed in range(first, first + count):
+        try:
+            totals += run(seed)
+        except Exception:  # noqa: BLE001 - reported below
+            failed.append(seed)
+            traceback.print_exc()
+    sys.stdout.write(f"{count} schedules from seed {first}: {dict(sorted(totals.items()))}; failed: {failed}\n")
+    return bool(failed)
+
+
+if __name__ == "__main__":
+    sys.exit(main(*map(int, sys.argv[1:])))
