@@ -1,7 +1,6 @@
 """Both recovery routes of docs/backup.md: into another namespace, with new UIDs and an empty Valkey."""
 
 import asyncio
-import os
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -10,11 +9,11 @@ import pytest
 from e2e.cluster import Body, Cluster, until
 from e2e.conftest import RESTORED, SCRATCH
 from e2e.news import KINDS, News
+from e2e.plugin import plugin
 from e2e.release import Release
 from forebay.cli.kubectl.restoreobjects import DATA, RestoreTarget, restore_claim, restore_pod
 from forebay.pb.outfeed.v1.outfeed_pb2 import OUTCOME_ACCEPTED, OUTCOME_DUPLICATE
 from forebay.pb.store.v1.store_pb2 import OUTCOME_CONFIRMED
-from support.common.commands import Result, run_command
 from support.common.eventually import eventually
 from support.kube.operatorsite import hub, resource
 from support.outfeed.corpus import synthetic
@@ -63,13 +62,6 @@ def target(release: Release, cluster: Cluster, tmp_path: Path) -> Iterator[News]
     news = News(cluster, RESTORED, tmp_path)
     news.apply(*hub("sink", listeners={"nntp": {"port": 7120}}))
     yield from emptied_afterwards(news)
-
-
-async def plugin(news: News, *words: object, status: int = 0) -> Result:
-    environment = {"PATH": os.environ["PATH"], "KUBECONFIG": str(news.cluster.kubeconfig), "HOME": str(news.folder)}
-    result = await run_command(["kubectl-forebay", *words, "-n", news.namespace, "-o", "json"], environment, within=400)
-    assert result.status == status, result.err
-    return result
 
 
 async def offer(news: News) -> set[int]:

@@ -14,6 +14,7 @@ from e2e.cluster import Body, Cluster, until
 from e2e.conftest import SCRATCH, UPGRADED
 from e2e.helperpod import helper_pod
 from e2e.news import News, condition
+from e2e.plugin import plugin
 from e2e.release import RELEASED, Release, chart_of
 from e2e.severing import crash, severed
 from e2e.storeclient import StoreClient, client_in
@@ -289,6 +290,8 @@ async def test_mirrors_are_added_and_removed_and_a_deleted_store_starts_again(tr
     assert resize(2) == resize(1), "the pods that stay are not restarted"
     with pytest.raises(KubectlError, match=r"mirrors.*back to 0"):
         trio.edit("store", "grown", mirrors=0)
+    refused = await plugin(trio, "promote", "store/grown", "grown-store-1", "--accept-data-loss", status=1)
+    assert "the Store has a primary" in refused.err + refused.out
     assert await drained(trio, "grown", "jobs") == numbered(SOME)
 
     claims = (f"pvc/data-grown-store-{ordinal}" for ordinal in range(3))
