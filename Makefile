@@ -84,6 +84,10 @@ bench-outfeed: venv ## Measure outfeed beside innfeed (root, Debian's inn2; SCAL
 bench-store: venv ## Measure store beside RabbitMQ (root, Debian's rabbitmq-server; SCALE=10 for the full sizes)
 	cd tests && ../$(BIN)/python -m bench.store_bench
 
+.PHONY: bench-failover
+bench-failover: venv ## Measure handover, failover and catch-up of a Store with two mirrors and 1 GB queued
+	cd tests && ../$(BIN)/python -m bench.failover_bench
+
 .PHONY: bench-announcer
 bench-announcer: venv ## Measure announcer beside opentracker and npm's (root, see .ci/run; SCALE=10 for the full sizes)
 	cd tests && ../$(BIN)/python -m bench.announcer_bench
