@@ -1226,8 +1226,8 @@ spec:
                 - disk
                 default: memory
               mirrors:
-                description: Pods beside the first that keep the same messages; one of them goes on when the primary is gone.
-                  What is confirmed is on the disk of every pod that may become primary. They need a cluster.
+                description: Additional pods that replicate the Store, one of which takes over when the primary stops. A message
+                  is confirmed once every in-sync replica has stored it. Requires Kubernetes.
                 type: integer
                 minimum: 0
                 maximum: 4
@@ -1359,15 +1359,14 @@ spec:
                 minimum: 0
                 maximum: 9007199254740992
               primary:
-                description: Pod that is primary, as seen last; of a Store with mirrors.
+                description: The primary pod of a Store with mirrors; absent while there is none.
                 type: string
                 maxLength: 253
                 x-kubernetes-validations:
                 - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                   message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both ends
               members:
-                description: 'Pods that have all that was confirmed, as seen last, the primary among them: each may be the
-                  next primary.'
+                description: The in-sync replicas, the primary first. Each holds every confirmed message and can take over.
                 type: array
                 items:
                   type: string

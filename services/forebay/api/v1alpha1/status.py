@@ -99,9 +99,9 @@ class StoreStatus(Status):
     messages: Count | None = None
     """Messages in its queues, those that consumers hold among them."""
     primary: Name | None = None
-    """Pod that is primary, as seen last; of a Store with mirrors."""
+    """The primary pod of a Store with mirrors; absent while there is none."""
     members: Annotated[Items[Name], Field(max_length=16)] = ()
-    """Pods that have all that was confirmed, as seen last, the primary among them: each may be the next primary."""
+    """The in-sync replicas, the primary first. Each holds every confirmed message and can take over."""
     in_sync: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "in sync and all, as 2/3", longest=32)] | None = None
     """How many of its pods those are, of all."""
     revision: Count | None = None

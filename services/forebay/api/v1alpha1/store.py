@@ -123,8 +123,8 @@ class StoreSpec(ServiceSpec):
     """Where the places of messages are kept: in `memory`, or on `disk`, which is slower, for more messages than memory
     has room for. A change takes effect at a restart, which the operator does."""
     mirrors: Annotated[int, Whole(0, 4, "pods")] = 0
-    """Pods beside the first that keep the same messages; one of them goes on when the primary is gone. What is
-    confirmed is on the disk of every pod that may become primary. They need a cluster."""
+    """Additional pods that replicate the Store, one of which takes over when the primary stops. A message is confirmed
+    once every in-sync replica has stored it. Requires Kubernetes."""
     access: Access = ()
     """Who may call what over TLS. Empty: whoever has a certificate of our authority may call everything."""
     clients: Items[ClientName] = ()
