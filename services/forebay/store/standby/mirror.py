@@ -57,6 +57,7 @@ class Mirror:
         self._generation = 0
         self._heard_at = self._in_sync_at = -inf
         self._complete = False
+        """The current stream has brought the replica up to date."""
 
     # Status
     def status(self) -> pb.ReplicaStatus:
@@ -76,7 +77,7 @@ class Mirror:
     @property
     def in_sync(self) -> bool:
         """Whether it could be elected, and has a primary or has lost it only just now."""
-        recent = self._complete or self._clock.monotonic() - self._in_sync_at < FAILOVER_SECONDS
+        recent = self._clock.monotonic() - self._in_sync_at < FAILOVER_SECONDS
         record = self._lease.record
         return recent and not self.volume.state.incomplete and (self._name in record.members or not record.members)
 
@@ -87,18 +88,14 @@ class Mirror:
     def observe(self, lease: StoreLease, *, renewed: bool) -> None:
         """Learn from a Lease that has just been read."""
         self.available = self.accepting
+        if renewed and self._complete:  # a primary that predates `Replicate` sends no heartbeats
+            self._in_sync_at = self._clock.monotonic()
         if self.heard_within(lease.duration):
-            return
-        if lease.free:
-            self._set_complete(False)
+            self._on_primary(self.following)
+        elif lease.free:
             self._on_primary("")
         elif renewed and lease.record.holder != self._name and self._clock.monotonic() - self._heard_at > DOUBT_SECONDS:
             self._on_primary(lease.record.holder)
-
-    def _set_complete(self, complete: bool) -> None:
-        if self._complete:
-            self._in_sync_at = self._clock.monotonic()
-        self._complete = complete
 
     # Fencing
     async def fence(self, epoch: int) -> bool:
@@ -162,7 +159,7 @@ class Mirror:
                 if step[-1].complete:
                     state = pb.ReplicaState(epoch=begin.epoch, unsynced_boot=boot_id() if begin.relaxed else "")
                     await finished(volume.commit_incoming(state, retain=bool(volume.state.cluster)))
-                    self._set_complete(True)
+                    self._complete, self._in_sync_at = True, self._clock.monotonic()
                 await respond(pb.FollowResponse(step=step[-1].step))
                 await copy.checkpoint()
 
@@ -226,7 +223,7 @@ class Mirror:
                 raise UnavailableError(f"{self._name} cannot write its replica: {error}") from error
             finally:
                 self._stream, self.following = None, ""
-                self._set_complete(False)
+                self._complete = False
                 self._on_primary("")
                 if self.accepting:
                     await finished(self.volume.reopen_if_needed())
@@ -246,6 +243,8 @@ class Mirror:
         step: list[pb.FollowRequest] = []
         async for request in requests:
             self._heard_at = self._clock.monotonic()
+            if self._complete:
+                self._in_sync_at = self._heard_at
             if request.probes:
                 await respond(pb.FollowResponse(ids=await finished(replica.ids(request.probes))))
             elif request.HasField("required_bytes"):
@@ -265,7 +264,7 @@ class Mirror:
             await volume.save(incomplete=True)
         await volume.replica.apply(step, sync=not begin.relaxed or is_checkpoint)
         if last.complete:
-            self._set_complete(True)
+            self._complete, self._in_sync_at = True, self._clock.monotonic()
             volume.verified, self.disk_problem = True, ""
         if self._complete:
             volume.state.position.epoch, volume.state.position.step = begin.epoch, last.step

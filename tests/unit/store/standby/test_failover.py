@@ -84,6 +84,22 @@ async def test_an_api_outage_stops_no_primary_whose_mirrors_answer(world):
 
 
 @scenario
+async def test_mirrors_stay_eligible_when_a_silent_primary_returns_before_it_is_replaced(world):
+    primary, mirrors = world.primary, world.mirrors()
+    primary.paused = []
+    world.network.cut |= {(one.name, other.name) for one in mirrors for other in mirrors}
+    world.api.lease = None  # so that they cannot elect one
+    await asyncio.sleep(15)
+    assert not any(node.process.service.ready() for node in mirrors)
+    world.loop.resume(primary)
+    assert await world.publish("plain")
+    await asyncio.sleep(3)
+    assert all(node.process.service.ready() for node in mirrors)
+    assert {node.process.pod.forwarder.primary for node in mirrors} == {primary.name}
+    assert await confirm_pause(world, Node.kill) < 8
+
+
+@scenario
 async def test_a_primary_without_mirrors_pauses_while_it_cannot_renew_the_lease(world):
     alone, _ = await leave_alone(world)
     world.network.cut.add((alone.name, "api"))
