@@ -58,10 +58,12 @@ def _choose(
     sound = [each for each in cluster if each.name in members and not _defect(each, floor)]
     if certain := [each for each in sound if not each.state.suspect]:
         sound = certain
-    elif sound and (absent := _absent(members, answered)):
-        return Decision(
-            problem=f"{_names(each.name for each in sound)} may have lost data, and {absent} did not answer"
-        )
+    elif sound:
+        # A member that was being repaired cannot be elected, but still holds what these may have lost.
+        repairing = [each.name for each in cluster if each.name in members and each.state.incomplete]
+        if others := _absent(members, answered) or _names(repairing):
+            names = _names(each.name for each in sound)
+            return Decision(problem=f"{names} may have lost data that {others} may still hold")
     if not sound:
         defects = {each.name: "has an empty or unrelated volume" for each in answered}
         defects |= {each.name: _defect(each, floor) for each in cluster}

@@ -1,6 +1,7 @@
 """Random schedules of faults under load. `python -m support.store.simulation.schedule FIRST COUNT` runs many."""
 
 import asyncio
+import gc
 import shutil
 import sys
 import traceback
@@ -208,17 +209,18 @@ class Schedule:
 
         await world.until(settled, every=0.25)
         if not world.primary:
-            assert self.lost_volume, f"no primary although no volume was lost: {world.problems()}"
+            in_doubt = any(node.state.suspect for node in world.nodes.values())
+            assert self.lost_volume or in_doubt, f"no primary although no volume was lost: {world.problems()}"
             await self._promote()
         await asyncio.sleep(0.5)
         await world.until(settled, every=0.25)
 
     async def _promote(self):
-        """Promote the best replica, as an administrator would. That happens if the Lease lost its last mirror late."""
+        """Promote the best replica, as an administrator would."""
         self.counts["promote"] += 1
         self.world.note(f"promote: {self.world.problems()}")
         others = [node for node in self.world.nodes.values() if node is not self.lost_volume]
-        process = max(others, key=lambda node: (node.state.position.epoch, node.state.position.step)).process
+        process = max(others, key=_rank).process
         await self.world.on(process, process.pod._candidate.promote(accept_data_loss=True))
         await self.world.until(self.world.is_whole)
 
@@ -226,11 +228,17 @@ class Schedule:
         world = self.world
         await asyncio.sleep(1)
         await world.until(world.is_whole)
+        await world.until(lambda: all(node.process.service.ready() for node in world.nodes.values()))
         assert await world.publish("both")
         await world.check_replicas()
         await world.check_messages()
         self.counts["confirmed"] += len(world.confirmed)
         self.counts["elections"] += world.primary.pod.primary.in_sync.term.epoch
+
+
+def _rank(node):
+    state = node.state
+    return node.name in node.world.api.members, not state.incomplete, state.position.epoch, state.position.step
 
 
 def run(seed):
@@ -239,6 +247,8 @@ def run(seed):
 
 
 def main(first, count):
+    gc.freeze()
+    gc.set_threshold(50_000)
     totals, failed = Counter(), []
     for seed in range(first, first + count):
         try:
