@@ -833,7 +833,7 @@ spec:
                           description: 'How long the pod stays on a node with a `NoExecute` taint. Default: forever.'
                           type: integer
                           minimum: 0
-                          maximum: 9223372036854775807
+                          maximum: 2147483647
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   topologySpreadConstraints:

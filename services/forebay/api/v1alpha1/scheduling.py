@@ -172,7 +172,7 @@ class Toleration(Model):
     """The value of the taint."""
     effect: TaintEffect | None = None
     """The effect of the taint. Default: any."""
-    toleration_seconds: Annotated[int, Whole(0, 2**63 - 1, "seconds")] | None = None
+    toleration_seconds: Annotated[int, Whole(0, 2**31 - 1, "seconds")] | None = None
     """How long the pod stays on a node with a `NoExecute` taint. Default: forever."""
 
 
