@@ -24,12 +24,17 @@ def wrapped(handler: Handler, around: Around) -> Handler:
     Responses of a stream are written here instead of being yielded, so that what is around the call always ends in the
     call's own task, also when that task is cancelled in the middle of a write.
     """
-    name = f"{_side(handler.request_streaming)}_{_side(handler.response_streaming)}"
+    name = shape_of(handler)
     behavior = getattr(handler, name)
     wrap = _streaming if handler.response_streaming else _unary
     make = getattr(grpc, f"{name}_rpc_method_handler")
     made: Handler = make(wrap(behavior, around), handler.request_deserializer, handler.response_serializer)
     return made
+
+
+def shape_of(handler: Handler) -> str:
+    """Return gRPC's name for the kind of a handler, such as `unary_stream`."""
+    return f"{_side(handler.request_streaming)}_{_side(handler.response_streaming)}"
 
 
 def _side(streaming: bool) -> str:

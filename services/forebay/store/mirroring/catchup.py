@@ -4,7 +4,7 @@ A message never changes, and its ID is unique. Two replicas that hold the same I
 agree on all lower numbers, and the point where their histories diverge can be found by binary search.
 """
 
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from forebay.msgstore import QueueIndex
@@ -34,8 +34,10 @@ class _Level:
 
     held: Ranges = field(default_factory=list)
     marks_digest: bytes = changes.marks_digest({})
+    common: Ranges = field(default_factory=list)
+    """Numbers that both held when the comparison began."""
     unchecked: Ranges = field(default_factory=list)
-    """Numbers that both hold, of which it is not known whether they are the same messages."""
+    """Those of which it is not known yet whether they are the same messages."""
     same_below: int = 0
     probed: bool = False
 
@@ -70,13 +72,12 @@ class CatchUp:
             for queue in inventory.queues
             for number, level in enumerate(queue.levels)
         }
-        self._common: dict[tuple[str, int], Ranges] = {}
         self._missing: dict[tuple[str, int], Ranges] = {}
 
     async def compare(self, ask: Ask) -> None:
         """Find out which of the mirror's messages are the primary's."""
         for key, level in self._levels.items():
-            self._common[key] = level.unchecked = intersect(level.held, self._held(*key))
+            level.common = level.unchecked = intersect(level.held, self._held(*key))
         while probes := {key: level.next_probe() for key, level in self._levels.items() if level.unchecked}:
             wanted = [(self._index(*key), seq) for key, seq in probes.items()]
             ours = await in_thread(lambda: [message_id(*each) for each in wanted])  # noqa: B023 - awaited at once
@@ -103,7 +104,7 @@ class CatchUp:
             for number, index in enumerate(indexes):
                 level = self._levels.get((uid, number), _Level())
                 sent = intersect(held_by(index), [range(unsent.get((uid, number), END))])
-                keep = intersect(intersect(self._common.get((uid, number), ()), [range(level.same_below)]), sent)
+                keep = intersect(intersect(level.common, [range(level.same_below)]), sent)
                 self._missing[uid, number] = subtract(sent, keep)
                 if changes.marks_digest(marks := index.marks()) != level.marks_digest:
                     setup.append(changes.all_marks(uid, number, marks))
@@ -121,16 +122,16 @@ class CatchUp:
 
     async def copy(self, link: Link) -> None:
         """Send the messages that the mirror lacks, and wait until it has stored them. Raises `LinkError`."""
-        in_sync = self._followers.in_sync
         for (uid, number), missing in self._missing.items():
             for chunk in chunks(missing, BATCH_MESSAGES):
                 for runs in _batches(await self._read(uid, number, chunk)):
                     await self._send(link, uid, number, runs)
-                    await in_sync.until(lambda: bool(link.failure) or link.unanswered_bytes <= WINDOW_BYTES)
-                    if link.failure:
-                        raise LinkError(link.failure)
+                    await self._until(link, lambda: link.unanswered_bytes <= WINDOW_BYTES)
         sent = link.sent
-        await in_sync.until(lambda: bool(link.failure) or link.answered >= sent)
+        await self._until(link, lambda: link.answered >= sent)
+
+    async def _until(self, link: Link, condition: Callable[[], bool]) -> None:
+        await self._followers.in_sync.until(lambda: bool(link.failure) or condition())
         if link.failure:
             raise LinkError(link.failure)
 
@@ -160,12 +161,17 @@ class CatchUp:
         self._followers.in_sync.send(link, steps.requests(list(changes.contents(held)), copied))
 
     def _index(self, uid: str, number: int) -> QueueIndex | None:
-        indexes = self._followers.queues.get(uid, ())
-        return indexes[number] if number < len(indexes) else None
+        return index_of(self._followers.queues, uid, number)
 
     def _held(self, uid: str, number: int) -> Ranges:
         index = self._index(uid, number)
         return [] if index is None else held_by(index)
+
+
+def index_of(queues: Mapping[str, Sequence[QueueIndex]], uid: str, level: int) -> QueueIndex | None:
+    """Return the index of a priority level, or None if there is no such queue or level."""
+    levels = queues.get(uid, ())
+    return levels[level] if level < len(levels) else None
 
 
 def message_id(index: QueueIndex | None, seq: int) -> bytes:

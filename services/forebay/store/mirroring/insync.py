@@ -17,6 +17,7 @@ import structlog
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import LeaseError
+from forebay.runtime.lease import LeaseSettings
 from forebay.store.errors import DeposedError
 from forebay.store.mirroring.lease import LeaseState, Position, StoreLease
 from forebay.store.mirroring.link import Link
@@ -27,7 +28,7 @@ HEARTBEAT_SECONDS = 1.0
 """Interval of heartbeats, checkpoints and Lease renewals."""
 REJOIN_SECONDS = 2.0
 """How long commits wait for a member to reconnect and catch up before it is removed."""
-SAFE_PART = 2 / 3
+SAFE_PART = LeaseSettings.safe_part
 """The part of the Lease's duration that a primary without in-sync mirrors relies on."""
 WINDOW_BYTES = 32 << 20
 """Commits slow down to the pace of a mirror that is catching up once it is this far behind."""

@@ -78,7 +78,7 @@ class Candidate:
         try:
             renewal = self._lease.renewal
             await self._lease.read()
-            self._mirror.observe(self._lease, renewed=self._lease.renewal != renewal)
+            self._mirror.observe(renewed=self._lease.renewal != renewal)
             if not self._vacant() or not self._mirror.volume.is_open:
                 self.problem = ""
                 return False

@@ -12,7 +12,7 @@ from grpc.aio import AioRpcError
 from forebay.runtime.channel import ClientChannel
 from forebay.runtime.cutcalls import cut_off
 from forebay.runtime.errors import UnavailableError
-from forebay.runtime.handlers import LOCAL, Context, Handler
+from forebay.runtime.handlers import LOCAL, Context, Handler, shape_of
 from forebay.runtime.interceptor import REQUEST_ID
 from forebay.runtime.status import DETAILS_KEY
 
@@ -101,9 +101,7 @@ class Forwarder:
                     await self._decided.wait()
         if local or self._local or not self._decided.is_set():
             return handler
-        shape = "_".join(
-            "stream" if each else "unary" for each in (handler.request_streaming, handler.response_streaming)
-        )
+        shape = shape_of(handler)
         forwarding: Handler = getattr(grpc, f"{shape}_rpc_method_handler")(partial(self._forward, call.method, shape))
         return forwarding
 

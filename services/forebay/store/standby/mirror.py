@@ -85,8 +85,9 @@ class Mirror:
         """Return whether a primary is connected and has sent something recently."""
         return bool(self.following) and self._clock.monotonic() - self._heard_at < seconds
 
-    def observe(self, lease: StoreLease, *, renewed: bool) -> None:
-        """Learn from a Lease that has just been read."""
+    def observe(self, *, renewed: bool) -> None:
+        """Learn from the Lease, which has just been read."""
+        lease = self._lease
         self.available = self.accepting
         if renewed and self._complete:  # a primary that predates `Replicate` sends no heartbeats
             self._in_sync_at = self._clock.monotonic()

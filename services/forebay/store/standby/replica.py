@@ -19,7 +19,7 @@ from forebay.runtime.tasks import finished
 from forebay.store.backing import queuefolder
 from forebay.store.backing.loader import run_of
 from forebay.store.backing.queuefolder import in_thread
-from forebay.store.mirroring.catchup import message_id
+from forebay.store.mirroring.catchup import index_of, message_id
 from forebay.store.mirroring.changes import NOWHERE, marks_digest
 from forebay.store.mirroring.ranges import chunks, held_by
 from forebay.store.queueing.storage import Storage
@@ -97,11 +97,9 @@ class Replica:
 
     async def ids(self, probes: Sequence[pb.MirrorProbe]) -> list[bytes]:
         """Return the ID of each message."""
-        return await in_thread(lambda: [message_id(self._index(each.uid, each.level), each.seq) for each in probes])
-
-    def _index(self, uid: str, level: int) -> QueueIndex | None:
-        levels = self.queues.get(uid, ())
-        return levels[level] if level < len(levels) else None
+        return await in_thread(
+            lambda: [message_id(index_of(self.queues, each.uid, each.level), each.seq) for each in probes]
+        )
 
     # Changes
     async def apply(self, step: Sequence[pb.FollowRequest], *, sync: bool) -> None:
@@ -127,13 +125,13 @@ class Replica:
         references: Counter[bytes] = Counter()
         for change in changes if bodies else ():
             if change.HasField("published"):
-                entries, index = change.published, self._index(change.uid, change.level)
+                entries, index = change.published, index_of(self.queues, change.uid, change.level)
                 held = _held(index, range(entries.first, entries.first + len(entries.sizes)))
                 references.update(id for id, known in zip(_split(entries.ids), held, strict=True) if not known)
         return [Put(id, (bodies[id],), count) for id, count in references.items() if id in bodies]
 
     async def _change(self, change: pb.QueueChange) -> None:
-        kind, index = change.WhichOneof("change"), self._index(change.uid, change.level)
+        kind, index = change.WhichOneof("change"), index_of(self.queues, change.uid, change.level)
         if kind == "opened":
             await self._open_queue(change.uid, change.opened.next)
         elif index is None:
