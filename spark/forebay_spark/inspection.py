@@ -13,7 +13,7 @@ from pyspark import RDD, Accumulator, StorageLevel
 from pyspark.sql import SparkSession
 
 from forebay.msgstore.errors import SnapshotError
-from forebay.runtime.collection import collection_paused
+from forebay.runtime.garbage_collection import collection_paused
 from forebay_spark.datafolder import DataFolder
 from forebay_spark.driverview import DriverView
 from forebay_spark.errors import JobError, OptionError

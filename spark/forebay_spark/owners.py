@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
-from forebay.runtime.collection import collection_paused
+from forebay.runtime.garbage_collection import collection_paused
 from forebay.spill import Kind, SpillError
 from forebay.spill.compaction import Compactor
 from forebay.spill.compactionplan import Input, Output, Plan

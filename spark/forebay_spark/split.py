@@ -16,7 +16,7 @@ from pyspark import RDD, StorageLevel
 from pyspark.sql import SparkSession
 from pyspark.sql.datasource import InputPartition
 
-from forebay.runtime.collection import collection_paused
+from forebay.runtime.garbage_collection import collection_paused
 from forebay.spill.compactionplan import Plan
 from forebay_spark.compaction import Rules
 from forebay_spark.errors import AbortedError

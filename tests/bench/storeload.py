@@ -16,7 +16,7 @@ import uvloop
 
 from bench.loads import PREFETCH, Load, Second
 from forebay.client import PublishSettings, Store, make_message
-from forebay.client.publisher import Publisher
+from forebay.client.store.publisher import Publisher
 from support.common.eventually import eventually
 
 ADDRESS = "bench"

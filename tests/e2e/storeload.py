@@ -10,7 +10,7 @@ from itertools import count
 from pathlib import Path
 
 from forebay.client import Store
-from forebay.client.store import make_message
+from forebay.client.store.client import make_message
 
 QUEUE = "orders"
 

@@ -19,7 +19,7 @@ from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 from forebay.pb.store.v1 import store_pb2
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import ClientChannel, ConfigDocument, UnavailableError, from_rpc_error
-from forebay.runtime.cutcalls import cancellable
+from forebay.runtime.cancellation import cancellable
 from forebay.runtime.document import encode
 from forebay.runtime.handlers import LOCAL
 from forebay_operator.pods.podview import PodView, viewed

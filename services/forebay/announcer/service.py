@@ -14,7 +14,7 @@ from forebay.announcer.tracker import Tracker
 from forebay.pb.announcer.v1.announcer_pb2_grpc import add_AnnouncerServiceServicer_to_server
 from forebay.runtime.changes import Plan
 from forebay.runtime.clock import SystemClock
-from forebay.runtime.datafolder import DataFolder
+from forebay.runtime.data_directory import DataFolder
 from forebay.runtime.errors import FieldViolation
 from forebay.runtime.service import Degradation, ResourceService
 from forebay.spill import Spill, SpillSettingsError

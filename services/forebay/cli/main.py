@@ -6,18 +6,26 @@ from typing import Any
 
 import typer
 
-from forebay.cli.commands import announcer, backup, conduit, detached, outfeed, router, spark, spill, store
-from forebay.cli.commands.apply import apply
-from forebay.cli.commands.channel import channel
-from forebay.cli.commands.imports import import_
-from forebay.cli.commands.init import init
-from forebay.cli.commands.serve import serve
-from forebay.cli.commands.up import up
-from forebay.cli.commands.validate import validate
-from forebay.cli.commands.version import version
+from forebay.cli.announcer import commands as announcer
+from forebay.cli.backup import commands as backup
+from forebay.cli.channel.command import channel
+from forebay.cli.conduit import commands as conduit
+from forebay.cli.detached import commands as detached
 from forebay.cli.errors import INTERRUPTED
 from forebay.cli.failures import report
 from forebay.cli.grpctuning import tune_grpc
+from forebay.cli.hosting.serve_command import serve
+from forebay.cli.hosting.up_command import up
+from forebay.cli.manifests.apply_command import apply
+from forebay.cli.manifests.import_command import import_
+from forebay.cli.manifests.init_command import init
+from forebay.cli.manifests.validate_command import validate
+from forebay.cli.outfeed import commands as outfeed
+from forebay.cli.router import commands as router
+from forebay.cli.spark import commands as spark
+from forebay.cli.spill import commands as spill
+from forebay.cli.store import commands as store
+from forebay.cli.version import version
 from forebay.commandline import CONTEXT_SETTINGS, VersionOption
 
 HELP = """In once, kept once, out to everyone at each one's own pace.

@@ -2,13 +2,11 @@
 
 from typing import TYPE_CHECKING
 
-from forebay.latenames import late_names
+from forebay.lazy_exports import late_names
 
 if TYPE_CHECKING:
     from forebay.client.announcer import AnnouncerClient
     from forebay.client.config import ConfigClient
-    from forebay.client.consumption import Consumption
-    from forebay.client.delivery import Delivery
     from forebay.client.errors import (
         ArticleTooLargeError,
         ClientError,
@@ -18,11 +16,13 @@ if TYPE_CHECKING:
         SettledError,
     )
     from forebay.client.lifecycle import LifecycleClient
-    from forebay.client.offering import Offering
-    from forebay.client.outfeed import OutfeedClient
-    from forebay.client.publisher import Publisher
+    from forebay.client.outfeed.client import OutfeedClient
+    from forebay.client.outfeed.offer_stream import Offering
     from forebay.client.settings import ConsumeSettings, OfferSettings, PublishSettings
-    from forebay.client.store import Store, make_message
+    from forebay.client.store.client import Store, make_message
+    from forebay.client.store.consumer import Consumption
+    from forebay.client.store.delivery import Delivery
+    from forebay.client.store.publisher import Publisher
     from forebay.client.tally import PublishTally, Tally
     from forebay.pb.outfeed.v1.outfeed_pb2 import DeadLetter, Outcome, PeerState, PeerStatus, Verdict
     from forebay.pb.store.v1.store_pb2 import Message, QueueState, QueueStatus
@@ -66,29 +66,29 @@ _HOMES = {
     "ClosedError": ".errors",
     "ConfigClient": ".config",
     "ConsumeSettings": ".settings",
-    "Consumption": ".consumption",
+    "Consumption": ".store.consumer",
     "DeadLetter": "forebay.pb.outfeed.v1.outfeed_pb2",
-    "Delivery": ".delivery",
+    "Delivery": ".store.delivery",
     "LifecycleClient": ".lifecycle",
     "Message": "forebay.pb.store.v1.store_pb2",
     "NotKeptError": ".errors",
     "OfferSettings": ".settings",
-    "Offering": ".offering",
+    "Offering": ".outfeed.offer_stream",
     "Outcome": "forebay.pb.outfeed.v1.outfeed_pb2",
-    "OutfeedClient": ".outfeed",
+    "OutfeedClient": ".outfeed.client",
     "PeerState": "forebay.pb.outfeed.v1.outfeed_pb2",
     "PeerStatus": "forebay.pb.outfeed.v1.outfeed_pb2",
     "ProtocolError": ".errors",
     "PublishSettings": ".settings",
     "PublishTally": ".tally",
-    "Publisher": ".publisher",
+    "Publisher": ".store.publisher",
     "QueueState": "forebay.pb.store.v1.store_pb2",
     "QueueStatus": "forebay.pb.store.v1.store_pb2",
     "SettledError": ".errors",
-    "Store": ".store",
+    "Store": ".store.client",
     "Tally": ".tally",
     "Verdict": "forebay.pb.outfeed.v1.outfeed_pb2",
-    "make_message": ".store",
+    "make_message": ".store.client",
 }
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from grpc.aio import AioRpcError
 
 from forebay.runtime import CertificateFolder, ChannelSettings, ClientChannel, from_rpc_error, parse_address
-from forebay.runtime.cutcalls import cancellable
+from forebay.runtime.cancellation import cancellable
 from forebay.runtime.grpcserver import MESSAGE_LIMIT
 
 

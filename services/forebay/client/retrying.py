@@ -8,7 +8,7 @@ import structlog
 from grpc.aio import AioRpcError
 
 from forebay.runtime import Backoff, BackoffSettings, Clock, ServiceError, from_rpc_error
-from forebay.runtime.cutcalls import is_cancelled
+from forebay.runtime.cancellation import is_cancelled
 
 RETRIED = frozenset({grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.RESOURCE_EXHAUSTED, grpc.StatusCode.CANCELLED})
 """The service is away, is full, or has cut us off because it ends: later it may take the same."""

@@ -16,7 +16,7 @@ from forebay.conduit.specs import client_settings, lasting
 from forebay.pb.conduit.v1.conduit_pb2_grpc import add_ConduitServiceServicer_to_server
 from forebay.runtime.changes import Plan
 from forebay.runtime.clock import SystemClock
-from forebay.runtime.datafolder import DataFolder
+from forebay.runtime.data_directory import DataFolder
 from forebay.runtime.errors import FieldViolation
 from forebay.runtime.service import Degradation, ResourceService
 from forebay.spill import Spill, SpillSettingsError

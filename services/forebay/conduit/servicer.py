@@ -33,8 +33,8 @@ from forebay.conduit.statuses import (
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceServicer as GeneratedServicer
 from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError
+from forebay.runtime.first_request import opening_of
 from forebay.runtime.interceptor import caller_of
-from forebay.runtime.opening import opening_of
 from forebay.runtime.responsesize import (
     batches,
     split,

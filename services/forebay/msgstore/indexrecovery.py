@@ -27,7 +27,7 @@ from forebay.msgstore.report import RecoveryReport
 from forebay.msgstore.scan import Found, Scanner
 from forebay.msgstore.segment import Journaled, number_of, parts, seqs_of
 from forebay.msgstore.segmenttable import SegmentTable
-from forebay.runtime.collection import collection_paused
+from forebay.runtime.garbage_collection import collection_paused
 
 
 class IndexRecovery:

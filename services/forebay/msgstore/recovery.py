@@ -27,7 +27,7 @@ from forebay.msgstore.record import (
 from forebay.msgstore.report import RecoveryReport
 from forebay.msgstore.scan import Damage, Found, Scanner, guess_marker
 from forebay.msgstore.writer import file_name
-from forebay.runtime.collection import collection_paused
+from forebay.runtime.garbage_collection import collection_paused
 
 _make_entry: Callable[[tuple[bytes, int, int, int]], Entry] = partial(tuple.__new__, Entry)
 """As `Entry._make`, in half the time: it is called for every message of a store."""

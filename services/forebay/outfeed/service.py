@@ -31,7 +31,7 @@ from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import add_OutfeedServiceServicer_to_server
 from forebay.runtime.changes import Plan
 from forebay.runtime.clock import Clock, SystemClock
-from forebay.runtime.datafolder import DataFolder
+from forebay.runtime.data_directory import DataFolder
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldViolation
 from forebay.runtime.revisions import ResourceResult

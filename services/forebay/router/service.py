@@ -16,7 +16,7 @@ from forebay.router.specs import domain_rules, retry_settings, router_settings
 from forebay.runtime.address import Address, with_alias
 from forebay.runtime.changes import Plan
 from forebay.runtime.clock import SystemClock
-from forebay.runtime.datafolder import DataFolder
+from forebay.runtime.data_directory import DataFolder
 from forebay.runtime.errors import CertificateError, FieldViolation
 from forebay.runtime.service import Degradation, ResourceService
 from forebay.spill import Spill, SpillSettingsError

@@ -18,8 +18,8 @@ from forebay.router.statuses import links_of, process_status, thread_status
 from forebay.router.switch import Switch
 from forebay.router.traces import Trace
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
+from forebay.runtime.first_request import opening_of
 from forebay.runtime.interceptor import caller_of
-from forebay.runtime.opening import opening_of
 from forebay.runtime.responsesize import (
     batches,
     split,

@@ -6,7 +6,7 @@ no more than errors and back-offs, such as the workers of Spark, start a second 
 
 from typing import TYPE_CHECKING
 
-from forebay.latenames import late_names
+from forebay.lazy_exports import late_names
 from forebay.runtime.address import Address, parse_address
 from forebay.runtime.backoff import Backoff, BackoffSettings
 from forebay.runtime.bounded import ByteBudget

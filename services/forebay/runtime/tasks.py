@@ -8,8 +8,8 @@ from typing import TypeVar
 import structlog
 
 from forebay.runtime.backoff import Backoff, BackoffSettings
+from forebay.runtime.cancellation import is_cancelled
 from forebay.runtime.clock import Clock, SystemClock
-from forebay.runtime.cutcalls import is_cancelled
 from forebay.runtime.errors import TaskCrashedError
 
 T = TypeVar("T")

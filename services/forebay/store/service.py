@@ -21,7 +21,7 @@ from forebay.lifecycle.manager import Desired, LifecycleManager
 from forebay.lifecycle.servicer import LifecycleServicer, not_configured
 from forebay.runtime.changes import Plan
 from forebay.runtime.clock import Clock, SystemClock
-from forebay.runtime.datafolder import DataFolder
+from forebay.runtime.data_directory import DataFolder
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldViolation, UnavailableError
 from forebay.runtime.handlers import Handler

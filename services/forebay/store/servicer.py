@@ -11,7 +11,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceServicer as GeneratedServicer
 from forebay.pb.store.v1.store_pb2_grpc import add_StoreServiceServicer_to_server
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
-from forebay.runtime.opening import opening_of
+from forebay.runtime.first_request import opening_of
 from forebay.store.consumestream import ConsumeStream
 from forebay.store.publishstream import PublishStream
 from forebay.store.queueing.figures import Figures

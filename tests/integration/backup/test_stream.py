@@ -12,7 +12,7 @@ from grpc.aio import AioRpcError, insecure_channel
 from forebay.backup import servicer
 from forebay.backup.image import RETAINED
 from forebay.backup.reader import ArchiveReader
-from forebay.cli.backingup import back_up
+from forebay.cli.backup.save import back_up
 from forebay.cli.options import Output
 from forebay.msgstore import RealDisk
 from forebay.pb.backup.v1.backup_pb2 import BackupRequest

@@ -2,7 +2,7 @@ import asyncio
 
 import pytest
 
-from forebay.cli.ensemble import LateHost
+from forebay.cli.hosting.service_group import LateHost
 from forebay.runtime import ConfigDocument, HostSettings
 from integration.runtime.echo import EchoService
 from support.common.eventually import eventually

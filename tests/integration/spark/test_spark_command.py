@@ -14,7 +14,7 @@ from support.spill.strategies import EPOCH
 
 pytestmark = pytest.mark.slow
 
-PROGRAM = "from forebay.cli.commands.spark import group; group()"
+PROGRAM = "from forebay.cli.spark.commands import group; group()"
 
 
 def error_of(folder: Path, **environment: str) -> str:

@@ -8,7 +8,7 @@ import pytest
 import pytest_asyncio
 
 from forebay.cli.options import Output
-from forebay.cli.storeviews import get_messages
+from forebay.cli.store.views import get_messages
 from forebay.client import NotKeptError, Store, make_message
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from grpc.aio import insecure_channel
 
-from forebay.client.store import make_message
+from forebay.client.store.client import make_message
 from forebay.pb.store.v1 import store_pb2 as pb
 from support.common.commands import run_command
 from support.common.eventually import eventually

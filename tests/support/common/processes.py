@@ -10,7 +10,14 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
 
-PRELOADED = ["__main__", "forebay.cli.kubectl.main", "forebay.cli.running", "forebay.client.store", "aiohttp", "uvloop"]
+PRELOADED = [
+    "__main__",
+    "forebay.cli.kubectl.main",
+    "forebay.cli.hosting.run",
+    "forebay.client.store.client",
+    "aiohttp",
+    "uvloop",
+]
 """Modules that the fork server imports once. Those of the tests are not on its path."""
 PR_SET_PDEATHSIG = 1
 LIBC = ctypes.CDLL(None, use_errno=True)

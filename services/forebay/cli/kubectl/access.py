@@ -11,7 +11,7 @@ from forebay.cli.kubectl.cluster import likely, the_service
 from forebay.cli.kubectl.credentials import clients_of, principal_of
 from forebay.cli.kubectl.program import Kubectl
 from forebay.cli.options import Output
-from forebay.cli.printing import print_json, print_table
+from forebay.cli.output import print_json, print_table
 from forebay.pb.announcer.v1 import announcer_pb2
 from forebay.pb.backup.v1 import backup_pb2
 from forebay.pb.conduit.v1 import conduit_pb2

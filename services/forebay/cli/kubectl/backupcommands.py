@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from forebay.cli.commands.backup import NewArchiveArgument
+from forebay.cli.backup.commands import NewArchiveArgument
 from forebay.cli.errors import InputError
 from forebay.cli.kubectl.options import ClientOption, ContextOption, KubeconfigOption, NamespaceOption, ServiceArgument
 from forebay.cli.options import Output, OutputOption
@@ -23,7 +23,7 @@ def backup(
 ) -> None:
     """Take a consistent, checksummed backup of a running Store or Outfeed, and save it on this machine."""
     from forebay.backup.archive import BACKUP_KINDS
-    from forebay.cli.backingup import back_up
+    from forebay.cli.backup.save import back_up
     from forebay.cli.kubectl.calls import call, line_to
     from forebay.cli.kubectl.cluster import the_service
     from forebay.cli.kubectl.program import Kubectl

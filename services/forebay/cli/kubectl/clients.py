@@ -13,7 +13,7 @@ from forebay.cli.kubectl.errors import KubectlError
 from forebay.cli.kubectl.objects import Object
 from forebay.cli.kubectl.program import Kubectl
 from forebay.cli.options import Output
-from forebay.cli.printing import print_json, print_table
+from forebay.cli.output import print_json, print_table
 
 TIME = "%Y-%m-%dT%H:%M:%SZ"
 

@@ -53,7 +53,7 @@ def forwarders(
 ) -> None:
     """Show the Forwarders of an Announcer as its service sees them now, the disabled ones with their reasons."""
     from forebay.api.v1alpha1 import Announcer
-    from forebay.cli.announcerviews import show_forwarders
+    from forebay.cli.announcer.views import show_forwarders
     from forebay.cli.kubectl.calls import call, line_to
     from forebay.cli.kubectl.program import Kubectl
 
@@ -71,7 +71,7 @@ def queue(
 ) -> None:
     """Show the job queue of an Announcer, its workers, and the next ten scheduled jobs."""
     from forebay.api.v1alpha1 import Announcer
-    from forebay.cli.announcerviews import show_queue
+    from forebay.cli.announcer.views import show_queue
     from forebay.cli.kubectl.calls import call, line_to
     from forebay.cli.kubectl.program import Kubectl
 
@@ -92,7 +92,7 @@ def swarms(
 ) -> None:
     """Show the swarms that an Announcer tracks, by info hash."""
     from forebay.api.v1alpha1 import Announcer
-    from forebay.cli.announcerviews import show_swarms
+    from forebay.cli.announcer.views import show_swarms
     from forebay.cli.kubectl.calls import call, line_to
     from forebay.cli.kubectl.program import Kubectl
 
@@ -117,7 +117,7 @@ def threads(
     from forebay.api.v1alpha1 import Router
     from forebay.cli.kubectl.calls import call, line_to
     from forebay.cli.kubectl.program import Kubectl
-    from forebay.cli.routerviews import show_threads
+    from forebay.cli.router.views import show_threads
 
     line = line_to(Kubectl(namespace, context, kubeconfig), router, client, Router)
     call(line, lambda address, tls: show_threads(prefix, address, tls, output, routers=routers))
@@ -139,7 +139,7 @@ def alarms(
     from forebay.api.v1alpha1 import Router
     from forebay.cli.kubectl.calls import call, line_to
     from forebay.cli.kubectl.program import Kubectl
-    from forebay.cli.routerviews import show_alarms
+    from forebay.cli.router.views import show_alarms
 
     line = line_to(Kubectl(namespace, context, kubeconfig), router, client, Router)
     call(line, lambda address, tls: show_alarms(clear or [], address, tls, output))

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 
 import typer
 
-from forebay.cli.commands.detached import HELP, SourceArgument, SwapOption, TargetOption
+from forebay.cli.detached.commands import HELP, SourceArgument, SwapOption, TargetOption
 from forebay.cli.errors import InputError
 from forebay.cli.kubectl.options import ClientOption, ContextOption, KubeconfigOption, NamespaceOption, ServiceArgument
 from forebay.cli.options import Output, OutputOption
@@ -26,9 +26,9 @@ def list_(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """List the detached data of a Store or an Outfeed, with its message count and the time until it is purged."""
-    from forebay.cli import detachedviews
+    from forebay.cli.detached import views
 
-    _call(service, client, namespace, context, kubeconfig, partial(detachedviews.list_detached, output=output))
+    _call(service, client, namespace, context, kubeconfig, partial(views.list_detached, output=output))
 
 
 @group.command(epilog="Example: `kubectl forebay detached reattach store/main ordres --to orders`")
@@ -44,9 +44,9 @@ def reattach(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Give detached data to a StoreQueue or Peerfeed. One that does not exist yet adopts it when it is applied."""
-    from forebay.cli import detachedviews
+    from forebay.cli.detached import views
 
-    work = partial(detachedviews.reattach, source, target, swap, output=output)
+    work = partial(views.reattach, source, target, swap, output=output)
     _call(service, client, namespace, context, kubeconfig, work)
 
 
@@ -61,9 +61,9 @@ def purge(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Delete detached data now. This cannot be undone."""
-    from forebay.cli import detachedviews
+    from forebay.cli.detached import views
 
-    _call(service, client, namespace, context, kubeconfig, partial(detachedviews.purge_detached, source, output=output))
+    _call(service, client, namespace, context, kubeconfig, partial(views.purge_detached, source, output=output))
 
 
 def _call(service: str, client: str, namespace: str, context: str, kubeconfig: str, work: "Work") -> None:

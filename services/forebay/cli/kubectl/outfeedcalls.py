@@ -35,7 +35,7 @@ def peers(
     """Show the peers of an Outfeed as its service sees them now."""
     from forebay.cli.kubectl.calls import call, line_to
     from forebay.cli.kubectl.program import Kubectl
-    from forebay.cli.peerviews import show_peers
+    from forebay.cli.outfeed.views import show_peers
 
     line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
     call(line, lambda address, tls: show_peers(names or [], address, tls, output))
@@ -60,7 +60,7 @@ def top(
     """
     from forebay.cli.kubectl.calls import call, line_to
     from forebay.cli.kubectl.program import Kubectl
-    from forebay.cli.topview import Watch, watch_peers
+    from forebay.cli.outfeed.topview import Watch, watch_peers
 
     line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
     call(line, lambda address, tls: watch_peers(Watch(names or [], interval, output, once), [address], tls))
@@ -78,7 +78,7 @@ def explain(
     """Tell which peers of an Outfeed would get an article, and why the others would not. Nothing is stored or sent."""
     from forebay.cli.kubectl.calls import call, line_to
     from forebay.cli.kubectl.program import Kubectl
-    from forebay.cli.peerviews import explain_article
+    from forebay.cli.outfeed.views import explain_article
 
     line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
     call(line, lambda address, tls: explain_article(file, address, tls, output))
@@ -96,7 +96,7 @@ def refusals(
     """Show what peers of an Outfeed say when they do not take articles, and how often, since its service started."""
     from forebay.cli.kubectl.calls import call, line_to
     from forebay.cli.kubectl.program import Kubectl
-    from forebay.cli.peerviews import show_refusals
+    from forebay.cli.outfeed.views import show_refusals
 
     line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
     call(line, lambda address, tls: show_refusals(names or [], address, tls, output))
@@ -117,7 +117,7 @@ def dead_letters(
     """Show the articles that were given up for a peer of an Outfeed, and why."""
     from forebay.cli.kubectl.calls import call, line_to
     from forebay.cli.kubectl.program import Kubectl
-    from forebay.cli.peerviews import Chosen, show_dead_letters
+    from forebay.cli.outfeed.views import Chosen, show_dead_letters
 
     line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
     chosen = Chosen(message_ids or [], reason)
@@ -138,7 +138,7 @@ def replay(
     """Queue given-up articles for their peer of an Outfeed again."""
     from forebay.cli.kubectl.calls import call, line_to
     from forebay.cli.kubectl.program import Kubectl
-    from forebay.cli.peerviews import Chosen, replay_dead_letters
+    from forebay.cli.outfeed.views import Chosen, replay_dead_letters
 
     line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
     chosen = Chosen(message_ids or [], reason)

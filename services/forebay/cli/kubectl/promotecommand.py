@@ -5,10 +5,10 @@ from typing import Annotated
 
 import typer
 
-from forebay.cli.commands.store import AcceptDataLossOption
 from forebay.cli.errors import InputError
 from forebay.cli.kubectl.options import ClientOption, ContextOption, KubeconfigOption, NamespaceOption
 from forebay.cli.options import Output, OutputOption
+from forebay.cli.store.commands import AcceptDataLossOption
 
 
 def promote(
@@ -23,10 +23,10 @@ def promote(
 ) -> None:
     """Make a pod the primary of a Store that cannot elect one safely. By default, only show what that may lose."""
     from forebay.api.v1alpha1 import Store
-    from forebay.cli import promoting
     from forebay.cli.kubectl.calls import call, line_to, main_name
     from forebay.cli.kubectl.cluster import the_service
     from forebay.cli.kubectl.program import Kubectl
+    from forebay.cli.store import promote as promoting
 
     kubectl = Kubectl(namespace, context, kubeconfig)
     found = the_service(kubectl, store if "/" in store else f"store/{store}")

@@ -9,7 +9,7 @@ from forebay.cli.kubectl.cluster import PLURALS
 from forebay.cli.kubectl.objects import INSTANCE, MANAGED, TRUE, Object, Resource, moment
 from forebay.cli.kubectl.program import Kubectl
 from forebay.cli.options import Output
-from forebay.cli.printing import print_json, print_table
+from forebay.cli.output import print_json, print_table
 
 PURGES = f"{MANAGED},app.kubernetes.io/name=purge"
 USED = ("Spill", "Outfeed", "Announcer", "Router", "ConduitNode")

@@ -10,6 +10,7 @@ from pathlib import Path
 import yaml
 
 from forebay.api.quantities import parse_size
+from forebay.cli.backup.restore import parse_name, print_result, verify_file
 from forebay.cli.errors import CliError, InputError
 from forebay.cli.kubectl.cluster import PLURALS
 from forebay.cli.kubectl.errors import ForbiddenError, KubectlError
@@ -17,7 +18,6 @@ from forebay.cli.kubectl.objects import NAME, Object, Pod
 from forebay.cli.kubectl.program import Body, Kubectl
 from forebay.cli.kubectl.restoreobjects import DATA, RestoreTarget, restore_claim, restore_pod
 from forebay.cli.options import Output
-from forebay.cli.restoring import parse_name, print_result, verify_file
 
 POD_TIMEOUT = "--timeout=300s"
 

@@ -14,7 +14,7 @@ from forebay.cli.kubectl.problems import Problem, problems
 from forebay.cli.kubectl.program import Kubectl
 from forebay.cli.kubectl.tree import Branch, tree_of, trees
 from forebay.cli.options import Output
-from forebay.cli.printing import make_table, print_json, stdout
+from forebay.cli.output import make_table, print_json, stdout
 
 ENDLESS = 10_000
 """Columns of a terminal that nothing is too wide for."""

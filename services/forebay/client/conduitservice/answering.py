@@ -12,7 +12,7 @@ from forebay.client.conduitservice.attaching import Cut, is_lost
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import from_rpc_error
-from forebay.runtime.cutcalls import cut_off, failed
+from forebay.runtime.cancellation import cut_off, failed
 
 Answer = Callable[[pb.PeerQuery], Awaitable[Iterable[tuple[str, bytes]]]]
 """What there is to say to a query: URIs and payloads."""

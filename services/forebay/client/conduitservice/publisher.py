@@ -13,7 +13,7 @@ from forebay.client.errors import ClosedError, ProtocolError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import from_rpc_error
-from forebay.runtime.cutcalls import cut_off, failed
+from forebay.runtime.cancellation import cut_off, failed
 
 
 class Published(NamedTuple):

@@ -13,7 +13,7 @@ from forebay.client.retrying import Retrying
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 from forebay.runtime import ClientChannel
-from forebay.runtime.cutcalls import cut_off, failed
+from forebay.runtime.cancellation import cut_off, failed
 
 if TYPE_CHECKING:
     from forebay.client.router.process import Process

@@ -8,8 +8,8 @@ from typing import Any
 import grpc
 
 from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.runtime.cancellation import cut_off, failed
 from forebay.runtime.channel import ClientChannel
-from forebay.runtime.cutcalls import cut_off, failed
 from forebay.runtime.errors import AlreadyExistsError
 
 LINK = f"/{pb.DESCRIPTOR.services_by_name['RouterService'].full_name}/Link"

@@ -13,8 +13,8 @@ from grpc.aio import AioRpcError
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.pb.store.v1.mirror_pb2_grpc import MirrorServiceStub
 from forebay.runtime.backoff import Backoff, BackoffSettings
+from forebay.runtime.cancellation import cancellable
 from forebay.runtime.clock import Clock
-from forebay.runtime.cutcalls import cancellable
 from forebay.runtime.status import from_rpc_error
 from forebay.store.errors import DeposedError
 from forebay.store.mirroring.catchup import CatchUp

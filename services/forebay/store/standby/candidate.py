@@ -9,7 +9,7 @@ import structlog
 from grpc.aio import AioRpcError
 
 from forebay.pb.store.v1 import mirror_pb2 as pb
-from forebay.runtime.cutcalls import cancellable
+from forebay.runtime.cancellation import cancellable
 from forebay.runtime.errors import FailedPreconditionError, LeaseError, UnavailableError
 from forebay.store.mirroring.lease import LeaseState
 from forebay.store.standby import election

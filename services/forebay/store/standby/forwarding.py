@@ -9,8 +9,8 @@ from typing import Any
 import grpc
 from grpc.aio import AioRpcError
 
+from forebay.runtime.cancellation import cut_off
 from forebay.runtime.channel import ClientChannel
-from forebay.runtime.cutcalls import cut_off
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.handlers import LOCAL, Context, Handler, shape_of
 from forebay.runtime.interceptor import REQUEST_ID

@@ -10,7 +10,7 @@ import grpc
 from grpc.aio import EOF, AioRpcError, Metadata
 
 from forebay.pb.store.v1 import mirror_pb2 as pb
-from forebay.runtime.cutcalls import failed
+from forebay.runtime.cancellation import failed
 from forebay.runtime.errors import LeaseError, ServiceError
 from forebay.runtime.interceptor import as_status
 from forebay.runtime.kubeapi import Answer

@@ -8,7 +8,7 @@ import pytest
 from forebay.client.conduitservice.attaching import Attaching
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime import UnavailableError
-from forebay.runtime.cutcalls import failed
+from forebay.runtime.cancellation import failed
 
 ENDS = failed("the service stops: attach again")
 

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from forebay.pb.config.v1 import config_pb2
-from forebay.runtime.cutcalls import failed
+from forebay.runtime.cancellation import failed
 from forebay_operator.pods import podclient
 from forebay_operator.pods.podclient import PodClient
 from support.common.fakeclock import settle

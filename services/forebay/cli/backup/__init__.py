@@ -1,0 +1,1 @@
+"""`forebay backup` and `forebay restore`."""

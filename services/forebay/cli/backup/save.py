@@ -1,0 +1,80 @@
+"""Saves the backup of a running service to a file."""
+
+import asyncio
+import os
+import sys
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import BinaryIO
+
+from forebay.cli.backup.progress import TransferProgress
+from forebay.cli.backup.restore import STANDARD_STREAM, print_result, verify_file
+from forebay.cli.errors import CliError, InputError
+from forebay.cli.options import Output
+from forebay.client.backup import BackupClient
+from forebay.msgstore import RealDisk
+from forebay.pb.backup.v1.backup_pb2 import BackupResponse
+from forebay.runtime.errors import UnimplementedError
+
+
+async def back_up(kind: str, file: Path, address: str, tls: Path | None, output: Output) -> None:
+    """Write a backup to standard output, or to a new file that appears once it is synced and verified.
+
+    Raises `CliError`, `ServiceError`, `ArchiveError` or `OSError`.
+    """
+    if file == STANDARD_STREAM:
+        if sys.stdout.isatty():
+            raise InputError("refusing to write an archive to a terminal", "Specify a file, or redirect the output.")
+        if output is Output.JSON:
+            raise InputError("--output json cannot share standard output with the archive", "Specify a file.")
+        await _download(kind, address, tls, sys.stdout.buffer)
+        return
+    with _new_file(file) as (partial, sink):
+        await _download(kind, address, tls, sink)
+        archive = await asyncio.to_thread(verify_file, partial)
+    print_result("Backed up", archive, str(file), output)
+
+
+async def _download(kind: str, address: str, tls: Path | None, sink: BinaryIO) -> None:
+    done = 0
+
+    async def receive(response: BackupResponse) -> None:
+        nonlocal done
+        done += await asyncio.to_thread(sink.write, response.data)
+        progress.total = response.estimated_bytes
+        progress.update(done)
+
+    try:
+        with TransferProgress("Backing up") as progress:
+            async with BackupClient.connect(address, tls) as client:
+                await client.backup(receive, kind)
+    except UnimplementedError as error:
+        remedy = "Only Stores and Outfeeds do. Check the address, or upgrade the service."
+        raise CliError(f"the service at {address} does not support backups", remedy) from error
+    sink.flush()
+
+
+@contextmanager
+def _new_file(file: Path) -> Iterator[tuple[Path, BinaryIO]]:
+    """Provide a private temporary file, which becomes `file` if the block succeeds."""
+    _check_absent(file)
+    if not file.parent.is_dir():
+        raise InputError(f"the directory {file.parent} does not exist", "Create it, or specify another file.")
+    descriptor, name = tempfile.mkstemp(".partial", f"{file.name}.", file.parent)
+    partial = Path(name)
+    try:
+        with os.fdopen(descriptor, "wb") as sink:
+            yield partial, sink
+            os.fsync(descriptor)
+        _check_absent(file)
+        partial.rename(file)
+        RealDisk(file.parent).sync_folder()
+    finally:
+        partial.unlink(missing_ok=True)
+
+
+def _check_absent(file: Path) -> None:
+    if os.path.lexists(file):
+        raise InputError(f"{file} already exists", "Specify a new file: a backup never overwrites one.")

@@ -1,0 +1,63 @@
+"""`forebay detached`: the data of queues and peers that have left the configuration."""
+
+from typing import Annotated
+
+import typer
+
+from forebay.cli.options import DEFAULT_ADDRESS, DEFAULT_STORE, Output, OutputOption, TlsOption
+
+HELP = "List, reattach or purge the messages of StoreQueues and Peerfeeds that have left the configuration."
+
+AddressOption = Annotated[
+    str,
+    typer.Option(
+        "--address",
+        metavar="HOST:PORT",
+        help=f"gRPC address of the Store (usually {DEFAULT_STORE}) or Outfeed (usually {DEFAULT_ADDRESS}).",
+    ),
+]
+SourceArgument = Annotated[str, typer.Argument(metavar="NAME|ID", help="The detached data, as `list` shows it.")]
+TargetOption = Annotated[
+    str, typer.Option("--to", metavar="NAME", help="The StoreQueue or Peerfeed that gets it. Default: its former name.")
+]
+SwapOption = Annotated[
+    bool, typer.Option("--swap", help="Allow a target that holds messages. Those are detached in exchange.")
+]
+
+group = typer.Typer(no_args_is_help=True, help=HELP)
+
+
+@group.command("list", epilog=f"Example: `forebay detached list --address {DEFAULT_STORE}`")
+def list_(address: AddressOption, tls: TlsOption = None, output: OutputOption = Output.TABLE) -> None:
+    """List detached data, with its message count and the time until it is purged."""
+    from forebay.cli import calling
+    from forebay.cli.detached import views
+
+    calling.run_call(views.list_detached(address, tls, output))
+
+
+@group.command(epilog=f"Example: `forebay detached reattach ordres --to orders --address {DEFAULT_STORE}`")
+def reattach(
+    source: SourceArgument,
+    address: AddressOption,
+    target: TargetOption = "",
+    swap: SwapOption = False,
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Give detached data to a StoreQueue or Peerfeed. One that is not configured yet adopts it when it is applied."""
+    from forebay.cli import calling
+    from forebay.cli.detached import views
+
+    calling.run_call(views.reattach(source, target, swap, address, tls, output))
+
+
+@group.command(epilog=f"Example: `forebay detached purge ordres --address {DEFAULT_STORE}`")
+def purge(
+    source: SourceArgument, address: AddressOption, tls: TlsOption = None, output: OutputOption = Output.TABLE
+) -> None:
+    """Delete detached data now. This cannot be undone."""
+    from forebay.cli import calling
+    from forebay.cli.detached import views
+
+    calling.run_call(views.purge_detached(source, address, tls, output))

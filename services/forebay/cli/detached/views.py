@@ -1,0 +1,58 @@
+"""What `forebay detached` and `kubectl forebay detached` do and print."""
+
+from pathlib import Path
+
+from forebay.api.quantities import format_duration
+from forebay.cli.options import Output
+from forebay.cli.output import print_json, print_table
+from forebay.cli.plainmessage import plain
+from forebay.client import LifecycleClient
+from forebay.pb.lifecycle.v1 import lifecycle_pb2 as pb
+
+
+async def list_detached(address: str, tls: Path | None, output: Output) -> None:
+    """Print the detached data of a service."""
+    async with LifecycleClient.connect(address, tls) as client:
+        found = await client.detached()
+    if output is Output.JSON:
+        print_json([plain(data) for data in found])
+    elif found:
+        print_table("", ("kind", "name", "id", ">messages", "purged in", "to get it back"), map(_row, found))
+    else:
+        print("No data is detached.")
+
+
+async def reattach(source: str, target: str, swap: bool, address: str, tls: Path | None, output: Output) -> None:
+    """Give detached data to a queue or peer."""
+    async with LifecycleClient.connect(address, tls) as client:
+        response = await client.reattach(source, target, swap=swap)
+    data = response.data
+    owner = f"{data.kind} {target or data.name}"
+    if output is Output.JSON:
+        print_json(plain(response))
+    elif response.attached:
+        print(f"Reattached {data.messages:,} messages to {owner}.")
+    else:
+        print(f"{owner} is not configured. Apply it, and it adopts the {data.messages:,} messages.")
+
+
+async def purge_detached(source: str, address: str, tls: Path | None, output: Output) -> None:
+    """Delete detached data."""
+    async with LifecycleClient.connect(address, tls) as client:
+        data = await client.purge(source)
+    if output is Output.JSON:
+        print_json(plain(data))
+    else:
+        content = "the unreadable data" if data.error else f"{data.messages:,} messages"
+        print(f"Purged {content} of {data.kind} {data.name or data.id}.")
+
+
+def _row(data: pb.DetachedData) -> tuple[str, ...]:
+    return (
+        data.kind,
+        data.name or "(unknown)",
+        data.id,
+        "?" if data.error else f"{data.messages:,}",
+        format_duration(data.retention_left.ToTimedelta()),
+        data.error or ("apply it again" if data.adoptable else "reattach it"),
+    )

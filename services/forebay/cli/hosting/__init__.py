@@ -1,0 +1,1 @@
+"""Commands that run services in this process: `up` and `serve`."""

@@ -1,0 +1,86 @@
+"""The examples that `forebay init` copies."""
+
+import os
+import shlex
+import shutil
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from forebay.cli.errors import InputError
+
+
+class Example(NamedTuple):
+    """The example of one service."""
+
+    sources: dict[str, str]
+    """Target subdirectory by directory of `examples`."""
+    commands: tuple[str, ...]
+    """Commands to try against the running service."""
+
+
+EXAMPLES = {
+    "outfeed": Example(
+        {"quickstart": "", "articles": "articles"}, ("forebay outfeed offer {dir}/articles", "forebay outfeed peers")
+    ),
+    "store": Example(
+        {"store": ""},
+        ("forebay store publish orders.eu.new --lines {dir}/orders.txt", "forebay store consume orders --idle 1"),
+    ),
+    "announcer": Example(
+        {"announcer": ""},
+        ("forebay announcer announce 0123456789abcdef0123456789abcdef01234567", "forebay announcer swarms"),
+    ),
+    "router": Example({"router": ""}, ("{python} {dir}/chat.py alice east,west 127.0.0.1:7720",)),
+    "conduit": Example(
+        {"conduit": ""}, ("{python} {dir}/edge.py udp/127.0.0.1:7448 &", "forebay conduit sub '/edge/**' --limit 2")
+    ),
+}
+
+
+def select(names: Sequence[str], directory: str) -> list[Example]:
+    """Return the examples of the named services, or all of them. Raises `InputError`."""
+    if directory.lower() in EXAMPLES:
+        raise InputError(
+            f"the directory is missing: {directory!r} is a service",
+            f"Add a directory as the last argument, or write ./{directory} for a directory of that name.",
+        )
+    for name in names:
+        if name.lower() not in EXAMPLES:
+            raise InputError(
+                f"unknown service {name!r}", f"Choose from {', '.join(EXAMPLES)}; the directory comes last."
+            )
+    return [EXAMPLES[name] for name in dict.fromkeys(map(str.lower, names or EXAMPLES))]
+
+
+def write_examples(examples: Sequence[Example], directory: Path) -> int:
+    """Copy the examples and return the number of files. Raises `InputError`, before writing, if one exists."""
+    files = {
+        directory / target / path.name: path
+        for example in examples
+        for source, target in example.sources.items()
+        for path in sorted((_examples_root() / source).iterdir())
+        if path.is_file()
+    }
+    for file in files:
+        taken = file.parent if file.parent.is_file() else file
+        if os.path.lexists(taken):
+            raise InputError(f"{taken} already exists", "Choose another directory or move that file away.")
+    for file, original in files.items():
+        file.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(original, file)
+    return len(files)
+
+
+def next_steps(examples: Sequence[Example], directory: Path) -> str:
+    """Return instructions for running the examples."""
+    commands = "\n".join(f"  {command}" for example in examples for command in example.commands)
+    text = f"Start the services:\n  forebay up -f {{dir}}\n\nThen, in another terminal:\n{commands}"
+    return text.format(dir=shlex.quote(str(directory)), python=shlex.quote(sys.executable))
+
+
+def _examples_root() -> Path:
+    """Return the wheel's copy of the examples or, in an editable install, those of the checkout."""
+    package = Path(__file__).parents[2]
+    return package / "examples" if (package / "examples").is_dir() else package.parents[1] / "examples"

@@ -1,0 +1,1 @@
+"""`forebay outfeed` and `forebay top`."""

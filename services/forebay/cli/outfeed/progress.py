@@ -1,0 +1,105 @@
+"""Progress of a feed: a live table, a line for each step, or nothing."""
+
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Protocol
+
+from rich.live import Live
+
+from forebay.cli.options import Output
+from forebay.cli.outfeed.accounting import Accounts, is_settled
+from forebay.cli.outfeed.peertable import PeerTable
+from forebay.cli.output import stdout
+from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
+
+STARTUP_UPDATES = 10
+"""Updates (five per second) before failures are printed: the peers in this process have only just started."""
+
+
+class Display(Protocol):
+    """Where progress is shown."""
+
+    def show(self, accounts: Accounts, offered: bool) -> None:
+        """Show the current state. `offered`: every article has its verdict, and the peers' counters include it."""
+        ...
+
+    def step(self, text: str) -> None:
+        """Announce a step."""
+        ...
+
+
+class LiveDisplay:
+    """One table on a terminal."""
+
+    def __init__(self, live: Live) -> None:
+        self._live = live
+
+    def show(self, accounts: Accounts, offered: bool) -> None:  # noqa: D102
+        self._live.update(PeerTable(accounts.peers, headline(accounts)), refresh=True)
+
+    def step(self, text: str) -> None:  # noqa: D102
+        self._live.console.print(text)
+
+
+class LineDisplay:
+    """One line for each step, for output that is not a terminal."""
+
+    def __init__(self) -> None:
+        self._printed: set[str] = set()
+        self._updates = 0
+
+    def show(self, accounts: Accounts, offered: bool) -> None:  # noqa: D102
+        self._updates += 1
+        self._once("offering", f"Offering {accounts.files} articles")
+        if offered:
+            self._once("offered", headline(accounts))
+        for peer in accounts.peers:
+            name, counters = peer.name, peer.counters
+            if peer.state == pb.PEER_STATE_CONNECTED:
+                self._once(f"{name} connected", f"{name}: connected")
+            elif peer.reason and (offered or self._updates > STARTUP_UPDATES):
+                self._once(f"{name} failed {peer.error_reason}", f"{name}: {peer.reason}")
+            if offered and is_settled([peer]):
+                self._once(f"{name} done", f"{name}: done, accepted {counters.accepted} of {counters.offered}")
+            elif offered and peer.reason and peer.backlog.entries == counters.queued:
+                self._once(f"{name} waiting", f"{name}: {counters.queued} articles wait in its backlog")
+
+    def step(self, text: str) -> None:  # noqa: D102
+        print(text, flush=True)
+
+    def _once(self, key: str, text: str) -> None:
+        if key not in self._printed:
+            self._printed.add(key)
+            self.step(text)
+
+
+class NoDisplay:
+    """Shows nothing."""
+
+    def show(self, accounts: Accounts, offered: bool) -> None:  # noqa: D102
+        return
+
+    def step(self, text: str) -> None:  # noqa: D102
+        return
+
+
+@contextmanager
+def display(output: Output) -> Iterator[Display]:
+    """What suits the output."""
+    if output is Output.JSON:
+        yield NoDisplay()
+    elif sys.stdout.isatty():
+        with Live(console=stdout(), auto_refresh=False) as live:
+            yield LiveDisplay(live)
+    else:
+        yield LineDisplay()
+
+
+def headline(accounts: Accounts) -> str:
+    """The articles in a line."""
+    tally = accounts.report.tally
+    return (
+        f"articles {tally.judged} of {accounts.files}: accepted {tally.accepted}, duplicate {tally.duplicate}, "
+        f"no peer {tally.no_peer}, rejected {tally.rejected}"
+    )

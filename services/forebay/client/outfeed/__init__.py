@@ -1,0 +1,1 @@
+"""The outfeed client. Import its public names from `forebay.client`."""

@@ -1,0 +1,1 @@
+"""The store client. Import its public names from `forebay.client`."""

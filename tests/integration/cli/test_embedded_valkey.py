@@ -1,0 +1,178 @@
+import os
+import shutil
+import signal
+from contextlib import nullcontext
+
+import pytest
+from redis.asyncio import Redis
+from structlog.testing import capture_logs
+
+from forebay.api.v1alpha1 import API_VERSION, Spill
+from forebay.cli.errors import InputError, ValkeyError
+from forebay.cli.hosting.embedded_valkey import Valkey, Valkeys
+from forebay.cli.spill.location import embedded_url
+from support.common.eventually import eventually
+
+LIMITS = {"maxmemory": "100000000", "appendfsync": "everysec"}
+
+
+@pytest.fixture
+async def valkey(tmp_path):
+    valkey = Valkey(tmp_path, LIMITS)
+    yield valkey
+    await valkey.stop()
+
+
+async def setting(socket, name):
+    async with Redis(unix_socket_path=str(socket), protocol=2, decode_responses=True) as client:
+        return (await client.config_get(name))[name]
+
+
+def spill(memory):
+    return Spill.model_validate(
+        {
+            "apiVersion": API_VERSION,
+            "kind": "Spill",
+            "metadata": {"name": "main"},
+            "spec": {"managed": {"memory": memory}, "durability": "always"},
+        }
+    )
+
+
+async def test_it_keeps_what_it_is_given_and_evicts_nothing(valkey):
+    await valkey.answers()
+    found = [await setting(valkey.socket, name) for name in ("appendonly", "maxmemory-policy", "maxmemory", "port")]
+    assert found == ["yes", "noeviction", "100000000", "0"]
+
+
+async def test_only_its_user_reaches_it(valkey):
+    await valkey.answers()
+    assert valkey.socket.parent.stat().st_mode & 0o777 == 0o700
+    assert valkey.socket.stat().st_mode & 0o777 == 0o700
+
+
+async def test_a_server_that_does_not_start_tells_why(tmp_path):
+    valkey = Valkey(tmp_path, {"maxmemory": "much"})
+    with pytest.raises(ValkeyError, match="ended with 1: ") as caught:
+        await valkey.answers()
+    assert "argument must be a memory value" in caught.value.message
+    assert str(tmp_path / "log") in caught.value.remedy
+    await valkey.stop()
+
+
+async def test_data_are_there_after_a_kill(valkey):
+    await valkey.answers()
+    async with Redis(unix_socket_path=str(valkey.socket), protocol=2) as client:
+        await client.set("key", "value")
+        await client.waitaof(1, 0, 5000)
+    os.kill(int((valkey.folder / "lock").read_text().split()[0]), signal.SIGKILL)
+    await eventually(lambda: not valkey.answering.is_set())
+    await eventually(valkey.answering.is_set)
+    async with Redis(unix_socket_path=str(valkey.socket), protocol=2) as client:
+        assert await client.get("key") == b"value"
+
+
+async def test_each_managed_spill_has_one_server_whose_limits_follow_it(tmp_path):
+    valkeys = Valkeys(tmp_path)
+    try:
+        await valkeys.start([spill("100MiB")])
+        url = valkeys.url(spill("100MiB"))
+        assert await setting(url.removeprefix("unix://"), "appendfsync") == "always"
+        assert valkeys.url(spill("200MiB")) == url
+        await eventually(lambda: has_memory(url, 200 * 1024**2))
+    finally:
+        await valkeys.stop()
+
+
+async def has_memory(url, octets):
+    return int(await setting(url.removeprefix("unix://"), "maxmemory")) == octets
+
+
+async def test_nothing_is_left_of_a_stopped_one(tmp_path):
+    valkey = Valkey(tmp_path, LIMITS)
+    await valkey.answers()
+    process = int((tmp_path / "lock").read_text().split()[0])
+    await valkey.stop()
+    assert not valkey.socket.parent.exists()
+    with pytest.raises(ProcessLookupError):
+        os.kill(process, 0)
+
+
+def contents(directory):
+    return {file.name: file.read_bytes() for file in directory.iterdir()}
+
+
+async def damaged(valkey, pattern, change):
+    """Write two keys, stop the server, and change or delete one of its files. Returns all files as they are then."""
+    await valkey.answers()
+    async with Redis(unix_socket_path=str(valkey.socket), protocol=2) as client:
+        await client.set("first", "1")
+        await client.set("second", "2")
+    await valkey.stop()
+    (file,) = valkey.folder.glob(f"appendonlydir/{pattern}")
+    if change:
+        file.write_bytes(change(file.read_bytes()))
+    else:
+        file.unlink()
+    return contents(file.parent)
+
+
+DAMAGE = {
+    "zeros at the end": ("*.aof", lambda data: data + bytes(4096), 2),
+    "cut short": ("*.aof", lambda data: data[:-3], 1),
+    "wrong length": ("*.aof", lambda data: data.replace(b"$6\r\nsecond", b"$999\r\nsecond"), 1),
+    "unknown command": ("*.aof", lambda data: data.replace(b"SET", b"SXT"), 0),
+    "missing file": ("*.aof", None, 0),
+    "base cut short": ("*.rdb", lambda data: data[:30], 0),
+    "base checksum": ("*.rdb", lambda data: data[:-8] + b"12345678", 0),
+    "manifest": ("*.manifest", lambda data: bytes(len(data)), 0),
+}
+
+
+@pytest.mark.parametrize(("pattern", "change", "keys"), DAMAGE.values(), ids=DAMAGE)
+async def test_damaged_files_are_repaired_or_set_aside_and_the_original_is_kept(valkey, pattern, change, keys):
+    original = await damaged(valkey, pattern, change)
+    again = Valkey(valkey.folder, LIMITS)
+    try:
+        with capture_logs() as logs:
+            await again.answers()
+        async with Redis(unix_socket_path=str(again.socket), protocol=2) as client:
+            assert await client.dbsize() == keys
+    finally:
+        await again.stop()
+    (kept,) = valkey.folder.glob("appendonlydir.damaged-*")
+    assert contents(kept) == original
+    assert any(kept.name in line.get("repair", "") for line in logs)
+
+
+@pytest.mark.parametrize(
+    ("change", "limits"),
+    [(lambda data: b"VALKEY999" + data[9:], LIMITS), (bytes, {"maxmemory": "much"})],
+    ids=["newer format", "wrong option"],
+)
+async def test_a_failure_that_is_not_damage_changes_no_file(valkey, change, limits):
+    original = await damaged(valkey, "*.rdb", change)
+    again = Valkey(valkey.folder, limits)
+    try:
+        with pytest.raises(ValkeyError):
+            await again.answers()
+    finally:
+        await again.stop()
+    assert [contents(each) for each in valkey.folder.glob("appendonlydir*")] == [original]
+
+
+@pytest.mark.parametrize("copy", [shutil.copy, os.link])
+async def test_a_copied_directory_leaves_the_running_original_alone(valkey, tmp_path_factory, copy):
+    await valkey.answers()
+    running = (valkey.folder / "lock").read_text()
+    directory = shutil.copytree(valkey.folder, tmp_path_factory.mktemp("copy") / "data", copy_function=copy)
+    with pytest.raises(InputError):
+        embedded_url(directory)
+    other = Valkey(directory, LIMITS)
+    try:
+        with pytest.raises(ValkeyError, match="shares its files") if copy is os.link else nullcontext():
+            await other.answers()
+    finally:
+        await other.stop()
+    assert await setting(valkey.socket, "port") == "0"
+    assert (valkey.folder / "lock").read_text() == running

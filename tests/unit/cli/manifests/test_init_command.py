@@ -1,0 +1,82 @@
+"""`forebay init`, the summary of its services, `--version` and `-h`."""
+
+import json
+from importlib.metadata import version
+
+import pytest
+from typer.testing import CliRunner
+
+from forebay.api import read_files
+from forebay.cli.errors import InputError
+from forebay.cli.hosting.host_settings import Hosting
+from forebay.cli.hosting.servicekind import services_of
+from forebay.cli.hosting.summary import print_summary
+from forebay.cli.kubectl.main import app as plugin
+from forebay.cli.main import app
+from forebay.cli.manifests.init_command import init
+from forebay.cli.options import Output
+from forebay_operator.main import app as operator
+
+KINDS = {"outfeed": "Outfeed", "store": "Store", "announcer": "Announcer", "router": "Router", "conduit": "ConduitNode"}
+
+
+@pytest.fixture(autouse=True)
+def demo(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    return tmp_path / "demo"
+
+
+def kinds(directory):
+    return {service.kind for service in services_of(read_files([directory]))}
+
+
+@pytest.mark.parametrize("name", KINDS)
+def test_each_example_is_valid_alone(demo, name):
+    init([name, name.upper(), "demo"])
+    assert kinds(demo) == {KINDS[name]}
+
+
+def test_services_can_be_added_to_a_directory(demo):
+    for name in KINDS:
+        init([name, "demo"])
+    assert kinds(demo) == set(KINDS.values())
+
+
+def test_no_two_example_services_share_an_address(demo, capsys):
+    init(["demo"])
+    capsys.readouterr()
+    print_summary(services_of(read_files([demo])), Hosting(demo), ["west"], Output.JSON)
+    services = {each["name"]: each for each in json.loads(capsys.readouterr().out)["services"]}
+    addresses = [address for each in services.values() for address in set(each["listeners"].values())]
+    assert len(addresses) == len(set(addresses))
+    assert services["hub"]["listeners"]["nntp"] == "127.0.0.1:7120"
+    assert [name for name, each in services.items() if each["state"] == "delayed"] == ["west"]
+
+
+@pytest.mark.parametrize("name", ["store.yaml", "articles"])
+def test_nothing_is_written_if_a_file_is_in_the_way(demo, name):
+    demo.mkdir()
+    (demo / name).write_text("mine")
+    with pytest.raises(InputError, match=f"{name} already exists"):
+        init(["demo"])
+    assert [path.read_text() for path in demo.iterdir()] == ["mine"]
+
+
+@pytest.mark.parametrize(
+    ("words", "error"), [(["stor", "demo"], "unknown service 'stor'"), (["store"], "directory is missing")]
+)
+def test_wrong_arguments_write_nothing(tmp_path, words, error):
+    with pytest.raises(InputError, match=error):
+        init(words)
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_printed_commands_quote_the_directory(capsys):
+    init(["store", "my {demo}"])
+    assert "forebay up -f 'my {demo}'" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("command", [app, plugin, operator], ids=["forebay", "kubectl", "operator"])
+def test_version_and_short_help(command):
+    assert CliRunner().invoke(command, ["--version"]).output == f"{version('forebay')}\n"
+    assert CliRunner().invoke(command, ["-h"]).output == CliRunner().invoke(command, ["--help"]).output
