@@ -71,10 +71,10 @@ crds: venv ## Generate the custom resource definitions of the chart
 
 .PHONY: docs
 docs: venv ## Generate the reference pages of docs/
-	$(BIN)/python docs/generate_resources.py
-	$(BIN)/python docs/generate_cli.py
-	$(BIN)/python docs/generate_chart.py
-	$(BIN)/python docs/generate_from_innfeed.py
+	$(BIN)/python docs/_generate/generate_resources.py
+	$(BIN)/python docs/_generate/generate_cli.py
+	$(BIN)/python docs/_generate/generate_chart.py
+	$(BIN)/python docs/_generate/generate_from_innfeed.py
 
 .PHONY: bench-outfeed
 bench-outfeed: venv ## Measure outfeed beside innfeed (root, Debian's inn2; SCALE=10 for the full sizes)
@@ -143,10 +143,10 @@ check: venv ## Check format, lint, types, layers, protos and generated files
 	$(BIN)/buf lint protos
 	$(BIN)/python protos/generate.py --check
 	$(BIN)/python charts/forebay/generate_crds.py --check
-	$(BIN)/python docs/generate_resources.py --check
-	$(BIN)/python docs/generate_cli.py --check
-	$(BIN)/python docs/generate_chart.py --check
-	$(BIN)/python docs/generate_from_innfeed.py --check
+	$(BIN)/python docs/_generate/generate_resources.py --check
+	$(BIN)/python docs/_generate/generate_cli.py --check
+	$(BIN)/python docs/_generate/generate_chart.py --check
+	$(BIN)/python docs/_generate/generate_from_innfeed.py --check
 
 .PHONY: clean
 clean: ## Remove what was made, the virtual environment too

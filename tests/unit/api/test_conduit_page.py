@@ -1,4 +1,4 @@
-"""docs/conduit.md tells of every metric; what it names is there."""
+"""docs/conduit/index.md tells of every metric; what it names is there."""
 
 import ast
 import re
@@ -17,7 +17,7 @@ from forebay.runtime.tasks import Supervisor
 from support.common.fakeclock import FakeClock
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs" / "conduit.md").read_text()
+PAGE = (ROOT / "docs" / "conduit/index.md").read_text()
 
 
 async def test_every_metric_is_told_of():

@@ -1,4 +1,4 @@
-"""docs/router.md tells of every metric and notice; what it names is there."""
+"""docs/router/index.md tells of every metric and notice; what it names is there."""
 
 import re
 from pathlib import Path
@@ -16,7 +16,7 @@ from forebay.runtime.tasks import Supervisor
 from support.common.fakeclock import FakeClock
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs" / "router.md").read_text()
+PAGE = (ROOT / "docs" / "router/index.md").read_text()
 
 
 async def test_every_metric_is_told_of():

@@ -15,7 +15,7 @@ DOCS = CHART.parents[1] / "docs"
 @pytest.fixture
 def generator(monkeypatch: pytest.MonkeyPatch) -> ModuleType:
     """The script."""
-    monkeypatch.syspath_prepend(DOCS)
+    monkeypatch.syspath_prepend(DOCS / "_generate")
     return import_module("generate_chart")
 
 

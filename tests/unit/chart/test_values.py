@@ -19,7 +19,7 @@ def objects(part, path=()):
 
 
 def test_the_readme_is_current(generator):
-    assert generator.PAGE.read_text() == generator.page(), "run docs/generate_chart.py"
+    assert generator.PAGE.read_text() == generator.page(), "run docs/_generate/generate_chart.py"
 
 
 def test_the_schema_describes_each_value_as_its_comment_does(generator, schema):

@@ -9,7 +9,7 @@ from forebay.conduit.core.wire.decoder import decode
 from forebay.conduit.core.wire.framing import FrameBuffer
 from support.common.environment import CHECKOUT
 
-PAGE = (CHECKOUT / "docs" / "conduit-wire.md").read_text()
+PAGE = (CHECKOUT / "docs" / "conduit/wire-protocol.md").read_text()
 NAMES = {
     "SCOUT": "Scout",
     "HELLO": "Hello",

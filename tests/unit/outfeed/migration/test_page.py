@@ -18,11 +18,11 @@ LETTERS = "<>BCFGHINOPQSTUW"
 
 
 def rows():
-    return re.findall(r"(?m)^\| `(\S+)` \| (.+) \|$", (DOCS / "from-innfeed.md").read_text())
+    return re.findall(r"(?m)^\| `(\S+)` \| (.+) \|$", (DOCS / "outfeed/migration.md").read_text())
 
 
 def test_is_current():
-    command = [sys.executable, DOCS / "generate_from_innfeed.py", "--check"]
+    command = [sys.executable, DOCS / "_generate/generate_from_innfeed.py", "--check"]
     assert subprocess.run(command, capture_output=True, text=True, check=False).stderr == ""
 
 

@@ -13,16 +13,16 @@ from typing import Any, NamedTuple
 import yaml
 from generatedpage import main
 
-CHART = Path(__file__).parents[1] / "charts" / "forebay"
+CHART = Path(__file__).parents[2] / "charts" / "forebay"
 PAGE = CHART / "README.md"
 
 INTRODUCTION = """\
 # Forebay's chart
 
-<!-- Made by docs/generate_chart.py from values.yaml and values.schema.json; change those, then run it. -->
+<!-- Made by docs/_generate/generate_chart.py from values.yaml and values.schema.json; change those, then run it. -->
 
 Installs the operator of Forebay and the definitions of its resources. What to do with them is in the documentation,
-`docs/kubernetes.md`.
+`docs/operations/kubernetes.md`.
 
     helm install forebay charts/forebay --namespace forebay --create-namespace
 

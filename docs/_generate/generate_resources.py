@@ -1,4 +1,4 @@
-"""Generate docs/resources.md from the resources' models.
+"""Generate docs/reference/resources.md from the resources' models.
 
 Usage: generate_resources.py [--check]
 
@@ -23,11 +23,11 @@ from forebay.api.v1alpha1.scheduling import Affinity, Toleration, TopologySpread
 from forebay.api.v1alpha1.workload import PodOptions
 from forebay.api.values import Size, Value
 
-PAGE = Path(__file__).with_name("resources.md")
+PAGE = Path(__file__).parents[1] / "reference/resources.md"
 INTRODUCTION = f"""\
 # Resources
 
-<!-- Made by docs/generate_resources.py from services/forebay/api; change the models, then run it. -->
+<!-- Made by docs/_generate/generate_resources.py from services/forebay/api; change the models, then run it. -->
 
 What Forebay is told to do is written as resources of the group and version `{API_VERSION}`. The same YAML
 is for `kubectl apply -f` in a cluster and for `forebay serve -f` and `forebay up -f` without one. Files are read

@@ -1,4 +1,4 @@
-"""Generate docs/cli.md from the commands themselves.
+"""Generate docs/reference/cli.md from the commands themselves.
 
 Usage: generate_cli.py [--check]
 
@@ -16,11 +16,11 @@ from typer.main import get_command
 from forebay.cli.kubectl.main import app as plugin
 from forebay.cli.main import app
 
-PAGE = Path(__file__).with_name("cli.md")
+PAGE = Path(__file__).parents[1] / "reference/cli.md"
 INTRODUCTION = """\
 # The `forebay` command, and `kubectl forebay`
 
-<!-- Made by docs/generate_cli.py from services/forebay/cli; change the commands, then run it. -->
+<!-- Made by docs/_generate/generate_cli.py from services/forebay/cli; change the commands, then run it. -->
 
 Every command tells about itself with `--help`. Those that print results do so for people, or with `--output json` for
 programs: numbers are numbers, durations are seconds, times are UTC. Errors go to standard error with what to do about

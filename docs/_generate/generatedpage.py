@@ -13,4 +13,4 @@ def main(page: Path, text: Callable[[], str], generator: Path, summary: str) -> 
     if not parser.parse_args().check:
         page.write_text(text())
     elif not page.exists() or page.read_text() != text():
-        sys.exit(f"{page.name} is not current. Run docs/{generator.name} and commit the result.")
+        sys.exit(f"{page.name} is not current. Run `make docs` and commit the result.")

@@ -1,4 +1,4 @@
-"""Generate docs/from-innfeed.md from what the import knows of innfeed.conf and newsfeeds.
+"""Generate docs/outfeed/migration.md from what the import knows of innfeed.conf and newsfeeds.
 
 Usage: generate_from_innfeed.py [--check]
 
@@ -13,11 +13,11 @@ from generatedpage import main
 from forebay.outfeed.migration.innfeedkeys import PEER_KEYS, PROCESS_KEYS, Key
 from forebay.outfeed.migration.siteflags import FLAGS, Flag
 
-PAGE = Path(__file__).with_name("from-innfeed.md")
+PAGE = Path(__file__).parents[1] / "outfeed/migration.md"
 BEFORE = """\
 # From innfeed
 
-<!-- Made by docs/generate_from_innfeed.py from services/forebay/outfeed/migration; change that, then run it. -->
+<!-- Made by docs/_generate/generate_from_innfeed.py from services/forebay/outfeed/migration; change that, then run it. -->
 
 An INN server says in two files what it sends: `newsfeeds` which articles each site gets, `innfeed.conf` how innfeed
 sends them. Both together become the resources of an Outfeed:
@@ -29,8 +29,8 @@ forebay validate -f manifests
 
 `outfeed.yaml` holds an Outfeed that INN can feed, with its Spill; `peers.yaml` a Peerfeed for each site, behind
 comments that tell what of it could not be carried over; `secrets.yaml`, which only you can read, the passwords. What is
-left at its default in INN's files is left at Forebay's, which differ: see [Resources](resources.md). How INN is then
-pointed at Forebay is told in [Feeding from INN](feed-from-inn.md).
+left at its default in INN's files is left at Forebay's, which differ: see [Resources](../reference/resources.md). How INN is then
+pointed at Forebay is told in [Feeding from INN](inn.md).
 
 ## Which entries become peers
 
