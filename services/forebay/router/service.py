@@ -1,4 +1,4 @@
-"""The router service: what the runtime hosts, put together from a configuration."""
+"""The router service: builds a router node from the configuration and runs it in the service runtime."""
 
 from __future__ import annotations
 
@@ -19,9 +19,8 @@ from forebay.runtime.clock import SystemClock
 from forebay.runtime.data_directory import DataFolder
 from forebay.runtime.errors import CertificateError, FieldViolation
 from forebay.runtime.service import Degradation, ResourceService
-from forebay.spill import Spill, SpillSettingsError
+from forebay.spill.binding import SpillBinding
 from forebay.spill.planning import planned_url
-from forebay.spill.resource import settings_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -66,8 +65,7 @@ class RouterService(ResourceService):
         self._tasks: Supervisor
         self._router: Router | None = None
         self._links: LinksSettings = LinksSettings()
-        self._spill: Spill | None = None
-        self._url = ""
+        self._spill = SpillBinding(self.name, folder)
         self.node: RouterNode | None = None
         """None until it is configured."""
 
@@ -124,7 +122,9 @@ class RouterService(ResourceService):
         self._links = links
         if problem:
             ours.append(FieldViolation("spec.listeners.udp", f"{problem}: give another port, or end who has it"))
-        if problem := self._turn_to(node, router, selection):
+        if problem := self._spill.apply(
+            selection.url, selection.durability, router.metadata.uid, lambda spill: node.spill(spill, self.title)
+        ):
             violations["Spill", router.spec.spill_ref.name if router.spec.spill_ref else ""] = [
                 FieldViolation("spec", problem)
             ]
@@ -151,23 +151,6 @@ class RouterService(ResourceService):
             retry=retry_settings(spec.retry),
             server_name=around.server_name,
         )
-
-    def _turn_to(self, node: RouterNode, router: Router, selection: Selection) -> str:
-        """Spill where the Spill says; what is wrong when it names another server than before."""
-        if selection.url in ("", self._url):
-            return ""
-        if self._spill is None:
-            self._spill = Spill(
-                settings_of(selection.url, selection.durability, self.folder), self.name, router.metadata.uid
-            )
-            node.spill(self._spill, self.title)
-        else:
-            try:
-                self._spill.authenticate(selection.url)
-            except SpillSettingsError:
-                return "the URL changed: restart the service, which then spills there"
-        self._url = selection.url
-        return ""
 
     def quiesce(self) -> None:
         """Let streams end; processes attach to other routers."""

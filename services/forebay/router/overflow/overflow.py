@@ -106,6 +106,14 @@ class Overflow:
         """Notice a lease that was lost while no command was running."""
         self._loaded = self._loaded and self._spool.held
 
+    def succeeded(self) -> None:
+        """Accept parcels again."""
+        self.usable = True
+
+    def failed(self) -> None:
+        """Refuse parcels until a transfer succeeds."""
+        self.usable = False
+
     def lost(self) -> None:
         """Another run of Redis has begun, or the lease was lost: it has to be loaded again."""
         self._loaded = False

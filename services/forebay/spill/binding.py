@@ -1,0 +1,50 @@
+"""Connects a service to the Redis of its Spill resource, and follows later changes of that resource."""
+
+from collections.abc import Callable
+from pathlib import Path
+
+from forebay.api.v1alpha1 import Durability
+from forebay.spill.client import Spill
+from forebay.spill.errors import SpillSettingsError
+from forebay.spill.resource import settings_of
+
+
+class SpillBinding:
+    """The spill client of one service, created for the first URL that a configuration provides.
+
+    Later URLs may change the credentials and options. Moving to another server requires a restart.
+    """
+
+    def __init__(self, service: str, directory: Path, name: str = "") -> None:
+        """`directory` is the service's data directory, which stores its lease holder ID. For `name`, see `Spill`."""
+        self.spill: Spill | None = None
+        self._service = service
+        self._directory = directory
+        self._name = name
+        self._url = ""
+
+    def open(self, url: str, durability: Durability | None, uid: str) -> Spill:
+        """Create the client. `uid` is the UID of the service's resource. The caller closes the client."""
+        self.spill = Spill(settings_of(url, durability, self._directory), self._service, uid, self._name)
+        self._url = url
+        return self.spill
+
+    def update(self, url: str) -> str:
+        """Apply the credentials and options of `url` to the open client, and return an error message or "".
+
+        An empty URL, which stands for a missing or invalid Spill, changes nothing.
+        """
+        if self.spill is None or url in ("", self._url):
+            return ""
+        try:
+            self.spill.authenticate(url)
+        except SpillSettingsError:
+            return "the URL changed: restart the service to use the new Redis server"
+        self._url = url
+        return ""
+
+    def apply(self, url: str, durability: Durability | None, uid: str, on_open: Callable[[Spill], None]) -> str:
+        """Open the client and pass it to `on_open` the first time there is a URL; after that, call `update`."""
+        if url and self.spill is None:
+            on_open(self.open(url, durability, uid))
+        return self.update(url)

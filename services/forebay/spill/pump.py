@@ -1,0 +1,143 @@
+"""The background loop that moves data between a service's in-memory queues and their spools, retrying on errors."""
+
+import asyncio
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Iterable
+from contextlib import suppress
+from typing import ClassVar, Generic, NoReturn, Protocol, TypeVar
+
+import structlog
+
+from forebay.runtime.clock import Clock
+from forebay.spill.client import Spill
+from forebay.spill.errors import LeaseLostError, SpillError
+
+RETRY_DELAY = 0.5
+"""Seconds between attempts while Redis fails."""
+SHUTDOWN_TIMEOUT = 5.0
+"""Seconds allowed for closing all queues."""
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+class PumpedQueue(Protocol):
+    """A queue that overflows to a spool."""
+
+    def succeeded(self) -> None:
+        """Record that the last transfer succeeded."""
+
+    def failed(self) -> None:
+        """Record that Redis is unusable, so that the queue applies backpressure."""
+
+    def lost(self) -> None:
+        """Record that the lease was lost, so that the spool is loaded again."""
+
+
+Q = TypeVar("Q", bound=PumpedQueue)
+T = TypeVar("T")
+
+
+class SpillPump(ABC, Generic[Q]):
+    """Serves each queue in turn whenever it is woken. Subclasses own the queues and decide what a restart does."""
+
+    unavailable_event: ClassVar[str]
+    """Logged once at the start of each outage."""
+    close_failed_event: ClassVar[str]
+    """Logged if the queues cannot be closed at shutdown."""
+
+    def __init__(self, spill: Spill, clock: Clock) -> None:
+        self.losses = spill.losses
+        self._spill = spill
+        self._clock = clock
+        self._work = asyncio.Event()
+        self._problem = ""
+        spill.on_lease_lost(self.wake)
+
+    @property
+    def problem(self) -> str:
+        """The reason Redis is unusable, or "" if it is usable."""
+        return self._spill.problem or self._problem
+
+    def wake(self) -> None:
+        """Schedule a pass over all queues."""
+        self._work.set()
+
+    async def run(self) -> NoReturn:
+        """Serve the queues until cancelled."""
+        while True:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(self._poll_interval()):
+                    await self._work.wait()
+            self._work.clear()
+            if not self._spill.available and self._needs_redis():
+                self._suspend(self._spill.problem)
+                with suppress(SpillError):
+                    await self._spill.ready()
+            if await self._transfer_all():
+                self._problem = ""
+            else:
+                self.wake()
+                await self._clock.sleep(RETRY_DELAY)
+
+    async def close(self) -> None:
+        """Close the queues, then the spill client. Cancel `run` first."""
+        try:
+            async with asyncio.timeout(SHUTDOWN_TIMEOUT if self._spill.available else 0):
+                for queue in self._queues():
+                    await self._close_queue(queue)
+        except (SpillError, TimeoutError) as error:
+            log.warning(self.close_failed_event, problem=str(error) or self.problem)
+        await self._spill.close()
+
+    @abstractmethod
+    def _queues(self) -> Iterable[Q]:
+        """Return the current queues."""
+
+    @abstractmethod
+    async def _transfer(self, queue: Q) -> None:
+        """Do the pending reads and writes of one queue, or remove it if it is finished. Raises `SpillError`."""
+
+    @abstractmethod
+    async def _close_queue(self, queue: Q) -> None:
+        """Flush or purge one queue at shutdown. Raises `SpillError`."""
+
+    def _poll_interval(self) -> float | None:
+        """Return the seconds until the next pass if nothing calls `wake`; None waits indefinitely."""
+        return None
+
+    def _needs_redis(self) -> bool:
+        """Return whether the next pass has to wait for Redis to become available."""
+        return True
+
+    def _lease_lost(self, queue: Q) -> None:
+        queue.lost()
+
+    async def _retry(self, spill: Spill, call: Callable[[], Awaitable[T]]) -> T:
+        """Repeat `call` until it succeeds, waiting for `spill` to be available before each attempt."""
+        while True:
+            try:
+                await spill.ready()
+                return await call()
+            except SpillError:
+                await self._clock.sleep(RETRY_DELAY)
+
+    async def _transfer_all(self) -> bool:
+        succeeded = True
+        for queue in list(self._queues()):
+            try:
+                await self._transfer(queue)
+            except SpillError as error:
+                succeeded = False
+                self._suspend(str(error))
+                if isinstance(error, LeaseLostError):
+                    self._lease_lost(queue)
+            else:
+                queue.succeeded()
+        return succeeded
+
+    def _suspend(self, problem: str) -> None:
+        if not self._problem:
+            log.warning(self.unavailable_event, problem=problem)
+        self._problem = problem
+        for queue in self._queues():
+            queue.failed()
