@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Protocol
 
 from forebay.extras import install_hint
 from forebay.runtime import ForebayError
-from forebay_spark.arguments import local_path
 from forebay_spark.errors import OptionError
-from forebay_spark.figures import Figures, line, publish
-from forebay_spark.session import spark_session
+from forebay_spark.runtime.arguments import local_path
+from forebay_spark.runtime.result import Figures, line, publish
+from forebay_spark.runtime.session import spark_session
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession

@@ -23,8 +23,6 @@ if __name__ == "__main__":
     import pyspark.worker  # noqa: F401 workers need it
     from pyspark.daemon import manager
 
-    import forebay_spark.inspection
-    import forebay_spark.split  # noqa: F401 workers need them
 
     # Workers look for garbage after each task; none of this will ever be any.
     gc.freeze()

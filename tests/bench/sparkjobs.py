@@ -22,7 +22,9 @@ def warmed_up() -> Iterator[None]:
     with TemporaryDirectory(prefix="bench-") as folder:
         os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
         os.environ["PYTHONPYCACHEPREFIX"] = folder
-        subprocess.run([sys.executable, "-c", "import forebay_spark.daemon, forebay_spark.inspection"], check=True)
+        subprocess.run(
+            [sys.executable, "-c", "import forebay_spark.daemon, forebay_spark.verify.inspection"], check=True
+        )
         try:
             yield
         finally:

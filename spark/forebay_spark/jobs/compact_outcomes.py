@@ -15,11 +15,11 @@ from urllib.parse import unquote, urlsplit
 from pyspark import StorageLevel
 from pyspark.sql import DataFrame, SparkSession
 
-from forebay_spark.arguments import local_path
 from forebay_spark.errors import OptionError, UnsharedPathError
-from forebay_spark.figures import Figures
-from forebay_spark.outcomes import BACKLOGS, OUTCOMES, is_damaged, read_lines, rows_of
-from forebay_spark.outcomestore import OutcomeStore
+from forebay_spark.outcomes.parquet_store import OutcomeStore
+from forebay_spark.outcomes.schema import BACKLOGS, OUTCOMES, is_damaged, read_lines, rows_of
+from forebay_spark.runtime.arguments import local_path
+from forebay_spark.runtime.result import Figures
 
 DAMAGED = ".damaged"
 """Ends the names of files whose sound lines were taken, and which are kept for the others."""

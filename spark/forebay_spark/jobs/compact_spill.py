@@ -12,14 +12,14 @@ from collections.abc import Mapping, Sequence
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from forebay_spark.arguments import duration, size
-from forebay_spark.compaction import Rules
-from forebay_spark.figures import Figures
-from forebay_spark.owners import Work, compact_owners
+from forebay_spark.compaction.compaction import Rules
+from forebay_spark.compaction.owners import Work, compact_owners
+from forebay_spark.compaction.split import compact_split
+from forebay_spark.compaction.stats import Tally
 from forebay_spark.place import SpillPlace, add_places, places
-from forebay_spark.progress import progress
-from forebay_spark.split import compact_split
-from forebay_spark.tally import Tally
+from forebay_spark.runtime.arguments import duration, size
+from forebay_spark.runtime.progress import progress
+from forebay_spark.runtime.result import Figures
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession

@@ -8,13 +8,13 @@ from pathlib import Path
 
 from pyspark.sql import SparkSession
 
-from forebay_spark.arguments import local_path
 from forebay_spark.errors import OptionError
-from forebay_spark.figures import Figures
-from forebay_spark.outcomes import BACKLOGS, OUTCOMES
-from forebay_spark.outcomestore import OutcomeStore
+from forebay_spark.outcomes.parquet_store import OutcomeStore
+from forebay_spark.outcomes.schema import BACKLOGS, OUTCOMES
 from forebay_spark.report.page import render, render_empty
 from forebay_spark.report.summary import last_days, summarise
+from forebay_spark.runtime.arguments import local_path
+from forebay_spark.runtime.result import Figures
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:

@@ -10,12 +10,12 @@ import sys
 from pyspark.sql import SparkSession
 
 from forebay.msgstore import MessageStoreError
-from forebay_spark.arguments import local_path
-from forebay_spark.datafolder import DataFolder
 from forebay_spark.errors import JobError
-from forebay_spark.figures import Figure, Figures
-from forebay_spark.inspection import Inspection
-from forebay_spark.verdict import Verdict
+from forebay_spark.runtime.arguments import local_path
+from forebay_spark.runtime.result import Figure, Figures
+from forebay_spark.sources.data_directory import DataFolder
+from forebay_spark.verify.inspection import Inspection
+from forebay_spark.verify.result import Verdict
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:

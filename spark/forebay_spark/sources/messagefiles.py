@@ -13,10 +13,10 @@ import pyarrow as pa  # type: ignore[import-untyped]
 
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE, Codec, FileHead, decode_file_head, new_marker
 from forebay.msgstore.scan import Damage, guess_marker
-from forebay_spark.datafolder import DataFolder
-from forebay_spark.readfile import ReadFile
-from forebay_spark.sources.facts import Facts, binaries
+from forebay_spark.sources.data_directory import DataFolder
+from forebay_spark.sources.message_columns import Facts, binaries
 from forebay_spark.sources.recordcolumns import Records, records_of
+from forebay_spark.sources.sequential_file import ReadFile
 
 WHOLE = "whole"
 """State of a record whose checksum is right."""

@@ -24,8 +24,8 @@ from forebay.msgstore.queuerecord import (
 from forebay.msgstore.record import FILE_HEAD_SIZE, Codec, decode_file_head
 from forebay.msgstore.scan import Scanner, guess_marker
 from forebay.msgstore.segment import ENTRIES
-from forebay_spark.datafolder import DataFolder
-from forebay_spark.readfile import ReadFile
+from forebay_spark.sources.data_directory import DataFolder
+from forebay_spark.sources.sequential_file import ReadFile
 
 _COLUMNS = ["queue", "seq", "id", "size", "expiry", "embedded", "deliveries", "damage"]
 _OF_MESSAGES = {PUBLISH, DELIVER, ACKNOWLEDGE}

@@ -16,9 +16,9 @@ from forebay.feedlog import logsegment, releases
 from forebay.feedlog.frames import Gap, content_start, scan, torn_tail
 from forebay.feedlog.messagekey import message_key
 from forebay.feedlog.segmentbits import SegmentBits
-from forebay_spark.datafolder import DataFolder
-from forebay_spark.sources.facts import Facts, binaries
+from forebay_spark.sources.data_directory import DataFolder
 from forebay_spark.sources.logcolumns import LogColumns, columns_of
+from forebay_spark.sources.message_columns import Facts, binaries
 
 GROUP = 32
 """Segments of a partition at most; each has up to 16,384 articles."""

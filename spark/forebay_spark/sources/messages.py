@@ -13,11 +13,10 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
 from pyspark.sql.types import StructType
 
-from forebay_spark.datafolder import DataFolder
-from forebay_spark.driverview import DriverView
 from forebay_spark.errors import OptionError
-from forebay_spark.localpaths import parse_local_path
-from forebay_spark.sources.facts import Facts
+from forebay_spark.runtime.paths import parse_local_path
+from forebay_spark.sources.data_directory import DataFolder, DriverView
+from forebay_spark.sources.message_columns import Facts
 from forebay_spark.sources.messagefiles import MessageFiles
 from forebay_spark.sources.messagequeues import QueueEntries
 from forebay_spark.sources.messagereferences import FeedReferences

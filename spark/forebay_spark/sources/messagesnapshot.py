@@ -8,8 +8,8 @@ import pyarrow as pa  # type: ignore[import-untyped]
 
 from forebay.msgstore import snapshot
 from forebay.msgstore.index import OFFSET_BITS, OFFSET_MASK
-from forebay_spark.datafolder import DataFolder
-from forebay_spark.sources.facts import Facts, binaries
+from forebay_spark.sources.data_directory import DataFolder
+from forebay_spark.sources.message_columns import Facts, binaries
 
 GROUP = 64
 """Chunks of a partition at most; each has 4096 messages."""

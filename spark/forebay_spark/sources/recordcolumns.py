@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE, SUMMED_FROM, VERSION, Codec
 from forebay.msgstore.scan import BLOCK, Damage, Found, Scanner
-from forebay_spark.readfile import ReadFile
+from forebay_spark.sources.sequential_file import ReadFile
 
 HEAD = np.dtype(
     [

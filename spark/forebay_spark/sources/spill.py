@@ -3,7 +3,7 @@
     spark.read.format("forebay.spill").options(urlFile=…, service="outfeed", uid=…).load()
 
 The option `owner` leaves other owners out. Where a schema is given, only the columns that it names are made. Writing
-replaces what a plan has, which is an option too (see `forebay_spark.plans`); so it is done whole or not at all.
+replaces what a plan has, which is an option too (see `forebay_spark.compaction.plans`); so it is done whole or not at all.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -22,13 +22,12 @@ from pyspark.sql.types import StructType
 
 from forebay.spill import Kind
 from forebay.spill.compactionplan import Input, Output, Plan, Reason
-from forebay_spark.columns import COLUMNS, Columns, Origin, schema_of
+from forebay_spark.compaction.columns import COLUMNS, Columns, Origin, schema_of
+from forebay_spark.compaction.plans import parse_plan
+from forebay_spark.compaction.staged import Staged
+from forebay_spark.compaction.tokens import HEAD, times_of
 from forebay_spark.errors import AbortedError, OptionError
 from forebay_spark.place import SpillPlace
-from forebay_spark.plans import parse_plan
-from forebay_spark.staged import Staged
-from forebay_spark.times import times_of
-from forebay_spark.tokens import HEAD
 
 FORMAT = "forebay.spill"
 READ = 10_000

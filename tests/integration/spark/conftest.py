@@ -7,7 +7,7 @@ import pytest
 from pyspark.sql import SparkSession
 from redis import Redis
 
-from forebay_spark.session import spark_session
+from forebay_spark.runtime.session import spark_session
 from support.peers.valkey import Valkey, run_valkey
 
 CORES = 2

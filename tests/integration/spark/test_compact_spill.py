@@ -15,14 +15,14 @@ from forebay.announcer.forwarding.job import Job
 from forebay.announcer.lasting.digest import NO_DIGEST
 from forebay.announcer.lasting.jobcodec import Times, encode
 from forebay.spill.keys import Kind, OwnerKeys, registry_key
-from forebay_spark.compaction import Rules
-from forebay_spark.figures import Figures
+from forebay_spark.compaction.compaction import Rules
+from forebay_spark.compaction.owners import Work
+from forebay_spark.compaction.plans import text_of
+from forebay_spark.compaction.split import compact_split
 from forebay_spark.jobs import compact_spill
-from forebay_spark.owners import Work
 from forebay_spark.place import SpillPlace
-from forebay_spark.plans import text_of
+from forebay_spark.runtime.result import Figures
 from forebay_spark.sources.spill import SpillSource
-from forebay_spark.split import compact_split
 from support.announcer.forwardings import announce
 from support.common.environment import examples
 from support.peers.valkey import Valkey

@@ -6,11 +6,11 @@ from collections import Counter
 import pytest
 
 from forebay.spill import Kind, Spool, SpoolSettings
-from forebay_spark.compaction import Rules
+from forebay_spark.compaction.compaction import Rules
+from forebay_spark.compaction.owners import Work
+from forebay_spark.compaction.split import compact_split
 from forebay_spark.jobs import compact_spill
-from forebay_spark.owners import Work
 from forebay_spark.place import SpillPlace
-from forebay_spark.split import compact_split
 from integration.spill.conftest import connect, drain
 from support.spill.contents import SERVICE, UID, token
 from support.spill.strategies import EPOCH

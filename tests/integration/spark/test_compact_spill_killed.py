@@ -18,9 +18,9 @@ from pyspark.sql import SparkSession
 from redis import Redis
 
 from forebay.spill.keys import Kind
-from forebay_spark.figures import Figures
 from forebay_spark.jobs import compact_spill
-from forebay_spark.session import COMMON
+from forebay_spark.runtime.result import Figures
+from forebay_spark.runtime.session import COMMON
 from support.common.eventually import eventually
 from support.common.processes import die_with_parent
 from support.peers.valkey import Valkey

@@ -11,11 +11,11 @@ from pyarrow.parquet import read_table
 from forebay.msgstore.disk import RealDisk
 from forebay.outfeed.log.outcomefiles import OutcomeFiles, OutcomeLogSettings
 from forebay.runtime.clock import SystemClock
-from forebay_spark import outcomestore
 from forebay_spark.errors import BusyError, OptionError, UnsharedPathError
 from forebay_spark.jobs import compact_outcomes
-from forebay_spark.outcomes import OUTCOMES, read_lines, rows_of
-from forebay_spark.outcomestore import OutcomeStore
+from forebay_spark.outcomes import parquet_store as outcomestore
+from forebay_spark.outcomes.parquet_store import OutcomeStore
+from forebay_spark.outcomes.schema import OUTCOMES, read_lines, rows_of
 from support.spark.outcomelogs import DAY, HOUR, START, outcome, sample, write
 
 pytestmark = pytest.mark.slow

@@ -6,8 +6,8 @@ import pytest
 
 from forebay_spark.errors import OptionError
 from forebay_spark.jobs import compact_outcomes, feed_report
-from forebay_spark.outcomes import BACKLOGS, OUTCOMES
-from forebay_spark.outcomestore import OutcomeStore
+from forebay_spark.outcomes.parquet_store import OutcomeStore
+from forebay_spark.outcomes.schema import BACKLOGS, OUTCOMES
 from forebay_spark.report.summary import (
     GroupTotal,
     HourCount,

@@ -7,8 +7,8 @@ from google_crc32c import value
 
 from forebay.msgstore import Put, StoreSettings
 from forebay_spark.errors import JobError, OptionError
-from forebay_spark.figures import Figures
 from forebay_spark.jobs import verify_messages
+from forebay_spark.runtime.result import Figures
 from support.outfeed.feedlogs import key, records
 from support.spark.datafolders import flip, message_file, message_files, opened, place_of
 

@@ -3,7 +3,7 @@ from datetime import timedelta
 
 import pytest
 
-from forebay_spark.arguments import duration, size
+from forebay_spark.runtime.arguments import duration, size
 
 
 def test_durations_and_sizes_are_written_as_in_resources() -> None:

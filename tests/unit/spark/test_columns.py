@@ -1,4 +1,4 @@
-from forebay_spark.columns import COLUMNS, Columns, Origin
+from forebay_spark.compaction.columns import COLUMNS, Columns, Origin
 from support.spill.contents import token
 
 TOKEN = token("a", seq=3, arrival=1700000000007, tries=2)

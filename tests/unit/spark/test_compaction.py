@@ -6,8 +6,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.outfeed.token import decode
-from forebay_spark.compaction import Compacted, Rules, compact
-from forebay_spark.times import times_of
+from forebay_spark.compaction.compaction import Compacted, Rules, compact
+from forebay_spark.compaction.tokens import times_of
 from support.spill.contents import token
 from support.spill.oracle import expected
 from support.spill.strategies import EPOCH, TIMES, segments

@@ -2,8 +2,8 @@ from pathlib import Path
 
 import pytest
 
-from forebay_spark import java
 from forebay_spark.errors import JavaMissingError
+from forebay_spark.runtime import java
 
 
 def program(folder: Path) -> str:

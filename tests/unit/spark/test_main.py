@@ -8,7 +8,7 @@ import pytest
 
 from forebay_spark import __main__ as program
 from forebay_spark.errors import JobError, OptionError
-from forebay_spark.figures import Figures
+from forebay_spark.runtime.result import Figures
 
 
 @pytest.fixture

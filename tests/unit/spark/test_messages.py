@@ -10,8 +10,8 @@ from forebay.msgstore.disk import RealDisk
 from forebay.msgstore.queueindex import QueueIndex
 from forebay.msgstore.queuerecord import QueueEntry
 from forebay.msgstore.record import FILE_HEAD_SIZE
-from forebay_spark.datafolder import DataFolder
 from forebay_spark.errors import OptionError
+from forebay_spark.sources.data_directory import DataFolder
 from forebay_spark.sources.messagefiles import DAMAGED, GONE, TORN, WHOLE, MessageFiles
 from forebay_spark.sources.messagequeues import QueueEntries
 from forebay_spark.sources.messagereferences import FeedReferences
@@ -189,8 +189,8 @@ def test_ownership_journal_is_no_queue(folder):
 READS_ALL = """
 import sys
 from pathlib import Path
-from forebay_spark.datafolder import DataFolder
-from forebay_spark.messagerows import Kind, rows_of
+from forebay_spark.sources.data_directory import DataFolder
+from forebay_spark.verify.rows import Kind, rows_of
 from forebay_spark.sources.messagefiles import MessageFiles
 from forebay_spark.sources.messagereferences import FeedReferences
 from forebay_spark.sources.messagesnapshot import MessageSnapshot

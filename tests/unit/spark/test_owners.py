@@ -4,8 +4,8 @@ from hypothesis import given
 
 from forebay.outfeed.token import decode
 from forebay.spill.keys import Kind
-from forebay_spark.compaction import Rules
-from forebay_spark.owners import ATTEMPTS, Work, compact_owner, compact_owners
+from forebay_spark.compaction.compaction import Rules
+from forebay_spark.compaction.owners import ATTEMPTS, Work, compact_owner, compact_owners
 from forebay_spark.place import SpillPlace
 from support.spill.contents import Contents, token
 from support.spill.memorycompactor import MemoryCompactor

@@ -1,6 +1,6 @@
 from forebay.spill.compactionplan import Input, Plan
 from forebay.spill.keys import Kind
-from forebay_spark.plans import parse_plan, text_of
+from forebay_spark.compaction.plans import parse_plan, text_of
 
 
 def test_a_plan_survives_being_text() -> None:

@@ -1,4 +1,4 @@
-from forebay_spark.progress import progress
+from forebay_spark.runtime.progress import progress
 
 
 def test_the_end_is_told_even_of_a_short_job(capsys) -> None:

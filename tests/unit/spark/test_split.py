@@ -2,7 +2,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pyspark.errors import PySparkException
 
-from forebay_spark.split import Sum, budgets_of, problem_of
+from forebay_spark.compaction.split import Sum, budgets_of, problem_of
 
 
 def row(part: int, octets: int, *, corrupt: int = 0, kind: str = "B") -> Sum:

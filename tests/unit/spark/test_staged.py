@@ -2,7 +2,7 @@ from collections import Counter
 
 from forebay.spill.compactionplan import Output
 from forebay.spill.keys import Kind
-from forebay_spark.staged import Staged
+from forebay_spark.compaction.staged import Staged
 
 STAGED = Staged(
     [Output(Kind.BACKLOG, "one", 3, 240, b"5-0"), Output(Kind.DEFERRED, "two", 1, 80, b"6-0")],

@@ -1,4 +1,4 @@
-from forebay_spark.times import times_of
+from forebay_spark.compaction.tokens import times_of
 
 
 def test_the_first_parts_of_ids_are_times() -> None:

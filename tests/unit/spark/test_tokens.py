@@ -2,7 +2,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.outfeed.token import Token, decode, message_key
-from forebay_spark.tokens import HEAD, heads_of, message_id, signed, with_tries
+from forebay_spark.compaction.tokens import HEAD, heads_of, message_id, signed, with_tries
 
 TOKENS = st.builds(
     lambda name, seq, arrival, size, tries: Token(name, message_key(name), seq, arrival, size, tries),

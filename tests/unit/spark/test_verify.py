@@ -5,10 +5,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay_spark.findings import LEAKED, MISCOUNTED, ORPHAN, Findings, Message, Stretch
-from forebay_spark.messagejudge import Judge
-from forebay_spark.messagerows import ROW, Kind, Rows, packed, shared, unpacked
-from forebay_spark.verdict import LINES, Fault, FileVerdict, Verdict
+from forebay_spark.verify.findings import LEAKED, MISCOUNTED, ORPHAN, Findings, Message, Stretch
+from forebay_spark.verify.reference_checker import Judge
+from forebay_spark.verify.result import LINES, Fault, FileVerdict, Verdict
+from forebay_spark.verify.rows import ROW, Kind, Rows, packed, shared, unpacked
 
 CLOSED = Judge(asks_twice=False, has_index=True)
 RUNNING = Judge(asks_twice=True, has_index=False)

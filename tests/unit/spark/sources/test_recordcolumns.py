@@ -13,9 +13,9 @@ from hypothesis import strategies as st
 from forebay.msgstore.errors import FormatError
 from forebay.msgstore.record import SUMMED_FROM, Codec, FileHead, encode_file_head
 from forebay.msgstore.scan import BLOCK, Damage, Scanner
-from forebay_spark.readfile import ReadFile
 from forebay_spark.sources import recordcolumns
 from forebay_spark.sources.recordcolumns import records_of
+from forebay_spark.sources.sequential_file import ReadFile
 
 MARKER = b"\x01marker\xff"
 CODEC = Codec(MARKER)

@@ -8,7 +8,7 @@ from importlib.resources import as_file, files
 from typing import TYPE_CHECKING
 
 from forebay_spark.errors import SparkFailedError
-from forebay_spark.java import java_home
+from forebay_spark.runtime.java import java_home
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -46,7 +46,7 @@ def spark_session(job: str, cores: int | None = None) -> Iterator["SparkSession"
     Without spark-submit everything runs in this process and its children, on `cores` cores (None: all there are).
     Raises `JavaMissingError`.
     """
-    from forebay_spark.sparkfailure import SPARK_FAILURES, problem_of
+    from forebay_spark.runtime.spark_errors import SPARK_FAILURES, problem_of
 
     try:
         session = _started(job, cores)

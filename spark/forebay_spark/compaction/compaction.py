@@ -12,7 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from forebay.spill.compactionplan import Reason
-from forebay_spark.tokens import HEAD, heads_of, message_id, signed, with_tries
+from forebay_spark.compaction.tokens import HEAD, heads_of, message_id, signed, with_tries
 
 Numbers = NDArray[np.int64]
 Mask = NDArray[np.bool_]

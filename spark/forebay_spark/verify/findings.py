@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple, TypeVar
 
 from forebay_spark.sources.messagefiles import DAMAGED
-from forebay_spark.verdict import Fault, FileVerdict, Verdict
+from forebay_spark.verify.result import Fault, FileVerdict, Verdict
 
 T = TypeVar("T")
 

@@ -11,9 +11,9 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from numpy.typing import NDArray
 from pyarrow.compute import equal, invert, is_valid, not_equal  # type: ignore[import-untyped]
 
-from forebay_spark.findings import TOLD, Findings, Stretch
-from forebay_spark.sources.facts import Facts
+from forebay_spark.sources.message_columns import Facts
 from forebay_spark.sources.messagefiles import GONE, TORN, WHOLE
+from forebay_spark.verify.findings import TOLD, Findings, Stretch
 
 Rows = NDArray[np.void]
 ROW = np.dtype(

@@ -1,14 +1,16 @@
 """What there is in the data folder of a service, or in a copy of it, and where."""
 
+import hashlib
 import os
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Self
 
 from forebay.msgstore.indexfile import Kind
-from forebay_spark.errors import OptionError
-from forebay_spark.readfile import ReadFile
+from forebay_spark.errors import OptionError, UnsharedPathError
+from forebay_spark.sources.sequential_file import ReadFile
 
 MESSAGES = ".messages"
 """Ends the names of message files."""
@@ -84,3 +86,38 @@ def _is_index(file: Path) -> bool:
             return opened.read(len(kind.magic)) == kind.magic
     except FileNotFoundError:  # a service is at work
         return False
+
+
+@dataclass(frozen=True)
+class DriverView:
+    """A directory as the driver saw it."""
+
+    path: Path
+    inodes: dict[str, int]
+    """Of its subdirectories. They identify it while files come and go."""
+    listing: bytes
+    """Digest of all names and sizes, for file systems whose inode numbers differ between machines."""
+
+    @classmethod
+    def of(cls, path: Path) -> Self:
+        """Examine a directory, on the driver."""
+        return cls(path, _inodes(path), _listing(path))
+
+    def check(self) -> None:
+        """Raise `UnsharedPathError` unless this process sees the same directory, or an equal copy."""
+        same = bool(self.inodes) and self.inodes.items() <= _inodes(self.path).items()
+        if not same and _listing(self.path) != self.listing:
+            raise UnsharedPathError(f"an executor does not see the driver's files in {self.path}")
+
+
+def _inodes(path: Path) -> dict[str, int]:
+    return {child.name: child.stat().st_ino for child in path.glob("[!.]*") if child.is_dir()}
+
+
+def _listing(path: Path) -> bytes:
+    digest = hashlib.sha256()
+    for directory, _, names in sorted(os.walk(path)):
+        for file in sorted(Path(directory, name) for name in names):
+            with suppress(FileNotFoundError):
+                digest.update(b"%b %d\n" % (bytes(file), file.stat().st_size))
+    return digest.digest()

@@ -1,7 +1,7 @@
 import pytest
 from pyspark.errors import PySparkException
 
-from forebay_spark.sparkfailure import problem_of
+from forebay_spark.runtime.spark_errors import problem_of
 
 TRACEBACK = """Job aborted due to stage failure: Task 0 failed
 Traceback (most recent call last):

@@ -9,8 +9,8 @@ import pyarrow.compute as pc  # type: ignore[import-untyped]
 from pyspark import TaskContext
 
 from forebay.spill.compactionplan import Reason
-from forebay_spark.compaction import Compacted, Rules, compact, surplus
-from forebay_spark.tokens import HEAD, heads_of, signed
+from forebay_spark.compaction.compaction import Compacted, Rules, compact, surplus
+from forebay_spark.compaction.tokens import HEAD, heads_of, signed
 
 READ = ("kind", "appended", "entry")
 """Columns of entries that are judged."""

@@ -3,7 +3,7 @@
 from collections import Counter
 from dataclasses import dataclass, field
 
-from forebay_spark.figures import Figure, Figures
+from forebay_spark.runtime.result import Figure, Figures
 
 TOLD = 100
 """Failures that are told one by one."""

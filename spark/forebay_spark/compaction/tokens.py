@@ -35,3 +35,9 @@ def message_id(entry: bytes) -> bytes:
 def with_tries(entry: bytes, tries: int) -> bytes:
     """The same token with another number of tries."""
     return entry[: TRIES.start] + tries.to_bytes(2, "big") + entry[TRIES.stop :]
+
+
+def times_of(ids: Sequence[bytes]) -> NDArray[np.int64]:
+    """When entries were appended, milliseconds since the epoch: the first parts of their ids."""
+    numbers = np.fromstring(b"-".join(ids), np.int64, sep="-") if ids else np.empty(0, np.int64)
+    return numbers[::2]

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from forebay_spark.findings import LEAKED, MISCOUNTED, ORPHAN, TOLD, Findings, Message
-from forebay_spark.messagerows import Kind, Rows
+from forebay_spark.verify.findings import LEAKED, MISCOUNTED, ORPHAN, TOLD, Findings, Message
+from forebay_spark.verify.rows import Kind, Rows
 
 Mask = NDArray[np.bool_]
 

@@ -18,8 +18,8 @@ from pyspark.sql import DataFrame, Observation, SparkSession
 from pyspark.sql import functions as sf
 
 from forebay_spark.errors import BusyError, UnsharedPathError
-from forebay_spark.localpaths import spark_path, spark_pattern
-from forebay_spark.outcomes import Table, tidied
+from forebay_spark.outcomes.schema import Table, tidied
+from forebay_spark.runtime.paths import spark_path, spark_pattern
 
 FILE = "rows.parquet"
 STAGING = "_staging"

@@ -15,7 +15,7 @@ import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 from numpy.typing import NDArray
 
-from forebay_spark.tokens import message_id
+from forebay_spark.compaction.tokens import message_id
 
 Piece = tuple[int, bytes]
 """The number of the task that it is for, and a table as Arrow writes it (a pickled slice would bring all along)."""

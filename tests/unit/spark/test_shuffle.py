@@ -4,11 +4,10 @@ import pyarrow as pa
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay_spark.compaction import Rules
-from forebay_spark.exchange import SAMPLES, Place, bounds_of, frozen, ordered, ranged, samples, shared, thawed
-from forebay_spark.judgement import ARROW, judged
-from forebay_spark.times import times_of
-from forebay_spark.tokens import message_id
+from forebay_spark.compaction.compaction import Rules
+from forebay_spark.compaction.dedup import ARROW, judged
+from forebay_spark.compaction.shuffle import SAMPLES, Place, bounds_of, frozen, ordered, ranged, samples, shared, thawed
+from forebay_spark.compaction.tokens import message_id, times_of
 from support.spill.contents import Contents
 from support.spill.strategies import contents
 

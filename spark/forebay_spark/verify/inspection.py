@@ -14,19 +14,18 @@ from pyspark.sql import SparkSession
 
 from forebay.msgstore.errors import SnapshotError
 from forebay.runtime.garbage_collection import collection_paused
-from forebay_spark.datafolder import DataFolder
-from forebay_spark.driverview import DriverView
 from forebay_spark.errors import JobError, OptionError
-from forebay_spark.findings import Findings
-from forebay_spark.messagejudge import Judge
-from forebay_spark.messagerows import ROW, Kind, Packed, Rows, findings_of, rows_of, shared, unpacked
-from forebay_spark.progress import progress
+from forebay_spark.runtime.progress import progress
+from forebay_spark.sources.data_directory import DataFolder, DriverView
 from forebay_spark.sources.messagefiles import MessageFiles
 from forebay_spark.sources.messagequeues import QueueEntries
 from forebay_spark.sources.messagereferences import FeedReferences
 from forebay_spark.sources.messages import Table
 from forebay_spark.sources.messagesnapshot import MessageSnapshot
-from forebay_spark.verdict import Verdict
+from forebay_spark.verify.findings import Findings
+from forebay_spark.verify.reference_checker import Judge
+from forebay_spark.verify.result import Verdict
+from forebay_spark.verify.rows import ROW, Kind, Packed, Rows, findings_of, rows_of, shared, unpacked
 
 CHASES = 10
 """Times that files are read which were made while others were read."""

@@ -1,6 +1,6 @@
 import json
 
-from forebay_spark.figures import LIMIT, Figures, line, publish
+from forebay_spark.runtime.result import LIMIT, Figures, line, publish
 
 
 def test_the_line_is_one_object_with_the_job_and_its_figures() -> None:

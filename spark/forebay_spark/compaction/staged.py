@@ -9,7 +9,7 @@ from pyspark.sql.datasource import WriterCommitMessage
 
 from forebay.spill import Kind
 from forebay.spill.compactionplan import Output
-from forebay_spark.tally import Tally
+from forebay_spark.compaction.stats import Tally
 
 
 @dataclass

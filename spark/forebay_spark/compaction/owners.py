@@ -8,10 +8,10 @@ from forebay.runtime.garbage_collection import collection_paused
 from forebay.spill import Kind, SpillError
 from forebay.spill.compaction import Compactor
 from forebay.spill.compactionplan import Input, Output, Plan
-from forebay_spark.compaction import Compacted, Rules, compact
+from forebay_spark.compaction.compaction import Compacted, Rules, compact
+from forebay_spark.compaction.stats import Tally, failure, lack
+from forebay_spark.compaction.tokens import times_of
 from forebay_spark.place import SpillPlace
-from forebay_spark.tally import Tally, failure, lack
-from forebay_spark.times import times_of
 
 ATTEMPTS = 3
 """Plans that are made for one owner whose service drains it meanwhile."""

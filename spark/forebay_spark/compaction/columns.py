@@ -8,8 +8,7 @@ import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
 from numpy.typing import NDArray
 
-from forebay_spark.times import times_of
-from forebay_spark.tokens import HEAD, heads_of, message_id, signed
+from forebay_spark.compaction.tokens import HEAD, heads_of, message_id, signed, times_of
 
 
 class Origin(NamedTuple):

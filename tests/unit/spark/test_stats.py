@@ -2,7 +2,7 @@ from collections import Counter
 from functools import reduce
 from operator import add
 
-from forebay_spark.tally import TOLD, Tally, failure
+from forebay_spark.compaction.stats import TOLD, Tally, failure
 
 
 def test_tallies_add_up() -> None:

@@ -6,9 +6,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.outfeed.token import decode
-from forebay_spark.compaction import Rules
-from forebay_spark.judgement import ARROW, cut, judged
-from forebay_spark.times import times_of
+from forebay_spark.compaction.compaction import Rules
+from forebay_spark.compaction.dedup import ARROW, cut, judged
+from forebay_spark.compaction.tokens import times_of
 from support.spill.contents import Contents
 from support.spill.oracle import expected
 from support.spill.strategies import EPOCH, TIMES, contents

@@ -5,7 +5,7 @@ from datetime import timedelta
 from pathlib import Path
 
 from forebay.api.quantities import parse_duration, parse_size
-from forebay_spark.localpaths import parse_local_path
+from forebay_spark.runtime.paths import parse_local_path
 
 
 def local_path(text: str) -> Path:

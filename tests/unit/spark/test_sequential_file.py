@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from forebay_spark.readfile import AHEAD, ReadFile
+from forebay_spark.sources.sequential_file import AHEAD, ReadFile
 
 MIB = 1 << 20
 

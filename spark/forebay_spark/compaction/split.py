@@ -18,16 +18,16 @@ from pyspark.sql.datasource import InputPartition
 
 from forebay.runtime.garbage_collection import collection_paused
 from forebay.spill.compactionplan import Plan
-from forebay_spark.compaction import Rules
+from forebay_spark.compaction.compaction import Rules
+from forebay_spark.compaction.dedup import BATCH, READ, Budgets, cut, judged
+from forebay_spark.compaction.owners import ATTEMPTS, KINDS, Work, tally_of
+from forebay_spark.compaction.shuffle import Piece, Place, bounds_of, frozen, ordered, ranged, samples, shared, thawed
+from forebay_spark.compaction.staged import Staged
+from forebay_spark.compaction.stats import Tally, failure, lack
+from forebay_spark.compaction.tokens import HEAD
 from forebay_spark.errors import AbortedError
-from forebay_spark.exchange import Piece, Place, bounds_of, frozen, ordered, ranged, samples, shared, thawed
-from forebay_spark.judgement import BATCH, READ, Budgets, cut, judged
-from forebay_spark.owners import ATTEMPTS, KINDS, Work, tally_of
+from forebay_spark.runtime.spark_errors import SPARK_FAILURES, problem_of
 from forebay_spark.sources.spill import SpillReader, SpillWriter
-from forebay_spark.sparkfailure import SPARK_FAILURES, problem_of
-from forebay_spark.staged import Staged
-from forebay_spark.tally import Tally, failure, lack
-from forebay_spark.tokens import HEAD
 
 PART_BYTES = 32_000_000
 """Octets of entries of one task."""

@@ -12,7 +12,7 @@ from pathlib import Path
 from pyspark.sql import Column, DataFrame, SparkSession
 from pyspark.sql import functions as sf
 
-from forebay_spark.localpaths import spark_pattern
+from forebay_spark.runtime.paths import spark_pattern
 
 WHOLE = "*.jsonl"
 """Names of files that the service is done with; the one it writes ends otherwise."""

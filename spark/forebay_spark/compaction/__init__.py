@@ -1,0 +1,1 @@
+"""Spill compaction: deduplicate, trim and rewrite the Redis streams of spilled articles."""

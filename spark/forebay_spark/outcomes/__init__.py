@@ -1,0 +1,1 @@
+"""The outcome log as Spark tables, and its storage as Parquet."""

@@ -1,0 +1,1 @@
+"""Infrastructure shared by all jobs: the Spark session, arguments, progress and the result line."""

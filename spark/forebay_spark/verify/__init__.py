@@ -1,0 +1,1 @@
+"""Message store verification: checksums, reference counts and garbage."""
