@@ -9,7 +9,7 @@ from urllib.parse import parse_qs
 
 from forebay.announcer.fronts.httpresponse import Page
 from forebay.announcer.fronts.stats import figures
-from forebay.runtime.htmlpage import REFRESH, html_page, html_table
+from forebay.runtime.statuspage import Table, render_status_page
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -50,16 +50,14 @@ def _json(told: Json) -> Page:
 
 
 def _html(told: Json) -> Page:
-    links = 'For programs: <a href="?format=json">JSON</a>.'
-    head = f"<p>As it is now; this page asks again every {REFRESH} seconds. {links}</p>\n"
-    tables = "".join(table(told) for table in (_queue, _forwarders, _scheduled, _swarms, _fronts, _largest))
-    return Page(html_page("Tracker", head + tables).encode(), b"text/html; charset=utf-8")
+    tables = [table(told) for table in (_queue, _forwarders, _scheduled, _swarms, _fronts, _largest)]
+    return Page(render_status_page("Tracker", tables).encode(), b"text/html; charset=utf-8")
 
 
 _WRITERS = {"html": _html, "json": _json}
 
 
-def _queue(told: Json) -> str:
+def _queue(told: Json) -> Table:
     rows = [
         ["jobs that wait for a worker", told["queue_depth"]],
         ["most that may wait", told["queue_capacity"]],
@@ -78,10 +76,10 @@ def _queue(told: Json) -> str:
         ["retries dropped as duplicates", told["duplicates"]],
         ["jobs taken back since their client stopped", told["cancelled"]],
     ]
-    return html_table("Queue", ("", ">"), rows)
+    return Table("Queue", ("", ">"), rows)
 
 
-def _forwarders(told: Json) -> str:
+def _forwarders(told: Json) -> Table:
     heads = ("forwarder", "tracker", "condition", "reason", ">failures", ">answers", ">mean ms", ">last answer, s ago")
     rows = [
         [
@@ -96,7 +94,7 @@ def _forwarders(told: Json) -> str:
         ]
         for each in told["forwarders"]
     ]
-    return html_table("Forwarders", heads, rows)
+    return Table("Forwarders", heads, rows)
 
 
 def _reason(forwarder: Json) -> str:
@@ -104,30 +102,30 @@ def _reason(forwarder: Json) -> str:
     return f"{forwarder['reason']}, for {seconds:.0f} s more" if seconds else forwarder["reason"]
 
 
-def _scheduled(told: Json) -> str:
+def _scheduled(told: Json) -> Table:
     rows = [
         [each["info_hash"], each["forwarder"], f"{each['time_to_exec']:.0f}"] for each in told["scheduled_announces"]
     ]
-    return html_table("Scheduled next", ("#info hash", "forwarder", ">in seconds"), rows)
+    return Table("Scheduled next", ("#info hash", "forwarder", ">in seconds"), rows)
 
 
-def _swarms(told: Json) -> str:
+def _swarms(told: Json) -> Table:
     rows = [["torrents", told["tracked_hashes"]], ["peers", told["peers"]]]
-    return html_table("Swarms", ("", ">"), rows)
+    return Table("Swarms", ("", ">"), rows)
 
 
-def _fronts(told: Json) -> str:
+def _fronts(told: Json) -> Table:
     names = ("announces", "scrapes", "failures", "ignored")
     rows = [[protocol, *(tally[name] for name in names)] for protocol, tally in told["fronts"].items()]
-    table = html_table("Requests", ("protocol", *(f">{name}" for name in names)), rows)
-    return table + f"<p>Connections of HTTP that are open: {told['http_connections']:,}</p>\n"
+    footer = f"Open HTTP connections: {told['http_connections']:,}"
+    return Table("Requests", ("protocol", *(f">{name}" for name in names)), rows, footer)
 
 
-def _largest(told: Json) -> str:
+def _largest(told: Json) -> Table:
     heads = ("#info hash", ">peers here", ">told by others", ">seeders", ">leechers", ">completed")
     names = ("local_unique", "forwarder_unique", "complete", "incomplete", "downloaded")
     rows = [[info_hash, *(swarm[name] for name in names)] for info_hash, swarm in told["hash_peer_stats"].items()]
-    return html_table("Largest swarms", heads, rows)
+    return Table("Largest swarms", heads, rows)
 
 
 def _or_blank(value: float | None) -> str:

@@ -9,10 +9,11 @@ import pytest
 from forebay.announcer.forwarding.outcome import Answer, Cause
 from forebay.announcer.forwarding.overview import forwarder_statuses
 from forebay.announcer.fronts.stats import MOST_FORWARDERS, Moment, figures
-from forebay.announcer.fronts.statspage import REFRESH, StatsPage
+from forebay.announcer.fronts.statspage import StatsPage
 from forebay.announcer.fronts.tally import Tally
 from forebay.announcer.swarms.outside import News
 from forebay.api.v1alpha1 import AnnouncerSpec
+from forebay.runtime.statuspage import REFRESH_SECONDS
 from support.announcer.forwardings import Driven, failure, octets, spec
 from support.announcer.swarms import announce, endpoint, swarm_table
 from support.common.fakeclock import FakeClock
@@ -216,7 +217,7 @@ def test_html_otherwise(query):
 
 def test_the_page_refreshes_itself_and_needs_no_scripts():
     read = html(Site())
-    assert ("meta", {"http-equiv": "refresh", "content": str(REFRESH)}) in read.attributes
+    assert ("meta", {"http-equiv": "refresh", "content": str(REFRESH_SECONDS)}) in read.attributes
     assert "script" not in read.tags
     assert not any(name.startswith("on") for _, attributes in read.attributes for name in attributes)
 
