@@ -1,4 +1,4 @@
-"""What one announcer reads out of a configuration document: itself, its Spill, and its forwarders."""
+"""Selects an announcer's resources from a configuration document: the Announcer, its Spill and its Forwarders."""
 
 from __future__ import annotations
 
@@ -6,97 +6,59 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from forebay.announcer.settings import forwarder_spec
-from forebay.api import Reading, read_objects
+from forebay.api import read_objects
 from forebay.api.v1alpha1 import Announcer, Forwarder, Spill
-from forebay.runtime.errors import FieldError, FieldViolation
-from forebay.runtime.readings import result_of
+from forebay.runtime.baseservice import BaseSelection
 from forebay.spill.resource import ManagedUrl, is_used, url_of
 
 if TYPE_CHECKING:
     from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
     from forebay.api.v1alpha1 import Durability
+    from forebay.runtime.baseservice import NamespacedName
     from forebay.runtime.document import ConfigDocument
     from forebay.runtime.revisions import ResourceResult
-
-Identity = tuple[str, str]
-"""Namespace and name."""
 
 
 @dataclass(frozen=True)
 class Surroundings:
-    """What a configuration does not say."""
+    """Settings that come from the hosting process, not from the configuration."""
 
     managed_url: ManagedUrl | None
-    """Where the server of a managed Spill listens; None where no servers are run."""
+    """Returns the URL of a managed Spill's server; None if this process cannot run one."""
     address: str = "127.0.0.1"
-    """Where clients announce when the Announcer names no address."""
+    """Listen address to use if the Announcer specifies none."""
 
 
 @dataclass
-class Selection:
-    """What was found for one announcer."""
+class Selection(BaseSelection[Announcer]):
+    """The resources of one announcer."""
 
-    present: bool = False
-    """The document is about this announcer at all."""
-    announcer: Announcer | None = None
-    """None when it has a fault."""
     durability: Durability | None = None
-    """Of its Spill; None where it has none that can be used."""
+    """Durability of the Spill; None without a valid Spill."""
     url: str = field(default="", repr=False)
-    """Of its Redis; empty when it has none, or that cannot be told."""
+    """Redis URL; empty if there is no Spill or its URL cannot be resolved."""
     forwarders: list[ForwarderSpec] = field(default_factory=list)
     paused: list[ForwarderSpec] = field(default_factory=list)
-    """Those that are to get nothing."""
-    faulty: set[str] = field(default_factory=set)
-    """Names of forwarders whose resources have faults: what is in force of them stays so."""
-    results: list[ResourceResult] = field(default_factory=list)
 
-    def not_running(self) -> list[ResourceResult]:
-        """The results when nothing runs yet, for the announcer has a fault: nothing of ours is in effect."""
-        ours = {each.name for each in (*self.forwarders, *self.paused)}
-        problem = FieldViolation("spec.announcerRef.name", "the Announcer does not run yet: see what is wrong with it")
-        return [
-            result.but(problem) if result.kind == "Forwarder" and result.name in ours else result
-            for result in self.results
-        ]
+    def is_child(self, result: ResourceResult) -> bool:
+        """Return whether a result belongs to one of the selected Forwarders."""
+        return result.kind == "Forwarder" and any(each.name == result.name for each in (*self.forwarders, *self.paused))
 
 
-def select(document: ConfigDocument, identity: Identity, surroundings: Surroundings) -> Selection:
-    """What belongs to the announcer of an identity; every fault is in the result of the resource that has it."""
-    readings = read_objects(document.manifests)
-    selection = Selection()
-    selection.present = any((each.kind, each.namespace, each.name) == ("Announcer", *identity) for each in readings)
-    selection.announcer = next((found for each in readings if (found := _ours(each, identity))), None)
-    for reading in readings:
-        faults = [FieldViolation(fault.field, fault.description) for fault in reading.violations]
-        if not faults:
-            faults = _taken(reading, identity, selection, document, surroundings)
-        if reading.kind == "Forwarder" and faults:
-            selection.faulty.add(reading.name)
-        selection.results.append(result_of(reading, faults))
+def select(document: ConfigDocument, identity: NamespacedName, managed_url: ManagedUrl | None) -> Selection:
+    """Select an announcer's resources. Each validation error is recorded in the result of its resource."""
+    selection = Selection(document)
+
+    def accept(resource: object) -> None:
+        if isinstance(resource, Spill) and is_used(resource, selection.resource):
+            selection.durability = resource.spec.durability
+            selection.url = url_of(resource, document, managed_url)
+        if isinstance(resource, Forwarder) and _parent(resource) == identity:
+            (selection.paused if resource.spec.pause else selection.forwarders).append(forwarder_spec(resource))
+
+    selection.read(read_objects(document.manifests), Announcer, identity, accept)
     return selection
 
 
-def _ours(reading: Reading, identity: Identity) -> Announcer | None:
-    resource, is_ours = reading.resource, (reading.namespace, reading.name) == identity
-    return resource if isinstance(resource, Announcer) and is_ours and not reading.violations else None
-
-
-def _taken(
-    reading: Reading, identity: Identity, selection: Selection, document: ConfigDocument, surroundings: Surroundings
-) -> list[FieldViolation]:
-    """Take a sound resource into the selection; what of it cannot be used here."""
-    resource = reading.resource
-    if isinstance(resource, Spill) and is_used(resource, selection.announcer):
-        selection.durability = resource.spec.durability
-        try:
-            selection.url = url_of(resource, document, surroundings.managed_url)
-        except FieldError as error:
-            return [error.violation]
-    if isinstance(resource, Forwarder) and _parent(resource) == identity:
-        (selection.paused if resource.spec.pause else selection.forwarders).append(forwarder_spec(resource))
-    return []
-
-
-def _parent(forwarder: Forwarder) -> Identity:
+def _parent(forwarder: Forwarder) -> NamespacedName:
     return forwarder.metadata.namespace, forwarder.spec.announcer_ref.name

@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.announcer.configuration import Surroundings, select
+from forebay.announcer.configuration import select
 from forebay.api.v1alpha1 import Durability
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.secret import Secret
@@ -14,7 +14,7 @@ WITH_SPILL = {"spillRef": {"name": "main"}}
 
 def selected(*manifests, secrets=None, managed=lambda spill: f"unix:///{spill.metadata.name}"):
     document = ConfigDocument(1, manifests, secrets or {})
-    return select(document, (NAMESPACE, "main"), Surroundings(managed_url=managed))
+    return select(document, (NAMESPACE, "main"), managed)
 
 
 def faults(results):
@@ -33,7 +33,7 @@ def names(specs):
 def test_a_sound_configuration_has_a_result_without_violation_for_each_resource():
     selection = selected(spill(), announcer(**WITH_SPILL), forwarder("a"), forwarder("b", pause=True))
     assert selection.present
-    assert selection.announcer.metadata.name == "main"
+    assert selection.resource.metadata.name == "main"
     assert (names(selection.forwarders), names(selection.paused)) == (["a"], ["b"])
     assert (selection.url, selection.durability) == ("redis://127.0.0.1:6379/0", Durability.EVERYSEC)
     assert [(each.kind, each.name) for each in selection.results] == [
@@ -55,7 +55,7 @@ def test_without_a_spill_there_is_no_redis():
 
 def test_without_our_announcer_there_is_nothing_to_apply():
     selection = selected(announcer("other"), forwarder(announcerRef={"name": "other"}))
-    assert (selection.present, selection.announcer, selection.forwarders) == (False, None, [])
+    assert (selection.present, selection.resource, selection.forwarders) == (False, None, [])
 
 
 def test_forwarders_of_others_are_left_alone():
@@ -69,7 +69,7 @@ def test_forwarders_of_others_are_left_alone():
 
 def test_a_faulty_announcer_is_none():
     selection = selected(announcer(announces={"interval": "soon"}))
-    assert (selection.present, selection.announcer) == (True, None)
+    assert (selection.present, selection.resource) == (True, None)
     ((field, _),) = faults(selection.results)["Announcer", "main"]
     assert field == "spec.announces.interval"
 
@@ -77,7 +77,7 @@ def test_a_faulty_announcer_is_none():
 def test_a_faulty_forwarder_leaves_the_others_alone_and_is_known_as_such():
     selection = selected(announcer(), forwarder("bad", timeout="0s"), forwarder("good"))
     assert names(selection.forwarders) == ["good"]
-    assert selection.faulty == {"bad"}
+    assert selection.rejected("Forwarder") == {"bad"}
     ((field, _),) = faults(selection.results)["Forwarder", "bad"]
     assert field == "spec.timeout"
 
@@ -86,8 +86,8 @@ def test_while_nothing_runs_our_forwarders_are_not_in_effect():
     selection = selected(
         announcer(), announcer("other"), forwarder("a"), forwarder("b", announcerRef={"name": "other"})
     )
-    problem = "the Announcer does not run yet: see what is wrong with it"
-    assert faults(selection.not_running()) == {("Forwarder", "a"): [("spec.announcerRef.name", problem)]}
+    problem = "the Announcer is not running: fix its errors"
+    assert faults(selection.not_running("Announcer")) == {("Forwarder", "a"): [("spec.announcerRef.name", problem)]}
 
 
 def test_the_url_of_its_spill_comes_from_a_secret():

@@ -1,0 +1,144 @@
+"""Logic shared by all services: locking the data directory, and selecting and applying a configuration."""
+
+from abc import abstractmethod
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Generic, TypeVar
+
+import structlog
+
+from forebay.api import Reading
+from forebay.api.v1alpha1 import AccessRule, Announcer, ConduitNode, Outfeed, Router, Store
+from forebay.runtime.changes import Plan, parent_field
+from forebay.runtime.clock import Clock, SystemClock
+from forebay.runtime.data_directory import DataFolder
+from forebay.runtime.document import ConfigDocument
+from forebay.runtime.errors import FieldError, FieldViolation
+from forebay.runtime.readings import result_of
+from forebay.runtime.revisions import ResourceResult
+from forebay.runtime.service import Degradation, ResourceService
+from forebay.runtime.tasks import Supervisor
+
+NamespacedName = tuple[str, str]
+Violations = dict[tuple[str, str], list[FieldViolation]]
+"""Errors found while applying a configuration, by resource kind and name."""
+
+NOT_CONFIGURED = Degradation(
+    "NotConfigured", "no valid configuration has been applied yet: see the results of the last Apply"
+)
+
+R = TypeVar("R", bound=Announcer | ConduitNode | Outfeed | Router | Store)
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+@dataclass
+class BaseSelection(Generic[R]):
+    """The part of a configuration document that concerns one service. Subclasses add its child resources."""
+
+    document: ConfigDocument = field(repr=False)
+    present: bool = False
+    """Whether the document contains the service's resource, valid or not."""
+    resource: R | None = None
+    """The service's resource; None if it is missing or invalid."""
+    results: list[ResourceResult] = field(default_factory=list)
+    """One result per manifest, in document order."""
+
+    def read(
+        self, readings: Sequence[Reading], model: type[R], name: NamespacedName, accept: Callable[[Any], None]
+    ) -> None:
+        """Find the service's resource, then pass every valid resource to `accept` and record its result.
+
+        `accept` adds the resource to the selection if it is relevant, and rejects it by raising `FieldError`.
+        """
+        own = [reading for reading in readings if reading.identity == (model.__name__, *name)]
+        self.present = bool(own)
+        valid = (reading.resource for reading in own if not reading.violations)
+        self.resource = next((resource for resource in valid if isinstance(resource, model)), None)
+        for reading in readings:
+            violations = [FieldViolation(each.field, each.description) for each in reading.violations]
+            if not violations:
+                try:
+                    accept(reading.resource)
+                except FieldError as error:
+                    violations = [error.violation]
+            self.results.append(result_of(reading, violations))
+
+    def rejected(self, kind: str) -> set[str]:
+        """Return the names of the resources of one kind that have violations."""
+        return {result.name for result in self.results if result.kind == kind and result.violations}
+
+    def is_child(self, result: ResourceResult) -> bool:
+        """Return whether a result belongs to a selected child resource."""
+        return False
+
+    def not_running(self, kind: str) -> list[ResourceResult]:
+        """Return the results for a service of this kind that cannot start, with its children marked as not applied."""
+        violation = FieldViolation(f"spec.{parent_field(kind)}.name", f"the {kind} is not running: fix its errors")
+        return [result.but(violation) if self.is_child(result) else result for result in self.results]
+
+    def results_with(self, violations: Mapping[tuple[str, str], Iterable[FieldViolation]]) -> list[ResourceResult]:
+        """Return the results with further violations, which are given by kind and name."""
+        return [result.but(*violations.get((result.kind, result.name), ())) for result in self.results]
+
+
+S = TypeVar("S", bound=BaseSelection[Any])
+
+
+class BaseService(ResourceService, Generic[R, S]):
+    """A service that owns a data directory and keeps its last valid configuration when a new one is invalid."""
+
+    kind: str
+    """Kind of the resource that configures the service."""
+
+    def __init__(self, identity: NamespacedName, directory: Path, clock: Clock | None = None) -> None:
+        self.resource = self.kind, *identity
+        self.directory = directory
+        self._identity = identity
+        self._clock = clock or SystemClock()
+        self._data = DataFolder(directory)
+        self._tasks: Supervisor
+        self._applied: R | None = None
+        """The last valid resource. Set by `_configure`."""
+
+    async def start(self, tasks: Supervisor) -> None:
+        """Lock the data directory. Raises `SettingsError` if another process is using it."""
+        self._tasks = tasks
+        await self._data.take()
+
+    async def apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
+        """Apply a configuration. An invalid resource keeps its last valid settings."""
+        selection = self._select(document, dry_run=False)
+        resource, name = selection.resource or self._applied, "/".join(self._identity)
+        if resource is None or not self._can_run(selection):
+            log.error("cannot start: the resource or a dependency is missing or invalid", kind=self.kind, name=name)
+            return selection.not_running(self.kind)
+        if not selection.present:
+            log.error("configuration ignored: it does not contain this service's resource", kind=self.kind, name=name)
+            return selection.results
+        return await self._configure(resource, selection)
+
+    async def plan(self, document: ConfigDocument) -> Plan:
+        """Return the results that `apply` would give."""
+        return Plan(self._select(document, dry_run=True).results)
+
+    def access(self) -> Sequence[AccessRule]:
+        """Return the access rules of the applied resource."""
+        return self._applied.spec.access if self._applied else ()
+
+    async def drain(self) -> None:
+        """Unlock the data directory. Subclasses call this last."""
+        await self._data.release()
+
+    @abstractmethod
+    def _select(self, document: ConfigDocument, *, dry_run: bool) -> S:
+        """Extract this service's resources. A dry run must have no side effects, such as starting a managed Redis."""
+
+    def _can_run(self, selection: S) -> bool:
+        """Return whether everything else that the service needs to run is available."""
+        return True
+
+    @abstractmethod
+    async def _configure(self, resource: R, selection: S) -> Sequence[ResourceResult]:
+        """Bring the service in line with a selection, set `_applied`, and return the results."""
