@@ -6,6 +6,7 @@ A `Spill` is a service's client of one Redis; it hands out a `Spool` an owner (a
 
 from forebay.spill.client import Spill
 from forebay.spill.deadletter import DeadLetter
+from forebay.spill.durable import Durable
 from forebay.spill.errors import (
     LeaseLostError,
     SpillAnswerError,
@@ -16,17 +17,16 @@ from forebay.spill.errors import (
     SpillSettingsError,
     SpillUnavailableError,
 )
-from forebay.spill.events import Change, StateEvent
-from forebay.spill.fence import Durable
 from forebay.spill.keys import Kind
-from forebay.spill.ledger import Depth, SpoolState
-from forebay.spill.limits import Dropped
 from forebay.spill.metrics import SpillMetrics
 from forebay.spill.purge import purge
-from forebay.spill.resend import Entry
-from forebay.spill.resender import Promotion
+from forebay.spill.redis.health import Change, StateEvent
+from forebay.spill.redis.replies import Entry
 from forebay.spill.settings import SpillSettings, SpoolSettings, TlsFiles
-from forebay.spill.spool import Held, Loaded, Spool
+from forebay.spill.spool.limits import Dropped
+from forebay.spill.spool.metadata import Depth, SpoolState
+from forebay.spill.spool.resend import Promotion
+from forebay.spill.spool.spool import Held, Loaded, Spool
 from forebay.spill.timetable import Row, Timetable
 
 __all__ = [

@@ -6,26 +6,24 @@ from contextlib import suppress
 from dataclasses import replace
 
 from forebay.runtime import Supervisor
-from forebay.spill import scripts
 from forebay.spill.address import parse_url
-from forebay.spill.desk import Desk
 from forebay.spill.errors import SpillAnswerError, SpillCheckError, SpillError, SpillFullError, SpillSettingsError
-from forebay.spill.events import Listener
-from forebay.spill.health import Health
 from forebay.spill.keys import OwnerKeys, lineage_key, owner_of, registry_key, registry_member, slot_of
-from forebay.spill.link import Reply
 from forebay.spill.losses import Losses
 from forebay.spill.metrics import SpillMetrics
-from forebay.spill.renewer import Renewer
-from forebay.spill.router import Router, checked
-from forebay.spill.scripts import Command
-from forebay.spill.server import Server
-from forebay.spill.session import Channel, Session
+from forebay.spill.redis import scripts
+from forebay.spill.redis.health import Health, Listener
+from forebay.spill.redis.replies import Reply
+from forebay.spill.redis.scripts import Command
+from forebay.spill.redis.server import Server
+from forebay.spill.redis.session import Channel, Session
+from forebay.spill.redis.slot_router import Router, checked
+from forebay.spill.redis.topology import Topology, new_topology
 from forebay.spill.settings import RESTART, SpillSettings, SpoolSettings
-from forebay.spill.spool import Spool
-from forebay.spill.tenure import Tenure
+from forebay.spill.spool.context import Desk
+from forebay.spill.spool.spool import Spool
+from forebay.spill.tenure import Renewer, Tenure
 from forebay.spill.timetable import Timetable
-from forebay.spill.topology import Topology, new_topology
 
 
 class Spill:

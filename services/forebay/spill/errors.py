@@ -10,12 +10,8 @@ SpillError
 └── LeaseLostError           somebody else drains this owner now, or Redis was restarted
 """
 
-from typing import TYPE_CHECKING
-
 from forebay.runtime import ForebayError
-
-if TYPE_CHECKING:
-    from forebay.spill.fence import Durable
+from forebay.spill.durable import Durable
 
 
 class SpillError(ForebayError):
@@ -50,7 +46,7 @@ class SpillFullError(SpillError):
     rest was not taken.
     """
 
-    def __init__(self, message: str, appended: int = 0, durable: "Durable | None" = None) -> None:
+    def __init__(self, message: str, appended: int = 0, durable: Durable | None = None) -> None:
         super().__init__(message)
         self.appended = appended
         self.durable = durable

@@ -1,9 +1,13 @@
 """Names of keys: all keys of one owner carry one hash tag, so that they share a slot of Redis Cluster."""
 
 from enum import StrEnum
+from typing import Literal
 from urllib.parse import quote, unquote
 
 from redis.crc import key_slot
+
+Reason = Literal["limit-age", "limit-bytes", "duplicate"]
+"""The reason an entry is dropped."""
 
 
 class Kind(StrEnum):

@@ -6,8 +6,8 @@ from contextlib import suppress
 
 from forebay.spill.client import Spill
 from forebay.spill.errors import SpillError, SpillHeldError
-from forebay.spill.ledger import Depth
-from forebay.spill.spool import Spool
+from forebay.spill.spool.metadata import Depth
+from forebay.spill.spool.spool import Spool
 
 
 async def purge(spill: Spill, wait: float) -> AsyncIterator[Depth]:

@@ -9,11 +9,10 @@ from forebay.api.v1alpha1.spill import Persistence, SpillSpec
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldError
 from forebay.runtime.leaseholder import holder
-from forebay.spill.address import Address, parse_url
-from forebay.spill.credentials import check_authorities, check_key_pair
+from forebay.spill.address import Address, encode_options, parse_url, with_options
 from forebay.spill.errors import SpillSettingsError
+from forebay.spill.redis.connection import check_authorities, check_key_pair
 from forebay.spill.settings import SpillSettings
-from forebay.spill.urloptions import encode_options, with_options
 
 ManagedUrl = Callable[[Spill], str]
 """Where the server of a managed Spill listens."""

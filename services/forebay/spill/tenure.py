@@ -1,24 +1,66 @@
 """Tenure: an owner's lease taken, kept and given back, and scripts run under it."""
 
 import asyncio
-from collections.abc import Sequence
+import secrets
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
 
 from redis.exceptions import ResponseError
 
-from forebay.spill import scripts
-from forebay.spill.errors import LeaseLostError
+from forebay.runtime import Supervisor
+from forebay.spill.errors import LeaseLostError, SpillCheckError, SpillUnavailableError
 from forebay.spill.keys import OwnerKeys
-from forebay.spill.lease import Lease, new_nonce
-from forebay.spill.ledger import hash_fields
-from forebay.spill.link import Reply
 from forebay.spill.metrics import SpillMetrics
-from forebay.spill.router import Answered, Router, checked
-from forebay.spill.scripts import Command
-from forebay.spill.session import Channel
-from forebay.spill.settings import SpillSettings
+from forebay.spill.redis import scripts
+from forebay.spill.redis.replies import Reply, hash_fields
+from forebay.spill.redis.scripts import Command, with_text
+from forebay.spill.redis.server import Server
+from forebay.spill.redis.session import Channel
+from forebay.spill.redis.slot_router import AGAIN, Answered, Router, checked
+from forebay.spill.redis.topology import Topology
+from forebay.spill.settings import RESTART, SpillSettings
 
 TAKE_PAUSE = 1.0
 """Seconds; the longest pause before a lease held by somebody else is asked for again."""
+
+
+AWAY = (SpillUnavailableError, SpillCheckError)
+
+
+@dataclass(slots=True)
+class Lease:
+    """Held from `renewed` on for `ttl` seconds by the holder's own monotonic clock: Redis counts from later on."""
+
+    token: bytes
+    """Counter, nonce and run id, compared inside every script that changes something."""
+    run_id: str
+    """The run of Redis it was given in; void in any other."""
+    renewed: float
+    """When the request that renewed it last was sent, by the event loop's clock."""
+    ttl: float
+    writes: int = 0
+    """Writes to the owner's keys that Redis has acknowledged. A lower count in Redis reveals a rollback."""
+
+    @property
+    def number(self) -> int:
+        """Position among all leases of the owner."""
+        return int(self.token.partition(b":")[0])
+
+    @property
+    def claim(self) -> bytes:
+        """The first argument of every script that needs the lease."""
+        return b"%s %d" % (self.token, self.writes)
+
+    def expired(self, now: float) -> bool:
+        """Whether Redis may have given it to somebody else by now."""
+        return now >= self.renewed + self.ttl
+
+
+def new_nonce() -> str:
+    """What keeps two holders apart even when a counter was lost with Redis' memory."""
+    return secrets.token_hex(8)
 
 
 class Tenure:
@@ -169,3 +211,54 @@ class Tenure:
 
 def _milliseconds(seconds: float) -> int:
     return round(seconds * 1000)
+
+
+class Renewer:
+    """Works in the background; a lease that cannot be renewed in time ends by itself."""
+
+    def __init__(
+        self, topology: Topology, router: Router, tenures: Callable[[], Iterable[Tenure]], pause: float
+    ) -> None:
+        self._topology = topology
+        self._router = router
+        self._tenures = tenures
+        self._pause = pause
+        self._supervisor = Supervisor()
+        self._supervisor.spawn("spill leases", self._work, RESTART)
+
+    async def close(self) -> None:
+        """Stop renewing."""
+        await self._supervisor.close()
+
+    async def _work(self) -> None:
+        while True:
+            await asyncio.sleep(self._pause)
+            groups: dict[Server, list[Tenure]] = defaultdict(list)
+            for tenure in self._tenures():
+                with suppress(*AWAY):
+                    groups[self._topology.server(tenure.keys.slot)].append(tenure)
+            await asyncio.gather(*(self._renew(server, tenures) for server, tenures in groups.items()))
+
+    async def _renew(self, server: Server, tenures: list[Tenure]) -> None:
+        with suppress(*AWAY):
+            session = server.session()
+            held = [tenure for tenure in tenures if tenure.run_id == session.run_id and not tenure.expired]
+            if not held:
+                return
+            leases = [tenure.require() for tenure in held]
+            first, *rest = [tenure.renewal(lease) for tenure, lease in zip(held, leases, strict=True)]
+            sent = asyncio.get_running_loop().time()
+            # The text with the first makes sure that Redis knows the script of the others.
+            replies = await session.run(Channel.WORK, [with_text(first), *rest])
+            for tenure, lease, reply in zip(held, leases, replies, strict=True):
+                tenure.renewed(lease, reply, sent)
+            answered = zip(held, leases, replies, strict=True)
+            moved = [(tenure, lease) for tenure, lease, reply in answered if isinstance(reply, AGAIN)]
+            await asyncio.gather(*(self._renew_alone(tenure, lease) for tenure, lease in moved))
+
+    async def _renew_alone(self, tenure: Tenure, lease: Lease) -> None:
+        """For the one whose slot has moved."""
+        with suppress(LeaseLostError, *AWAY):
+            sent = asyncio.get_running_loop().time()
+            answered = await self._router.run(tenure.keys.slot, [tenure.renewal(lease)], run_id=lease.run_id)
+            tenure.renewed(lease, answered.replies[0], sent)

@@ -7,15 +7,13 @@ from typing import NamedTuple, TypeVar
 
 from redis.exceptions import ResponseError
 
-from forebay.spill import scripts
-from forebay.spill.batches import BATCH_ENTRIES
-from forebay.spill.desk import Host
 from forebay.spill.errors import SpillFullError
-from forebay.spill.ledger import hash_fields
-from forebay.spill.link import Reply
-from forebay.spill.router import Answered, checked, meaning
-from forebay.spill.scripts import Argument, Command, Script
-from forebay.spill.session import Channel
+from forebay.spill.redis import scripts
+from forebay.spill.redis.replies import Reply, hash_fields
+from forebay.spill.redis.scripts import BATCH_ENTRIES, Argument, Command, Script
+from forebay.spill.redis.session import Channel
+from forebay.spill.redis.slot_router import Answered, checked, meaning
+from forebay.spill.spool.context import Host
 from forebay.spill.tenure import Tenure
 
 T = TypeVar("T")

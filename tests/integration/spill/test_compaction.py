@@ -5,8 +5,8 @@ from collections.abc import Iterator
 import pytest
 from redis import Redis
 
-from forebay.spill import Kind, SpillFullError, SpillUnavailableError, Spool, SpoolSettings, TlsFiles, staging
-from forebay.spill.compaction import Compactor
+from forebay.spill import Kind, SpillFullError, SpillUnavailableError, Spool, SpoolSettings, TlsFiles
+from forebay.spill.compaction import Compactor, staging
 from integration.spill.conftest import QUICK, connect, contents, drain
 from support.common.eventually import eventually
 from support.peers.valkey import Cluster, Valkey, run_cluster, run_sentinels, run_small_valkey, run_valkey

@@ -10,9 +10,9 @@ from hypothesis import strategies as st
 from hypothesis.stateful import invariant, precondition, rule, run_state_machine_as_test
 
 from forebay.spill import Dropped, Entry, Kind, TlsFiles
-from forebay.spill.blockingclient import BlockingClient
 from forebay.spill.compaction import Compactor
-from forebay.spill.ledger import Ledger
+from forebay.spill.redis.blocking import BlockingClient
+from forebay.spill.spool.metadata import Ledger
 from integration.spill.test_model import ROTATE_BYTES, SpoolMachine, Stream, depth
 from support.common.environment import examples
 from support.peers.valkey import new_valkey

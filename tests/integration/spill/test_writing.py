@@ -6,7 +6,7 @@ import time
 import pytest
 
 from forebay.spill import Kind, Spill, SpillSettings, Spool, SpoolSettings
-from forebay.spill.fence import INTERVAL
+from forebay.spill.redis.aof_sync import INTERVAL
 from integration.spill.conftest import contents, drain
 from support.peers.valkey import Valkey, run_valkey
 

@@ -5,9 +5,9 @@ from typing import NamedTuple
 
 from forebay.outfeed.token import Token, decode
 from forebay.spill import Entry, Kind
-from forebay.spill.blockingclient import BlockingClient
 from forebay.spill.compaction import Compactor
-from forebay.spill.compactionplan import Commit, Output, Plan
+from forebay.spill.compaction.plan import Commit, Output, Plan
+from forebay.spill.redis.blocking import BlockingClient
 
 KINDS = (Kind.BACKLOG, Kind.DEFERRED)
 

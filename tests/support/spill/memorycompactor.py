@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from forebay.spill import SpillUnavailableError
-from forebay.spill.compactionplan import Batch, Commit, Input, Output, Plan
+from forebay.spill.compaction.plan import Batch, Commit, Input, Output, Plan
 from forebay.spill.keys import Kind
 from support.spill.contents import Contents
 

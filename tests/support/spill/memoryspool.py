@@ -30,9 +30,9 @@ from forebay.spill import (
     StateEvent,
 )
 from forebay.spill.deadletter import decode
-from forebay.spill.fence import Round
+from forebay.spill.durable import Round
 from forebay.spill.losses import Losses
-from forebay.spill.resend import ResendWindow
+from forebay.spill.spool.metadata import ResendWindow
 from support.spill.compacting import Choose
 
 T = TypeVar("T")

@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.spill.batches import BATCH_BYTES, batches
+from forebay.spill.redis.scripts import BATCH_BYTES, batches
 
 
 def test_a_thousand_entries_make_a_batch() -> None:

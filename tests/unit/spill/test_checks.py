@@ -4,7 +4,7 @@ import pytest
 
 from forebay.spill import SpillCheckError, SpillUnavailableError
 from forebay.spill.address import Form
-from forebay.spill.checks import check_server, check_sync, parse_info
+from forebay.spill.redis.session import check_server, check_sync, parse_info
 
 GOOD = {
     "redis_version": "7.2.4",

@@ -5,7 +5,7 @@ from importlib.resources import files
 
 import pytest
 
-from forebay.spill import scripts
+from forebay.spill.redis import scripts
 
 ALL = [name for name in dir(scripts) if isinstance(getattr(scripts, name), scripts.Script)]
 

@@ -11,7 +11,7 @@ from forebay.cli.options import Output
 from forebay.cli.output import print_json
 from forebay.runtime import Secret
 from forebay.spill import Depth, Spill, SpillSettings, purge
-from forebay.spill.urloptions import with_options
+from forebay.spill.address import with_options
 
 TOLD = 100
 """Owners after which progress is told."""

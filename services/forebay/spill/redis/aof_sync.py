@@ -1,70 +1,26 @@
 """Fences: one WAITAOF about once a second tells all who wait for it that what they wrote is on disk."""
 
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Awaitable, Callable
 
 from redis.exceptions import ResponseError
 
 from forebay.runtime import Supervisor
-from forebay.spill import scripts
+from forebay.spill.durable import Durable, Round
 from forebay.spill.errors import SpillUnavailableError
+from forebay.spill.redis import scripts
+from forebay.spill.redis.session import Session
 from forebay.spill.settings import RESTART
-
-if TYPE_CHECKING:
-    from forebay.spill.server import Server
-    from forebay.spill.session import Session
 
 INTERVAL = 1.0
 """Seconds between two fences of one server."""
 
 
-class Round:
-    """The appends that one fence covers."""
-
-    def __init__(self, run_id: str) -> None:
-        self.run_id = run_id
-        """The run of Redis that took them: no later one can vouch for them."""
-        self.markers: set[str] = set()
-        self.failed: dict[str, SpillUnavailableError] = {}
-        self.over = asyncio.Event()
-
-    def fail(self, error: SpillUnavailableError) -> None:
-        """None of them can be told to be on disk."""
-        self.failed = dict.fromkeys(self.markers, error)
-        self.over.set()
-
-
-class Durable:
-    """Tells when appended entries are on Redis' disk. Many appends share one round, none has a task of its own."""
-
-    __slots__ = ("_marker", "_round")
-
-    def __init__(self, covering: Round | None = None, marker: str = "") -> None:
-        self._round = covering
-        self._marker = marker
-
-    @property
-    def done(self) -> bool:
-        """Whether `wait` would return at once."""
-        return self._round is None or self._round.over.is_set()
-
-    async def wait(self) -> None:
-        """Return once the entries are on disk; while Redis is away it waits for the same process to come back.
-
-        Raises `SpillUnavailableError` when that cannot happen any more, since Redis was restarted: append them again.
-        """
-        if self._round is None:
-            return
-        await self._round.over.wait()
-        if error := self._round.failed.get(self._marker):
-            raise SpillUnavailableError(str(error))
-
-
 class Fences:
     """The fences of one server."""
 
-    def __init__(self, server: "Server") -> None:
-        self._server = server
+    def __init__(self, server: str, connected: Callable[[], Awaitable[Session]]) -> None:
+        self._connected = connected
         self._next: Round | None = None
         self._current: Round | None = None
         self._wanted = asyncio.Event()
@@ -106,7 +62,7 @@ class Fences:
 
     async def _finish(self, current: Round) -> None:
         while not current.over.is_set():
-            session = await self._server.connected()
+            session = await self._connected()
             if session.run_id != current.run_id:
                 current.fail(SpillUnavailableError("Redis was restarted before the entries were known to be on disk"))
                 return
@@ -116,7 +72,7 @@ class Fences:
                 # The session is ending, or the disk is slow: ask again once it is known which.
                 await asyncio.sleep(INTERVAL / 10)
 
-    async def _fence(self, session: "Session", current: Round) -> None:
+    async def _fence(self, session: Session, current: Round) -> None:
         markers = sorted(current.markers)
         replies = await session.run_fence([scripts.with_text(scripts.FENCE.call([marker])) for marker in markers])
         refused = [number for number, reply in enumerate(replies) if isinstance(reply, ResponseError)]

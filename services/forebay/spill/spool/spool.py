@@ -5,21 +5,22 @@ from collections.abc import AsyncIterator, Iterable, Sequence
 from contextlib import asynccontextmanager
 from typing import NamedTuple
 
-from forebay.spill import deadletter, scripts
-from forebay.spill.batches import BATCH_ENTRIES
-from forebay.spill.castoffs import Castoffs
+from forebay.spill import deadletter
 from forebay.spill.deadletter import DeadLetter
-from forebay.spill.desk import STALLS, Desk, stalled
-from forebay.spill.fence import Durable
-from forebay.spill.integrity import SpoolIntegrity
+from forebay.spill.durable import Durable
 from forebay.spill.keys import Kind
-from forebay.spill.ledger import Ledger, SpoolState, hash_fields
-from forebay.spill.limits import Dropped, Limits
-from forebay.spill.resend import Entry, ResendWindow
-from forebay.spill.resender import Promotion, Resender
+from forebay.spill.redis import scripts
+from forebay.spill.redis.replies import Entry, hash_fields
+from forebay.spill.redis.scripts import BATCH_ENTRIES
 from forebay.spill.settings import SpoolSettings
+from forebay.spill.spool.context import STALLS, Desk, stalled
+from forebay.spill.spool.dropped_entries import Castoffs
+from forebay.spill.spool.integrity import SpoolIntegrity
+from forebay.spill.spool.limits import Dropped, Limits
+from forebay.spill.spool.metadata import Ledger, ResendWindow, SpoolState
+from forebay.spill.spool.resend import Promotion, Resender
+from forebay.spill.spool.writer import Writer
 from forebay.spill.tenure import Tenure
-from forebay.spill.writer import Writer
 
 
 class Loaded(NamedTuple):

@@ -12,10 +12,9 @@ from redis.exceptions import RedisError, ResponseError
 
 from forebay.runtime import Supervisor
 from forebay.spill.address import Address, Endpoint, Form
-from forebay.spill.credentials import sentinel_arguments
 from forebay.spill.errors import SpillCheckError, SpillUnavailableError
-from forebay.spill.link import new_connection
-from forebay.spill.server import Server, Watcher
+from forebay.spill.redis.connection import new_connection, sentinel_arguments
+from forebay.spill.redis.server import Server, Watcher
 from forebay.spill.settings import RESTART, SpillSettings
 
 SLOTS = 16384

@@ -10,16 +10,15 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from types import TracebackType
 
-from forebay.spill import scripts
-from forebay.spill.blockingclient import BlockingClient
-from forebay.spill.compactionplan import Batch, Commit, Input, Output, Plan, Reason
-from forebay.spill.desk import STALLS, stalled
-from forebay.spill.dialogue import Question
-from forebay.spill.keys import Kind, OwnerKeys, owner_of, registry_key
-from forebay.spill.ledger import Ledger, Segment
-from forebay.spill.resend import Entry, entries_of
+from forebay.spill.compaction.plan import Batch, Commit, Input, Output, Plan
+from forebay.spill.compaction.staging import DroppedStaging, Staging, abandon, refresh
+from forebay.spill.keys import Kind, OwnerKeys, Reason, owner_of, registry_key
+from forebay.spill.redis import scripts
+from forebay.spill.redis.blocking import BlockingClient, Question
+from forebay.spill.redis.replies import Entry, entries_of
 from forebay.spill.settings import TlsFiles
-from forebay.spill.staging import DroppedStaging, Staging, abandon, refresh
+from forebay.spill.spool.context import STALLS, stalled
+from forebay.spill.spool.metadata import Ledger, Segment
 
 KINDS = (Kind.BACKLOG, Kind.DEFERRED)
 

@@ -1,21 +1,51 @@
 """The health of Redis as a service sees it: listeners are told of each change, once."""
 
 import asyncio
+from collections.abc import Callable
+from dataclasses import dataclass
+from enum import Enum
 from functools import partial
 
 from redis.exceptions import OutOfMemoryError, ResponseError
 
 from forebay.runtime import Supervisor
-from forebay.spill import scripts
 from forebay.spill.errors import SpillCheckError, SpillError, SpillFullError, SpillUnavailableError
-from forebay.spill.events import Change, Listener, StateEvent
-from forebay.spill.server import Server
-from forebay.spill.session import Channel
+from forebay.spill.redis import scripts
+from forebay.spill.redis.server import Server
+from forebay.spill.redis.session import Channel
+from forebay.spill.redis.topology import Topology
 from forebay.spill.settings import RESTART
-from forebay.spill.topology import Topology
 
 PROBE_PAUSE = 1.0
 """Seconds between two looks whether a full Redis has room again."""
+
+
+class Change(Enum):
+    """What has happened."""
+
+    AVAILABLE = "available"
+    """Connected and checked, or no longer full."""
+    UNAVAILABLE = "unavailable"
+    """Out of reach, or unfit (the reason names the setting)."""
+    FULL = "full"
+    """Refuses new entries; draining goes on."""
+    RESTARTED = "restarted"
+    """Another process answers than the one the leases were held in: load the spools again, and audit them."""
+
+
+@dataclass(frozen=True, slots=True)
+class StateEvent:
+    """One change, as listeners get it."""
+
+    change: Change
+    server: str
+    """Host and port."""
+    reason: str = ""
+    empty: bool = False
+    """With RESTARTED: not one of the owners' spools that were loaded is there any more."""
+
+
+Listener = Callable[[StateEvent], None]
 
 
 class Health:

@@ -4,18 +4,17 @@ from typing import Protocol
 
 from redis.exceptions import ResponseError
 
+from forebay.spill.durable import Durable
 from forebay.spill.errors import SpillAnswerError, SpillFullError
-from forebay.spill.fence import Durable
 from forebay.spill.keys import Kind, OwnerKeys
-from forebay.spill.ledger import Ledger, Segment
-from forebay.spill.link import Reply
 from forebay.spill.losses import Losses
 from forebay.spill.metrics import SpillMetrics
-from forebay.spill.resend import Entry, ResendWindow, entries_of
-from forebay.spill.router import Answered, checked, meaning
-from forebay.spill.scripts import Argument, Command
-from forebay.spill.session import Channel
+from forebay.spill.redis.replies import Entry, Reply, entries_of
+from forebay.spill.redis.scripts import Argument, Command
+from forebay.spill.redis.session import Channel
+from forebay.spill.redis.slot_router import Answered, checked, meaning
 from forebay.spill.settings import SpoolSettings
+from forebay.spill.spool.metadata import Ledger, ResendWindow, Segment
 from forebay.spill.tenure import Tenure
 
 STALLS = 5

@@ -1,9 +1,9 @@
 """Castoffs: entries that compactions have dropped, for the owner's service to release what they stand for."""
 
-from forebay.spill import scripts
-from forebay.spill.desk import Desk
-from forebay.spill.limits import Dropped
-from forebay.spill.staging import LUMP
+from forebay.spill.compaction.staging import LUMP
+from forebay.spill.redis import scripts
+from forebay.spill.spool.context import Desk
+from forebay.spill.spool.limits import Dropped
 
 
 class Castoffs:

@@ -5,8 +5,8 @@ from collections import deque
 import pytest
 from redis.exceptions import ConnectionError, ResponseError
 
-from forebay.spill.dialogue import Dialogue
 from forebay.spill.errors import SpillUnavailableError
+from forebay.spill.redis.blocking import Dialogue
 
 
 class FakeConnection:

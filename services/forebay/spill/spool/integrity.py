@@ -4,10 +4,11 @@ import json
 from collections.abc import Sequence
 from dataclasses import replace
 
-from forebay.spill import scripts
-from forebay.spill.desk import STALLS, Desk, stalled
 from forebay.spill.keys import Kind
-from forebay.spill.ledger import Depth, Ledger, Segment, hash_fields
+from forebay.spill.redis import scripts
+from forebay.spill.redis.replies import hash_fields
+from forebay.spill.spool.context import STALLS, Desk, stalled
+from forebay.spill.spool.metadata import Depth, Ledger, Segment
 
 RECOUNT_BATCH = 256
 """Entries read at once to measure a damaged stream."""

@@ -1,16 +1,16 @@
-"""The resender of a spool: makes a segment R, reads it in order, and moves its checkpoint."""
+"""The resend window: entries read from R that the checkpoint has not passed, and which of them are settled."""
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from forebay.spill import scripts
-from forebay.spill.desk import STALLS, Desk, stalled
 from forebay.spill.keys import Kind
-from forebay.spill.ledger import Segment
-from forebay.spill.link import Reply
-from forebay.spill.resend import Entry, Passed, ResendWindow
+from forebay.spill.redis import scripts
+from forebay.spill.redis.replies import Entry, Reply
+from forebay.spill.spool.context import STALLS, Desk, stalled
+from forebay.spill.spool.metadata import Passed, ResendWindow, Segment
 
 if TYPE_CHECKING:
-    from forebay.spill.scripts import Argument
+    from forebay.spill.redis.scripts import Argument
+
 
 START = b"0-0"
 """An id before all entries."""

@@ -7,14 +7,13 @@ from typing import NamedTuple
 from redis.exceptions import AskError, MovedError, NoScriptError, ReadOnlyError, ResponseError, TryAgainError
 
 from forebay.spill.address import Endpoint
-from forebay.spill.answers import meaning_of
 from forebay.spill.errors import LeaseLostError, SpillError, SpillUnavailableError
-from forebay.spill.link import Reply
 from forebay.spill.metrics import SpillMetrics
-from forebay.spill.scripts import Command, with_text
-from forebay.spill.server import Server
-from forebay.spill.session import Channel, Session
-from forebay.spill.topology import Topology
+from forebay.spill.redis.replies import Reply, meaning_of
+from forebay.spill.redis.scripts import Command, with_text
+from forebay.spill.redis.server import Server
+from forebay.spill.redis.session import Channel, Session
+from forebay.spill.redis.topology import Topology
 
 ATTEMPTS = 16
 RETRY_PAUSE = 0.05

@@ -2,14 +2,13 @@
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from forebay.spill import scripts
-from forebay.spill.compactionplan import Reason
-from forebay.spill.desk import Desk
-from forebay.spill.keys import Kind
-from forebay.spill.link import Reply
+from forebay.spill.keys import Kind, Reason
+from forebay.spill.redis import scripts
+from forebay.spill.redis.replies import Reply
+from forebay.spill.spool.context import Desk
 
 if TYPE_CHECKING:
-    from forebay.spill.scripts import Argument
+    from forebay.spill.redis.scripts import Argument
 
 
 class Dropped(NamedTuple):

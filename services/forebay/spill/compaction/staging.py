@@ -8,16 +8,15 @@ from contextlib import contextmanager, suppress
 from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
-from forebay.spill import scripts
-from forebay.spill.batches import BATCH_BYTES, BATCH_ENTRIES, batches
-from forebay.spill.blockingclient import BlockingClient
-from forebay.spill.compactionplan import Output, Reason
-from forebay.spill.dialogue import Question
+from forebay.spill.compaction.plan import Output
 from forebay.spill.errors import SpillError, SpillUnavailableError
-from forebay.spill.keys import Kind, OwnerKeys
+from forebay.spill.keys import Kind, OwnerKeys, Reason
+from forebay.spill.redis import scripts
+from forebay.spill.redis.blocking import BlockingClient, Question
+from forebay.spill.redis.scripts import BATCH_BYTES, BATCH_ENTRIES, batches
 
 if TYPE_CHECKING:
-    from forebay.spill.scripts import Argument, Script
+    from forebay.spill.redis.scripts import Argument, Script
 
 STAY = 600.0
 """Seconds a temporary stream stays after it was written to, or refreshed, last."""

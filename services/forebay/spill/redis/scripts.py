@@ -1,8 +1,12 @@
 """The Lua scripts, and how they are called: by their digest, or by their text where Redis does not know them yet."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from hashlib import sha1
 from importlib.resources import files
+
+BATCH_ENTRIES = 1000
+BATCH_BYTES = 1_000_000
+
 
 Argument = str | bytes | int | float
 Command = tuple[Argument, ...]
@@ -75,3 +79,18 @@ _ALL = (
     TIMETABLE_STRIKE,
 )
 _TEXTS: dict[Argument, str] = {script.digest: script.text for script in _ALL}
+
+
+def batches(entries: Sequence[bytes]) -> Iterator[Sequence[bytes]]:
+    """Cut into runs of at most 1,000 entries and, unless a single one is larger, 1,000,000 octets."""
+    for start in range(0, len(entries), BATCH_ENTRIES):
+        yield from _halved(entries[start : start + BATCH_ENTRIES])
+
+
+def _halved(entries: Sequence[bytes]) -> Iterator[Sequence[bytes]]:
+    if len(entries) == 1 or sum(map(len, entries)) <= BATCH_BYTES:
+        yield entries
+        return
+    middle = len(entries) // 2
+    yield from _halved(entries[:middle])
+    yield from _halved(entries[middle:])

@@ -3,7 +3,8 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.spill.resend import Entry, Passed, ResendWindow, entries_of
+from forebay.spill.redis.replies import Entry, entries_of
+from forebay.spill.spool.metadata import Passed, ResendWindow
 
 
 def window(*names: bytes) -> ResendWindow:

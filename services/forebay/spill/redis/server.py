@@ -8,8 +8,8 @@ from typing import Protocol
 from forebay.runtime import Backoff, BackoffSettings, Supervisor, SystemClock
 from forebay.spill.address import Address, Endpoint
 from forebay.spill.errors import SpillCheckError, SpillError, SpillUnavailableError
-from forebay.spill.fence import Fences
-from forebay.spill.session import Session
+from forebay.spill.redis.aof_sync import Fences
+from forebay.spill.redis.session import Session
 from forebay.spill.settings import RESTART, SpillSettings
 
 Locate = Callable[[], Awaitable[Endpoint | None]]
@@ -42,7 +42,7 @@ class Server:
         self._session: Session | None = None
         self._error: SpillError = SpillUnavailableError("not connected to Redis yet")
         self._up = asyncio.Event()
-        self.fences = Fences(self)
+        self.fences = Fences(str(self), self.connected)
         self._backoff = Backoff(BackoffSettings(FIRST_PAUSE, settings.reconnect_max), SystemClock(), Random())  # noqa: S311
         self._supervisor = Supervisor()
         self._supervisor.spawn(f"spill connection to {address}", self._keep, RESTART)

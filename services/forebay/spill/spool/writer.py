@@ -5,16 +5,15 @@ from itertools import chain
 
 from redis.exceptions import ResponseError
 
-from forebay.spill import scripts
-from forebay.spill.batches import BATCH_ENTRIES, batches
-from forebay.spill.desk import STALLS, Desk, stalled
-from forebay.spill.fence import Durable
+from forebay.spill.durable import Durable
 from forebay.spill.keys import Kind
-from forebay.spill.link import Reply
-from forebay.spill.resend import ResendWindow
-from forebay.spill.router import Answered
-from forebay.spill.scripts import Command
-from forebay.spill.session import Channel
+from forebay.spill.redis import scripts
+from forebay.spill.redis.replies import Reply
+from forebay.spill.redis.scripts import BATCH_ENTRIES, Command, batches
+from forebay.spill.redis.session import Channel
+from forebay.spill.redis.slot_router import Answered
+from forebay.spill.spool.context import STALLS, Desk, stalled
+from forebay.spill.spool.metadata import ResendWindow
 
 PIPELINE = 64 * BATCH_ENTRIES
 """Entries sent before their answers are waited for."""

@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.spill import Depth, Kind, SpillAnswerError
-from forebay.spill.ledger import Castoff, Ledger, Segment
+from forebay.spill.spool.metadata import Castoff, Ledger, Segment
 
 META = (
     b"generation 9 last 4 turn 17 B 1 open:B x D 3,4 open:D 4 R 2 R:kind B checkpoint 95-3 X:entries 1 X:bytes 10 "
