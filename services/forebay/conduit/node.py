@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import structlog
 
-from forebay.conduit.board import Board
 from forebay.conduit.clients.attachments import Attachments
 from forebay.conduit.clients.publisher import Publisher
 from forebay.conduit.clients.tally import Tally
@@ -18,19 +17,20 @@ from forebay.conduit.core.declarations.events import DeclarationChange
 from forebay.conduit.core.errors import ConduitError, UnknownDeclarationError
 from forebay.conduit.core.listener import Listener
 from forebay.conduit.errors import NodeEndedError
+from forebay.conduit.event_broadcaster import Board
 from forebay.conduit.specs import told_of
-from forebay.conduit.spilling.outflow import Outflow
 from forebay.conduit.spilling.owners import Owner
-from forebay.conduit.spilling.reservoir import Reservoir
-from forebay.conduit.transport.station import Station
+from forebay.conduit.spilling.publisher_spill_queue import Outflow
+from forebay.conduit.spilling.spill_manager import Reservoir
+from forebay.conduit.transport.node_runtime import Station
 from forebay.runtime.errors import FailedPreconditionError
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from forebay.api.v1alpha1.conduitnode import DeclaredResource
-    from forebay.conduit.core.declarations.definitions import Definition
     from forebay.conduit.core.declarations.events import DeclarationEvent
+    from forebay.conduit.core.declarations.resource_definer import Definition
     from forebay.conduit.core.session.events import PeerEvent
     from forebay.conduit.core.settings import NodeSettings
     from forebay.conduit.settings import ClientSettings

@@ -11,13 +11,13 @@ import grpc
 from forebay.conduit.addresses import find_address
 from forebay.conduit.clients.answerstream import AnswerStream
 from forebay.conduit.clients.attachments import Attachment
-from forebay.conduit.clients.declared import Subscriber
+from forebay.conduit.clients.declarations import Subscriber
 from forebay.conduit.clients.publisher import Publisher
 from forebay.conduit.clients.publishstream import PublishStream
-from forebay.conduit.clients.querying import QueryStream
+from forebay.conduit.clients.querystream import QueryStream
 from forebay.conduit.clients.subscribestream import SubscribeStream
-from forebay.conduit.core.declarations.inventory import Known, inventory
-from forebay.conduit.declaring import Declaring
+from forebay.conduit.core.declarations.declaration_registry import Known, inventory
+from forebay.conduit.declaration_handler import Declaring
 from forebay.conduit.errors import RETRY_SECONDS, invalid, stopping, told
 from forebay.conduit.node import ServiceNode
 from forebay.conduit.statuses import (

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from forebay.api.v1alpha1.conduits import NumberLength
 from forebay.conduit.core.conduits.publisher import Congestion
 from forebay.conduit.core.conduits.settings import ConduitSettings
-from forebay.conduit.core.declarations.quality import Told
+from forebay.conduit.core.declarations.declared_qos import Told
 from forebay.conduit.core.declarations.settings import DeclarationSettings
 from forebay.conduit.core.errors import SettingError
 from forebay.conduit.core.sealing import Authentication
@@ -19,8 +19,8 @@ from forebay.conduit.core.settings import NodeSettings
 from forebay.conduit.core.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.conduit.core.wire.properties import DEFAULT_NUMBER_BITS, Durability
 from forebay.conduit.settings import ClientSettings
-from forebay.conduit.transport.lives import LIVES
-from forebay.conduit.transport.places import Place, parse_place
+from forebay.conduit.transport.endpoints import Place, parse_place
+from forebay.conduit.transport.incarnation_counter import LIVES
 from forebay.conduit.transport.settings import TransportSettings
 from forebay.runtime.errors import FieldError
 

@@ -17,8 +17,8 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from forebay.conduit.core.declarations.declaration_registry import Known
     from forebay.conduit.core.declarations.events import DeclarationEvent
-    from forebay.conduit.core.declarations.inventory import Known
     from forebay.conduit.core.session.events import PeerEvent
     from forebay.conduit.core.session.peer import Peer
     from forebay.conduit.node import ServiceNode

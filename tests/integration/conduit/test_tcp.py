@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from forebay.conduit.core.wire.locators import Locator
-from forebay.conduit.transport.places import Place
+from forebay.conduit.transport.endpoints import Place
 from forebay.conduit.transport.tcp import TcpStreams
 from support.common.eventually import eventually
 

@@ -11,8 +11,8 @@ from typing import Any
 from forebay.conduit.core.conduits.publisher import Congestion, PublisherSettings
 from forebay.conduit.core.conduits.reassembly import SampleLoss
 from forebay.conduit.core.conduits.settings import ConduitSettings
+from forebay.conduit.core.datagram_dispatcher import Sent
 from forebay.conduit.core.declarations.events import DeclarationEvent
-from forebay.conduit.core.dispatch import Sent
 from forebay.conduit.core.listener import Listener
 from forebay.conduit.core.node import Node
 from forebay.conduit.core.session.events import PeerEvent

@@ -8,7 +8,7 @@ from forebay.api.v1alpha1 import ConduitNode, ConduitNodeSpec
 from forebay.conduit.core.conduits.publisher import Congestion
 from forebay.conduit.core.wire.extras import Extra
 from forebay.conduit.specs import client_settings, lasting, node_settings, peer_id_of, transport_settings
-from forebay.conduit.transport.places import Place
+from forebay.conduit.transport.endpoints import Place
 from forebay.runtime.errors import FieldError
 
 

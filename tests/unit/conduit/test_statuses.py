@@ -2,8 +2,8 @@
 
 import pytest
 
+from forebay.conduit.core.declarations.declaration_registry import Known
 from forebay.conduit.core.declarations.events import DeclarationKind
-from forebay.conduit.core.declarations.inventory import Known
 from forebay.conduit.statuses import key_of, page_of, place_of, token_of
 
 FOUND = [

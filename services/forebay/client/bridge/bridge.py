@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 import structlog
 import zenoh
 
-from forebay.client.bridge.names import Naming
-from forebay.client.bridge.zenohside import ZenohSide
+from forebay.client.bridge.key_mapper import Naming
+from forebay.client.bridge.zenoh_session import ZenohSide
 from forebay.client.conduit import Node
 from forebay.conduit.core.errors import SampleTooLargeError, WindowFullError
 from forebay.conduit.core.uri.pattern import Pattern

@@ -8,10 +8,9 @@ import time
 from math import inf
 from typing import TYPE_CHECKING, Any, Self
 
-from forebay.client.conduit.callbacks import call
 from forebay.client.conduit.errors import NodeClosedError
 from forebay.client.conduit.publisher import Publisher
-from forebay.client.conduit.subscription import Subscription
+from forebay.client.conduit.subscription import Subscription, call
 from forebay.conduit.core.conduits.publisher import Congestion
 from forebay.conduit.core.listener import Listener
 from forebay.conduit.core.sealing import Authentication
@@ -19,16 +18,16 @@ from forebay.conduit.core.session.settings import SessionSettings
 from forebay.conduit.core.settings import NodeSettings
 from forebay.conduit.core.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.conduit.core.wire.properties import DEFAULT_NUMBER_BITS
-from forebay.conduit.transport.lives import LIVES
-from forebay.conduit.transport.station import Station
-from forebay.conduit.transport.wakening import Wakening
+from forebay.conduit.transport.incarnation_counter import LIVES
+from forebay.conduit.transport.node_runtime import Station
+from forebay.conduit.transport.notifier import Wakening
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Sequence
     from types import TracebackType
 
-    from forebay.client.conduit.callbacks import Callback
     from forebay.client.conduit.settings import ConduitNodeSettings
+    from forebay.client.conduit.subscription import Callback
     from forebay.conduit.core.conduits.publisher import Write
     from forebay.conduit.core.declarations.events import DeclarationEvent
     from forebay.conduit.core.participant import Participant

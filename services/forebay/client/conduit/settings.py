@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.errors import SettingError
-from forebay.conduit.transport.places import parse_place
+from forebay.conduit.transport.endpoints import parse_place
 from forebay.conduit.transport.settings import TransportSettings
 
 if TYPE_CHECKING:

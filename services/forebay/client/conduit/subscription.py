@@ -2,15 +2,24 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections import deque
+from collections.abc import Callable
+from inspect import isawaitable, iscoroutinefunction
 from typing import TYPE_CHECKING, Self
 
-from forebay.conduit.transport.wakening import Wakening
+import structlog
+
+from forebay.conduit.transport.notifier import Wakening
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from forebay.conduit.core.subscribers import Delivery
+
+
+Callback = Callable[["Delivery"], object]
+"""A coroutine function, which runs on the loop, or any other, which runs on a thread."""
+
+log = structlog.stdlib.get_logger(__name__)
 
 
 class Subscription:
@@ -62,3 +71,15 @@ class Subscription:
         delivery = self._waiting.popleft()
         self._samples -= len(delivery.payloads)
         return delivery
+
+
+async def call(callback: Callback, subscription: Subscription) -> None:
+    """Call it for each delivery. Its errors are logged: the deliveries after it still come."""
+    waits = iscoroutinefunction(callback)
+    async for delivery in subscription:
+        try:
+            answer = callback(delivery) if waits else await asyncio.to_thread(callback, delivery)
+            if isawaitable(answer):
+                await answer
+        except Exception:
+            log.exception("subscriber failed", uri=delivery.uri, rid=delivery.rid, samples=len(delivery.payloads))

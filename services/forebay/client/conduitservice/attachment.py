@@ -13,10 +13,9 @@ from google.protobuf.duration_pb2 import Duration
 from grpc.aio import AioRpcError
 
 from forebay.client.channels import service_errors
-from forebay.client.conduitservice.answering import Answer, Answering
-from forebay.client.conduitservice.attaching import Attaching, Kept, is_lost
-from forebay.client.conduitservice.declared import TIMEOUT, Declared
+from forebay.client.conduitservice.attachment_stream import TIMEOUT, Attaching, Declared, Kept, is_lost
 from forebay.client.conduitservice.publisher import Publisher
+from forebay.client.conduitservice.query_responder import Answer, Answering
 from forebay.client.conduitservice.subscription import Subscription
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub

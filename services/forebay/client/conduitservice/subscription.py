@@ -8,8 +8,7 @@ from typing import Any, Self
 from grpc.aio import AioRpcError
 
 from forebay.client.channels import service_errors
-from forebay.client.conduitservice.attaching import Cut, is_lost
-from forebay.client.conduitservice.declared import TIMEOUT
+from forebay.client.conduitservice.attachment_stream import TIMEOUT, Cut, is_lost
 from forebay.client.errors import ClosedError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub

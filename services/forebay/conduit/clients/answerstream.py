@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, AsyncIterator, Iterable
 
     from forebay.conduit.core.declarations.queries import Asked
-    from forebay.conduit.transport.station import Station
+    from forebay.conduit.transport.node_runtime import Station
 
 MOST_ASKED = 1024
 """Queries that wait for answers; of more the oldest are answered with nothing."""

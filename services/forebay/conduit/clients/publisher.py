@@ -15,9 +15,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from forebay.conduit.clients.tally import Tally
-    from forebay.conduit.spilling.outflow import Outflow
-    from forebay.conduit.spilling.reserve import Reserve
-    from forebay.conduit.transport.station import Station
+    from forebay.conduit.spilling.publisher_spill_queue import Outflow, Reserve
+    from forebay.conduit.transport.node_runtime import Station
 
 MOST_SAMPLES = 65_536
 """Samples of one batch."""

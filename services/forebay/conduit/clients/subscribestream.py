@@ -16,7 +16,7 @@ from forebay.runtime.responsesize import (
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
 
-    from forebay.conduit.clients.declared import Subscriber
+    from forebay.conduit.clients.declarations import Subscriber
     from forebay.conduit.clients.tally import Tally
     from forebay.conduit.core.subscribers import Delivery
 

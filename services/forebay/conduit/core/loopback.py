@@ -10,7 +10,7 @@ from forebay.conduit.core.subscribers import Delivery, hand_over
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Sequence
 
-    from forebay.conduit.core.declarations.directory import Reach
+    from forebay.conduit.core.declarations.routing_table import Reach
     from forebay.conduit.core.subscribers import Guard
 
 MOST_SAMPLES = 4096

@@ -6,37 +6,35 @@ from collections import deque
 from math import inf
 from typing import TYPE_CHECKING
 
-from forebay.conduit.core.conduits.forms import MESSAGE_FORM
-from forebay.conduit.core.conduits.reception import Reception
-from forebay.conduit.core.conduits.transmission import Transmission
-from forebay.conduit.core.declarations.register import Register
-from forebay.conduit.core.dispatch import Dispatch, Sent
+from forebay.conduit.core.conduits.item_encoder import MESSAGE_FORM
+from forebay.conduit.core.conduits.receive_manager import Reception
+from forebay.conduit.core.conduits.transmit_manager import Transmission
+from forebay.conduit.core.datagram_dispatcher import Dispatch, Sent
+from forebay.conduit.core.datagram_receiver import Intake
+from forebay.conduit.core.declarations.declaration_registry import Register
 from forebay.conduit.core.errors import SettingError
-from forebay.conduit.core.intake import Intake
+from forebay.conduit.core.publisher_manager import Writing
 from forebay.conduit.core.sealing import Sealing
-from forebay.conduit.core.session.sessions import Sessions
-from forebay.conduit.core.session.upkeep import Upkeep
-from forebay.conduit.core.subscribing import Subscribing
+from forebay.conduit.core.session.session_housekeeper import Upkeep
+from forebay.conduit.core.session.session_manager import Sessions
+from forebay.conduit.core.subscriber_manager import Subscribing
 from forebay.conduit.core.uri.syntax import check_uri
-from forebay.conduit.core.wire.declarations import SubscriptionMode
-from forebay.conduit.core.wire.messages import CloseReason
-from forebay.conduit.core.writing import Writing
+from forebay.conduit.core.wire.messages import CloseReason, SubscriptionMode
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Mapping, Sequence
     from random import Random
 
-    from forebay.conduit.core.conduits.forms import Unnumbered
-    from forebay.conduit.core.conduits.outlet import Outlet
-    from forebay.conduit.core.conduits.publisher import Publisher, PublisherSettings, Write
+    from forebay.conduit.core.conduits.item_encoder import Unnumbered
+    from forebay.conduit.core.conduits.publisher import Outlet, Publisher, PublisherSettings, Write
     from forebay.conduit.core.declarations.events import DeclarationEvent
     from forebay.conduit.core.listener import Listener
     from forebay.conduit.core.session.events import PeerEvent
     from forebay.conduit.core.session.peer import Peer
     from forebay.conduit.core.settings import NodeSettings
     from forebay.conduit.core.subscribers import Guard, Handler
-    from forebay.conduit.core.wire.declarations import Period
     from forebay.conduit.core.wire.extras import Extras
+    from forebay.conduit.core.wire.messages import Period
 
 
 MOST_OFFLOADED = 16384

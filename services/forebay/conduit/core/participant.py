@@ -7,26 +7,25 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.conduit.core.conduits.publisher import Congestion, PublisherSettings
+from forebay.conduit.core.declarations.declaration_registry import inventory
+from forebay.conduit.core.declarations.declared_qos import NOTHING, Told
 from forebay.conduit.core.declarations.events import DeclarationChange, DeclarationEvent, DeclarationKind, Meaning
-from forebay.conduit.core.declarations.inventory import inventory
-from forebay.conduit.core.declarations.quality import NOTHING, Told
 from forebay.conduit.core.declarations.queries import Queryable
 from forebay.conduit.core.errors import NotAgreedError, SettingError, UnknownDeclarationError
 from forebay.conduit.core.slots import Slots
 from forebay.conduit.core.uri.syntax import check_uri
-from forebay.conduit.core.wire.declarations import SubscriptionMode
-from forebay.conduit.core.wire.ownmessages import Pull
+from forebay.conduit.core.wire.messages import Pull, SubscriptionMode
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
     from forebay.conduit.core.conduits.publisher import Write
-    from forebay.conduit.core.declarations.definitions import Definition
-    from forebay.conduit.core.declarations.inventory import Known
+    from forebay.conduit.core.declarations.declaration_registry import Known
     from forebay.conduit.core.declarations.queries import Answered, Asked
+    from forebay.conduit.core.declarations.resource_definer import Definition
     from forebay.conduit.core.node import Node
     from forebay.conduit.core.subscribers import Guard, Handler
-    from forebay.conduit.core.wire.declarations import Period
+    from forebay.conduit.core.wire.messages import Period
 
 
 class _Subscriber:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
-from forebay.conduit.core.wire.declarations import SubscriptionMode
+from forebay.conduit.core.wire.messages import SubscriptionMode
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from forebay.conduit.core.wire.declarations import Period
+    from forebay.conduit.core.wire.messages import Period
 
 Guard = tuple[tuple[int, int], ...]
 """Publishers by number, and octets of payload that each has to have room for."""

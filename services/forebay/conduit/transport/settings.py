@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from forebay.conduit.transport.places import Place
+    from forebay.conduit.transport.endpoints import Place
 
 
 @dataclass(frozen=True)

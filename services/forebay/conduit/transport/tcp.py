@@ -13,7 +13,7 @@ from forebay.conduit.core.wire.locators import Locator
 if TYPE_CHECKING:
     from collections.abc import Hashable
 
-    from forebay.conduit.transport.places import Place
+    from forebay.conduit.transport.endpoints import Place
 
 MOST_WAITING = 1 << 20
 """Octets that wait in one stream; datagrams beyond them are lost, and come again as those of UDP."""

@@ -2,7 +2,7 @@
 
 import time
 
-from forebay.conduit.core.wire.declarations import SubscriptionMode
+from forebay.conduit.core.wire.messages import SubscriptionMode
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from integration.conduit.service.following import declared, peers
 from support.common.eventually import eventually

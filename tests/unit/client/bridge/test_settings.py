@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.client.bridge import BridgeSettingError, BridgeSettings, ZenohSettings
-from forebay.client.bridge.zenohside import configuration
+from forebay.client.bridge.zenoh_session import configuration
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ import pytest
 
 from forebay.client.conduit import ConduitNodeSettings
 from forebay.conduit.core.errors import SettingError
-from forebay.conduit.transport.places import Place, parse_place
+from forebay.conduit.transport.endpoints import Place, parse_place
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-from forebay.conduit.core.conduits.members import Members
+from forebay.conduit.core.conduits.transmit import Members
 
 
 def test_the_floor_is_the_lowest_acknowledgement():

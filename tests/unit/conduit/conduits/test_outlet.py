@@ -2,10 +2,9 @@ from math import inf
 
 import pytest
 
-from forebay.conduit.core.conduits import outlet as outlets
-from forebay.conduit.core.conduits.forms import DataForm
-from forebay.conduit.core.conduits.outlet import Outlet
-from forebay.conduit.core.conduits.publisher import Congestion, Publisher, PublisherSettings
+from forebay.conduit.core.conduits import publisher as outlets
+from forebay.conduit.core.conduits.item_encoder import DataForm
+from forebay.conduit.core.conduits.publisher import Congestion, Outlet, Publisher, PublisherSettings
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.conduits.transmit import TransmitConduit
 from forebay.conduit.core.errors import SampleTooLargeError, WindowFullError

@@ -6,8 +6,7 @@ from forebay.conduit.core.conduits.packer import Packer, asking, pack
 from forebay.conduit.core.wire import header
 from forebay.conduit.core.wire.decoder import decode
 from forebay.conduit.core.wire.encoder import encode
-from forebay.conduit.core.wire.messages import Data
-from forebay.conduit.core.wire.ownmessages import Fragment
+from forebay.conduit.core.wire.messages import Data, Fragment
 from forebay.conduit.core.wire.samples import encode_samples
 
 BUDGET = 0.01

@@ -5,8 +5,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.conduit.core.conduits.numbers import Numbers
 from forebay.conduit.core.conduits.receive import Answer, ReceiveConduit
+from forebay.conduit.core.conduits.sequence_space import Numbers
 
 ROUND_TRIP = 0.001
 

@@ -2,7 +2,7 @@ from math import inf
 
 import pytest
 
-from forebay.conduit.core.conduits.synchtimer import SynchTimer
+from forebay.conduit.core.conduits.transmit import SynchTimer
 
 
 @pytest.fixture

@@ -3,7 +3,7 @@ from math import inf
 
 import pytest
 
-from forebay.conduit.core.conduits.forms import DataForm
+from forebay.conduit.core.conduits.item_encoder import DataForm
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.conduits.transmit import TransmitConduit
 from forebay.conduit.core.errors import SampleTooLargeError

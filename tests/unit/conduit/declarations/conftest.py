@@ -3,7 +3,7 @@ from random import Random
 import pytest
 
 from forebay.conduit.core.conduits.publisher import PublisherSettings
-from forebay.conduit.core.declarations.register import Register
+from forebay.conduit.core.declarations.declaration_registry import Register
 from forebay.conduit.core.declarations.settings import DeclarationSettings
 from forebay.conduit.core.session.peer import Peer
 from forebay.conduit.core.subscribers import Subscription

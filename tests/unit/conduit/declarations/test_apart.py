@@ -3,8 +3,8 @@
 import pytest
 
 from forebay.conduit.core.declarations.events import DeclarationChange, DeclarationKind
-from forebay.conduit.core.wire.declarations import SubscriptionMode
 from forebay.conduit.core.wire.extras import NO_EXTRAS
+from forebay.conduit.core.wire.messages import SubscriptionMode
 from support.conduit.simnet import SimNet, Weather
 
 from .programs import Program, meet

@@ -2,22 +2,23 @@
 
 import pytest
 
-from forebay.conduit.core.conduits.outlet import MOST_BLOCKED
+from forebay.conduit.core.conduits.publisher import MOST_BLOCKED
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.declarations.resources import OWN
 from forebay.conduit.core.declarations.settings import DeclarationSettings
 from forebay.conduit.core.errors import InvalidUriError, SampleTooLargeError, WindowFullError
 from forebay.conduit.core.loopback import MOST_SAMPLES
-from forebay.conduit.core.wire.declarations import (
+from forebay.conduit.core.wire.extras import Extra, Extras
+from forebay.conduit.core.wire.messages import (
     Commit,
+    Data,
+    Query,
     ResourceDeclaration,
     ResultStatus,
     SelectionDeclaration,
     SubscriptionMode,
+    WriteData,
 )
-from forebay.conduit.core.wire.extras import Extra, Extras
-from forebay.conduit.core.wire.messages import Data, WriteData
-from forebay.conduit.core.wire.ownmessages import Query
 from support.conduit.simnet import SimNet, numbered
 
 from .programs import ALL_AGREED, Program, meet
@@ -169,7 +170,7 @@ def test_no_look_up_of_a_uri_that_can_not_be_is_remembered(site, uri):
 
 
 def test_look_ups_are_bounded(site, monkeypatch):
-    monkeypatch.setattr("forebay.conduit.core.declarations.directory.MOST_REMEMBERED", 100)
+    monkeypatch.setattr("forebay.conduit.core.declarations.routing_table.MOST_REMEMBERED", 100)
     peer = site.meet(1)
     for number in range(1000):
         site.register.recipients(peer, WriteData(0, True, False, 0, f"/{number}", b""))
@@ -197,8 +198,8 @@ def test_what_waits_for_a_commit_is_bounded_and_still_refused(site, declaration)
 
 
 def test_definitions_that_come_and_go_leave_nothing(site):
+    from forebay.conduit.core.declarations.declared_qos import NOTHING
     from forebay.conduit.core.declarations.events import Meaning
-    from forebay.conduit.core.declarations.quality import NOTHING
 
     site.meet(1)
     for number in range(1000):

@@ -6,7 +6,7 @@ from forebay.conduit.core.conduits.publisher import Congestion
 from forebay.conduit.core.declarations.events import DeclarationKind
 from forebay.conduit.core.errors import WindowFullError
 from forebay.conduit.core.loopback import MOST_SAMPLES
-from forebay.conduit.core.wire.declarations import ResultStatus
+from forebay.conduit.core.wire.messages import ResultStatus
 from support.conduit.simnet import SimNet, Weather, numbered
 
 from .programs import Program, meet

@@ -1,9 +1,9 @@
 import pytest
 
 from forebay.conduit.core.conduits.publisher import Congestion
+from forebay.conduit.core.declarations.declaration_registry import Known
+from forebay.conduit.core.declarations.declared_qos import Told
 from forebay.conduit.core.declarations.events import DeclarationChange, DeclarationKind
-from forebay.conduit.core.declarations.inventory import Known
-from forebay.conduit.core.declarations.quality import Told
 from forebay.conduit.core.declarations.settings import DeclarationSettings
 from forebay.conduit.core.errors import (
     InvalidUriError,
@@ -12,8 +12,8 @@ from forebay.conduit.core.errors import (
     UnknownDeclarationError,
     UnknownPublisherError,
 )
-from forebay.conduit.core.wire.declarations import Period, ResultStatus, SubscriptionMode
 from forebay.conduit.core.wire.extras import NO_EXTRAS
+from forebay.conduit.core.wire.messages import Period, ResultStatus, SubscriptionMode
 from support.conduit.simnet import SimNet, Weather, numbered
 
 from .programs import Program, meet

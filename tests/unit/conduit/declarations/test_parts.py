@@ -2,14 +2,14 @@
 
 import pytest
 
-from forebay.conduit.core.declarations.chronicle import Chronicle, Entry
+from forebay.conduit.core.declarations.declaration_sender import Chronicle, Entry
+from forebay.conduit.core.declarations.declared_qos import NOTHING, Told, contradict, properties_of, together, told_by
 from forebay.conduit.core.declarations.events import Meaning
-from forebay.conduit.core.declarations.periods import opens_at
-from forebay.conduit.core.declarations.quality import NOTHING, Told, contradict, properties_of, together, told_by
 from forebay.conduit.core.declarations.resources import CHOSEN_RIDS, Resources
+from forebay.conduit.core.declarations.sample_buffer import opens_at
 from forebay.conduit.core.declarations.settings import DeclarationSettings
 from forebay.conduit.core.errors import SettingError
-from forebay.conduit.core.wire.declarations import Period, PublisherDeclaration
+from forebay.conduit.core.wire.messages import Period, PublisherDeclaration
 from forebay.conduit.core.wire.properties import Durability, PropertyId, number_property
 
 

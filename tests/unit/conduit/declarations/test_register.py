@@ -5,12 +5,16 @@ from threading import Thread
 import pytest
 
 from forebay.conduit.core.conduits.publisher import PublisherSettings
+from forebay.conduit.core.declarations.declared_qos import NOTHING, Told
 from forebay.conduit.core.declarations.events import DeclarationChange, DeclarationKind, Meaning
-from forebay.conduit.core.declarations.quality import NOTHING, Told
 from forebay.conduit.core.session.peer import PeerState
-from forebay.conduit.core.wire.declarations import (
+from forebay.conduit.core.wire.extras import NO_EXTRAS, unicast_property
+from forebay.conduit.core.wire.messages import (
     BindingDeclaration,
+    CloseReason,
     Commit,
+    Data,
+    Declare,
     ForgetPublisher,
     ForgetResource,
     ForgetSelection,
@@ -22,9 +26,8 @@ from forebay.conduit.core.wire.declarations import (
     SelectionDeclaration,
     SubscriberDeclaration,
     TokenDeclaration,
+    WriteData,
 )
-from forebay.conduit.core.wire.extras import NO_EXTRAS, unicast_property
-from forebay.conduit.core.wire.messages import CloseReason, Data, Declare, WriteData
 from forebay.conduit.core.wire.properties import PropertyId, number_property
 
 UNRELIABLE = (number_property(PropertyId.RELIABILITY, 0),)

@@ -4,8 +4,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from forebay.conduit.core.declarations.quality import Told
-from forebay.conduit.core.wire.declarations import ResultStatus
+from forebay.conduit.core.declarations.declared_qos import Told
+from forebay.conduit.core.wire.messages import ResultStatus
 from support.common.environment import examples
 from support.conduit.simnet import SimNet, Weather
 

@@ -6,7 +6,7 @@ from forebay.conduit.core.conduits.publisher import Congestion
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.declarations.settings import DeclarationSettings
 from forebay.conduit.core.errors import WindowFullError
-from forebay.conduit.core.wire.declarations import SubscriptionMode
+from forebay.conduit.core.wire.messages import SubscriptionMode
 from support.conduit.simnet import SimNet, numbered
 
 from .programs import Program, meet

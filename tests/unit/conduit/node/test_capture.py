@@ -10,7 +10,7 @@ from forebay.conduit.core.node import Node
 from forebay.conduit.core.participant import Participant
 from forebay.conduit.core.session.settings import SessionSettings
 from forebay.conduit.core.settings import NodeSettings
-from forebay.conduit.core.wire.declarations import ResultStatus
+from forebay.conduit.core.wire.messages import ResultStatus
 from support.conduit.simnet import GROUP, Recorder
 
 PUBLISHER = "ded2e47b41154fe0c4a6bd5c441159db"

@@ -9,7 +9,7 @@ from forebay.conduit.core.session.settings import SessionSettings
 from forebay.conduit.core.settings import NodeSettings
 from forebay.conduit.core.wire.decoder import decode
 from forebay.conduit.core.wire.extras import Extra, Extras
-from forebay.conduit.core.wire.ownmessages import Fragment
+from forebay.conduit.core.wire.messages import Fragment
 from support.common.environment import SCALE
 from support.conduit.simnet import GROUP, SimNet, Weather, numbered
 

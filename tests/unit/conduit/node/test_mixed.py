@@ -15,8 +15,7 @@ from forebay.conduit.core.sealing import Authentication
 from forebay.conduit.core.wire.encoder import conduit_marker, encode
 from forebay.conduit.core.wire.extras import Extra, Extras, extras_property
 from forebay.conduit.core.wire.header import OWN_IDS
-from forebay.conduit.core.wire.messages import VERSION, Data, Declare, Open, Synch, WriteData
-from forebay.conduit.core.wire.ownmessages import Fragment
+from forebay.conduit.core.wire.messages import VERSION, Data, Declare, Fragment, Open, Synch, WriteData
 from support.common.environment import SCALE, examples
 from support.conduit.simnet import GROUP, SimNet, Weather, numbered
 

@@ -4,11 +4,20 @@ import pytest
 
 from forebay.conduit.core.sealing import Authentication
 from forebay.conduit.core.session.identity import SESSION
-from forebay.conduit.core.wire.declarations import SubscriberDeclaration, SubscriptionMode
 from forebay.conduit.core.wire.encoder import encode
 from forebay.conduit.core.wire.extras import Extra, Extras, extras_property
-from forebay.conduit.core.wire.messages import VERSION, Close, Data, Declare, Open, Role, Synch
-from forebay.conduit.core.wire.ownmessages import Fragment
+from forebay.conduit.core.wire.messages import (
+    VERSION,
+    Close,
+    Data,
+    Declare,
+    Fragment,
+    Open,
+    Role,
+    SubscriberDeclaration,
+    SubscriptionMode,
+    Synch,
+)
 from support.common.environment import SCALE
 from support.conduit.simnet import GROUP, SimNet, Weather, numbered
 

@@ -5,9 +5,9 @@ from random import Random
 import pytest
 
 from forebay.conduit.core.session.identity import with_session
-from forebay.conduit.core.session.sessions import Sessions
+from forebay.conduit.core.session.session_housekeeper import Upkeep
+from forebay.conduit.core.session.session_manager import Sessions
 from forebay.conduit.core.session.settings import SessionSettings
-from forebay.conduit.core.session.upkeep import Upkeep
 from forebay.conduit.core.wire.messages import VERSION, Accept, Open
 
 ME = b"me"

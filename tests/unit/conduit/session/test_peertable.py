@@ -1,6 +1,6 @@
 import pytest
 
-from forebay.conduit.core.session.peertable import PeerTable
+from forebay.conduit.core.session.peer import PeerTable
 
 
 @pytest.fixture

@@ -3,7 +3,7 @@ from math import inf
 import pytest
 
 from forebay.conduit.core.session.peer import PeerState
-from forebay.conduit.core.session.posted import Audience, Posted
+from forebay.conduit.core.session.session_manager import Audience, Posted
 from forebay.conduit.core.wire.messages import Close, CloseReason, Hello, KeepAlive, Open, Role, Scout
 
 ME, YOU, NEW = b"me", b"you", b"new"

@@ -4,8 +4,7 @@ import asyncio
 import socket
 
 from forebay.conduit.core.wire.locators import Locator
-from forebay.conduit.transport.places import Place
-from forebay.conduit.transport.resolving import Resolver
+from forebay.conduit.transport.endpoints import Place, Resolver
 
 
 async def test_name_stands_for_all_its_addresses_and_keeps_them_while_it_is_not_found(monkeypatch):

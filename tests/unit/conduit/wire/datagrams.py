@@ -1,41 +1,45 @@
 """Datagrams as they were seen between two zhe programs, a message of every other kind, and helpers to write them."""
 
-from forebay.conduit.core.wire.declarations import (
+from forebay.conduit.core.wire.encoder import conduit_marker, encode
+from forebay.conduit.core.wire.messages import (
+    Accept,
+    AckNack,
+    BatchData,
     BindingDeclaration,
+    Close,
     Commit,
+    ConduitClose,
+    Data,
+    Declare,
     ForgetPublisher,
     ForgetResource,
     ForgetSelection,
     ForgetSubscriber,
     ForgetToken,
-    Period,
-    PublisherDeclaration,
-    ResourceDeclaration,
-    Result,
-    ResultStatus,
-    SelectionDeclaration,
-    SubscriberDeclaration,
-    SubscriptionMode,
-    TokenDeclaration,
-)
-from forebay.conduit.core.wire.encoder import conduit_marker, encode
-from forebay.conduit.core.wire.messages import (
-    Accept,
-    AckNack,
-    Close,
-    Data,
-    Declare,
+    Fragment,
     Hello,
     KeepAlive,
     Message,
+    Migrate,
     Open,
+    Period,
     Ping,
     Pong,
+    PublisherDeclaration,
+    Pull,
+    Query,
+    Reply,
+    ResourceDeclaration,
+    Result,
+    ResultStatus,
     Scout,
+    SelectionDeclaration,
+    SubscriberDeclaration,
+    SubscriptionMode,
     Synch,
+    TokenDeclaration,
     WriteData,
 )
-from forebay.conduit.core.wire.ownmessages import BatchData, ConduitClose, Fragment, Migrate, Pull, Query, Reply
 
 OPENER = bytes.fromhex("ded2e47b41154fe0c4a6bd5c441159db")
 ACCEPTER = bytes.fromhex("502556d286b9d13a22369e99e67e7503")

@@ -1,16 +1,6 @@
 import pytest
 
 from forebay.conduit.core.errors import NotAgreedError
-from forebay.conduit.core.wire.declarations import (
-    ForgetPublisher,
-    PublisherDeclaration,
-    ResourceDeclaration,
-    Result,
-    SelectionDeclaration,
-    SubscriberDeclaration,
-    SubscriptionMode,
-    TokenDeclaration,
-)
 from forebay.conduit.core.wire.decoder import decode
 from forebay.conduit.core.wire.extras import (
     EXTRAS,
@@ -26,7 +16,20 @@ from forebay.conduit.core.wire.extras import (
     history_property,
     needed_for,
 )
-from forebay.conduit.core.wire.messages import Data, Declare, Message, Open
+from forebay.conduit.core.wire.messages import (
+    Data,
+    Declare,
+    ForgetPublisher,
+    Message,
+    Open,
+    PublisherDeclaration,
+    ResourceDeclaration,
+    Result,
+    SelectionDeclaration,
+    SubscriberDeclaration,
+    SubscriptionMode,
+    TokenDeclaration,
+)
 
 from .datagrams import CAPTURED, OTHERS, OWN, datagram
 

@@ -1,8 +1,7 @@
 import pytest
 
 from forebay.conduit.core.wire.fragments import Lost, Reassembler, cut, marker_size
-from forebay.conduit.core.wire.messages import Data, WriteData
-from forebay.conduit.core.wire.ownmessages import Fragment
+from forebay.conduit.core.wire.messages import Data, Fragment, WriteData
 from forebay.conduit.core.wire.vle import vle
 
 PAYLOAD = bytes(range(250))

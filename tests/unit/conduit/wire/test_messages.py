@@ -2,11 +2,23 @@
 
 import pytest
 
-from forebay.conduit.core.wire.declarations import SubscriberDeclaration, SubscriptionMode
 from forebay.conduit.core.wire.decoder import decode
 from forebay.conduit.core.wire.encoder import conduit_marker
 from forebay.conduit.core.wire.header import ID_MASK, OWN_IDS, SEALED
-from forebay.conduit.core.wire.messages import Accept, AckNack, Close, Data, Declare, Message, Open, Ping, Scout, Synch
+from forebay.conduit.core.wire.messages import (
+    Accept,
+    AckNack,
+    Close,
+    Data,
+    Declare,
+    Message,
+    Open,
+    Ping,
+    Scout,
+    SubscriberDeclaration,
+    SubscriptionMode,
+    Synch,
+)
 
 from .datagrams import ALL, CAPTURED, OTHERS, OWN, datagram
 

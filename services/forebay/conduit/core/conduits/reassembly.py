@@ -15,8 +15,7 @@ if TYPE_CHECKING:
 
     from forebay.conduit.core.session.peer import Peer
     from forebay.conduit.core.settings import NodeSettings
-    from forebay.conduit.core.wire.messages import Data, WriteData
-    from forebay.conduit.core.wire.ownmessages import Fragment
+    from forebay.conduit.core.wire.messages import Data, Fragment, WriteData
 
 
 MOST_LOSSES = 1024

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from forebay.conduit.core.conduits.numbers import Numbers
+    from forebay.conduit.core.conduits.sequence_space import Numbers
 
 MASK_BITS = 32
 """The most samples that one request asks for beside the first one."""

@@ -2,25 +2,26 @@
 
 from __future__ import annotations
 
+from math import inf
 from threading import Lock
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
 
-from forebay.conduit.core.conduits.cutter import Cutter
-from forebay.conduit.core.conduits.forms import Form, within
-from forebay.conduit.core.conduits.members import Members
-from forebay.conduit.core.conduits.numbers import Numbers
-from forebay.conduit.core.conduits.outgoing import Outgoing
+from forebay.conduit.core.conduits.fragmenter import Cutter
+from forebay.conduit.core.conduits.item_encoder import Form, within
 from forebay.conduit.core.conduits.packer import Packer, asking, pack
-from forebay.conduit.core.conduits.recent import Recent
-from forebay.conduit.core.conduits.synchtimer import SynchTimer
+from forebay.conduit.core.conduits.sequence_space import Numbers
 from forebay.conduit.core.conduits.transmitwindow import TransmitWindow
 from forebay.conduit.core.wire.encoder import conduit_marker, encode_synch
 from forebay.conduit.core.wire.messages import Synch
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Hashable, Iterable, Iterator, Sequence
 
     from forebay.conduit.core.conduits.settings import ConduitSettings
+
+
+K = TypeVar("K", bound="Hashable")
+
 
 T = TypeVar("T")
 
@@ -29,6 +30,111 @@ ASKS_A_WINDOW = 4
 ENCODED_AT_ONCE = 256
 SYNCH = -1
 """Stands for a SYNCH among the numbers of what was sent again."""
+
+
+class Outgoing(NamedTuple):
+    """One of them."""
+
+    peer: int | None
+    """Index of the peer that it is for; None: all of them."""
+    datagram: bytes
+
+
+class Members:
+    """Peers by the index of their slot. The window's floor is the lowest acknowledgement of any of them."""
+
+    __slots__ = ("_acked",)
+
+    def __init__(self) -> None:
+        self._acked: dict[int, int] = {}
+
+    def __len__(self) -> int:
+        return len(self._acked)
+
+    def __iter__(self) -> Iterator[int]:
+        return iter(list(self._acked))
+
+    def __contains__(self, peer: int) -> bool:
+        return peer in self._acked
+
+    def join(self, peer: int, number: int) -> None:
+        """The peer gets the samples from `number` on."""
+        self._acked[peer] = number
+
+    def leave(self, peer: int) -> None:
+        """The peer no longer holds the window up."""
+        self._acked.pop(peer, None)
+
+    def acked(self, peer: int) -> int:
+        """The first number that the peer has not acknowledged."""
+        return self._acked[peer]
+
+    def acknowledge(self, peer: int, number: int) -> bool:
+        """Whether that is more than the peer had acknowledged before."""
+        if number <= self._acked[peer]:
+            return False
+        self._acked[peer] = number
+        return True
+
+    def floor(self, number: int) -> int:
+        """The first number that some member has not acknowledged; `number` when there are no members."""
+        return min(self._acked.values(), default=number)
+
+    def lagging(self, number: int) -> list[int]:
+        """The members that have not acknowledged everything before `number`."""
+        return [peer for peer, acked in self._acked.items() if acked < number]
+
+
+class Recent(Generic[K]):
+    """Keys of the last so many seconds; older ones are forgotten."""
+
+    __slots__ = ("_at", "_seconds")
+
+    def __init__(self, seconds: float) -> None:
+        self._seconds = seconds
+        self._at: dict[K, float] = {}
+
+    def new(self, keys: Iterable[K], now: float) -> list[K]:
+        """Those that were not sent recently; they are now."""
+        since = now - self._seconds
+        self._at = recent = {key: at for key, at in self._at.items() if at > since}
+        found = [key for key in keys if key not in recent]
+        recent.update((key, now) for key in found)
+        return found
+
+
+class SynchTimer:
+    """The interval doubles with each SYNCH up to the longest; it is the first again once something was acknowledged."""
+
+    __slots__ = ("_first", "_interval", "_longest", "due")
+
+    def __init__(self, first: float, longest: float) -> None:
+        """In seconds."""
+        self.due = inf
+        """When the next SYNCH goes out; infinity while everything is acknowledged."""
+        self._first = first
+        self._longest = max(first, longest)
+        self._interval = first
+
+    def start(self, now: float) -> None:
+        """Samples went out; nothing changes while others still wait."""
+        if self.due == inf:
+            self.due = now + self._interval
+
+    def progressed(self, now: float) -> None:
+        """Something was acknowledged, though not everything."""
+        self._interval = self._first
+        self.due = now + self._first
+
+    def sent(self, now: float) -> None:
+        """A SYNCH went out."""
+        self._interval = min(self._longest, self._interval * 2)
+        self.due = now + self._interval
+
+    def stop(self) -> None:
+        """Everything is acknowledged."""
+        self._interval = self._first
+        self.due = inf
 
 
 class TransmitConduit:

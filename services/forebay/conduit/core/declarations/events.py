@@ -6,7 +6,7 @@ from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from forebay.conduit.core.declarations.quality import Told
+    from forebay.conduit.core.declarations.declared_qos import Told
 
 
 class DeclarationChange(Enum):

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.conduit.core.errors import NotAgreedError, SampleTooLargeError, TooManyQueriesError
 from forebay.conduit.core.uri.index import UriIndex
-from forebay.conduit.core.wire.ownmessages import Query, Reply
+from forebay.conduit.core.wire.messages import Query, Reply
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
-    from forebay.conduit.core.declarations.errands import Errands
-    from forebay.conduit.core.declarations.peerbook import PeerBook
+    from forebay.conduit.core.declarations.deferred_actions import Errands
+    from forebay.conduit.core.declarations.peer_declarations import PeerBook
     from forebay.conduit.core.session.peer import Peer
 
 

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from binascii import crc32
 from math import inf
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
-from forebay.conduit.core.declarations.quality import contradict, together
+from forebay.conduit.core.declarations.declared_qos import NOTHING, Told, contradict, together
 from forebay.conduit.core.uri.index import UriIndex
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Hashable, Iterator, Mapping
 
-    from forebay.conduit.core.declarations.events import Meaning
+    from forebay.conduit.core.declarations.events import DeclarationKind, Meaning
 
 OWN = -1
 """The node itself, where others are named by the index of their slot."""
@@ -105,3 +105,63 @@ class Resources:
         while rid + 1 in self._by_rid:
             rid = (rid + 1) % CHOSEN_RIDS if len(self._by_rid) < CHOSEN_RIDS else rid + CHOSEN_RIDS
         return rid + 1
+
+
+class Names:
+    """The ids of resources, and those that were declared for all nodes."""
+
+    def __init__(self) -> None:
+        self.resources = Resources()
+        self._globals: dict[int, list[str]] = {}
+
+    def uri(self, rid: int, ids: Mapping[int, str]) -> str:
+        """What an id stands for when a node says it that has declared `ids` by itself; empty when that is unknown."""
+        found = ids.get(rid)
+        if found is None:
+            everywhere = self._globals.get(rid)
+            found = everywhere[0] if everywhere else self.resources.uri(rid)
+        return found
+
+    def share(self, rid: int, uri: str) -> None:
+        """An id is valid for all nodes; of several meanings the first one counts, for as long as it is there."""
+        self._globals.setdefault(rid, []).append(uri)
+
+    def unshare(self, rid: int, uri: str) -> None:
+        """It is no more."""
+        meanings = self._globals[rid]
+        meanings.remove(uri)
+        if not meanings:
+            del self._globals[rid]
+
+
+class Use(NamedTuple):
+    """Who uses an id, and what as."""
+
+    owner: int
+    """Index of the peer; `OWN` for the node."""
+    kind: DeclarationKind
+    number: Hashable = 0
+    """Tells several of one owner apart."""
+
+
+class Uses:
+    """By id. Those that tell nothing about quality contradict nothing, and are not kept."""
+
+    def __init__(self) -> None:
+        self._told: dict[int, dict[Use, Told]] = {}
+
+    def add(self, rid: int, use: Use, told: Told) -> None:
+        """An id is used."""
+        if told != NOTHING:
+            self._told.setdefault(rid, {})[use] = told
+
+    def remove(self, rid: int, use: Use) -> None:
+        """It is used so no more."""
+        uses = self._told.get(rid)
+        if uses and uses.pop(use, None) and not uses:
+            del self._told[rid]
+
+    def contradiction(self, rid: int, told: Told) -> Told | None:
+        """What one that uses the id has told, and a definition contradicts."""
+        uses = self._told.get(rid, {})
+        return next((used for used in uses.values() if contradict(used, told)), None)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from forebay.conduit.core.wire.declarations import (
+from forebay.conduit.core.wire.header import G, P
+from forebay.conduit.core.wire.messages import (
     PERIODIC,
     BindingDeclaration,
     Commit,
@@ -23,7 +24,6 @@ from forebay.conduit.core.wire.declarations import (
     SubscriptionMode,
     TokenDeclaration,
 )
-from forebay.conduit.core.wire.header import G, P
 from forebay.conduit.core.wire.properties import read_properties, write_properties
 from forebay.conduit.core.wire.reader import Reader, UnreadableError
 from forebay.conduit.core.wire.vle import id_to_wire, vle

@@ -5,6 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from forebay.conduit.core.wire.declarationcodec import read_declaration
+from forebay.conduit.core.wire.extensioncodec import (
+    read_batch,
+    read_conduit_close,
+    read_migrate,
+    read_pull,
+    read_query,
+    read_reply,
+)
 from forebay.conduit.core.wire.extras import LONG_NUMBER_BITS
 from forebay.conduit.core.wire.header import (
     ACCEPT,
@@ -47,6 +55,7 @@ from forebay.conduit.core.wire.messages import (
     Close,
     Data,
     Declare,
+    Fragment,
     Hello,
     KeepAlive,
     Malformed,
@@ -57,15 +66,6 @@ from forebay.conduit.core.wire.messages import (
     Synch,
     WriteData,
 )
-from forebay.conduit.core.wire.ownmessagecodec import (
-    read_batch,
-    read_conduit_close,
-    read_migrate,
-    read_pull,
-    read_query,
-    read_reply,
-)
-from forebay.conduit.core.wire.ownmessages import Fragment
 from forebay.conduit.core.wire.properties import read_properties
 from forebay.conduit.core.wire.reader import Reader, UnreadableError
 from forebay.conduit.core.wire.samples import read_samples

@@ -9,6 +9,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from forebay.conduit.core.wire.declarationcodec import write_declaration
+from forebay.conduit.core.wire.extensioncodec import (
+    encode_batch,
+    encode_conduit_close,
+    encode_fragment_marker,
+    encode_migrate,
+    encode_pull,
+    encode_query,
+    encode_reply,
+)
 from forebay.conduit.core.wire.header import (
     ACCEPT,
     ACKNACK,
@@ -36,28 +45,25 @@ from forebay.conduit.core.wire.header import (
 from forebay.conduit.core.wire.messages import (
     Accept,
     AckNack,
+    BatchData,
     Close,
+    ConduitClose,
     Data,
     Declare,
+    Fragment,
     Hello,
     KeepAlive,
+    Migrate,
     Open,
     Ping,
     Pong,
+    Pull,
+    Query,
+    Reply,
     Scout,
     Synch,
     WriteData,
 )
-from forebay.conduit.core.wire.ownmessagecodec import (
-    encode_batch,
-    encode_conduit_close,
-    encode_fragment_marker,
-    encode_migrate,
-    encode_pull,
-    encode_query,
-    encode_reply,
-)
-from forebay.conduit.core.wire.ownmessages import BatchData, ConduitClose, Fragment, Migrate, Pull, Query, Reply
 from forebay.conduit.core.wire.properties import write_properties
 from forebay.conduit.core.wire.vle import id_to_wire, vle
 

@@ -16,24 +16,30 @@ from enum import IntFlag
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from forebay.conduit.core.errors import NotAgreedError
-from forebay.conduit.core.wire.declarations import (
+from forebay.conduit.core.wire.messages import (
+    BatchData,
     BindingDeclaration,
+    ConduitClose,
+    Data,
+    Declare,
     ForgetSelection,
     ForgetToken,
+    Fragment,
+    Migrate,
+    Pull,
+    Query,
+    Reply,
     SelectionDeclaration,
     SubscriberDeclaration,
     SubscriptionMode,
     TokenDeclaration,
 )
-from forebay.conduit.core.wire.messages import Data, Declare
-from forebay.conduit.core.wire.ownmessages import BatchData, ConduitClose, Fragment, Migrate, Pull, Query, Reply
 from forebay.conduit.core.wire.properties import DEFAULT_NUMBER_BITS, property_number, property_value
 from forebay.conduit.core.wire.reader import Reader, UnreadableError
 from forebay.conduit.core.wire.vle import vle
 
 if TYPE_CHECKING:
-    from forebay.conduit.core.wire.declarations import Declaration
-    from forebay.conduit.core.wire.messages import Message, Properties
+    from forebay.conduit.core.wire.messages import Declaration, Message, Properties
 
 EXTRAS: Final = 123
 """Property of a session: its sender's extras."""

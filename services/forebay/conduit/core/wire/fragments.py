@@ -9,8 +9,7 @@ from forebay.conduit.core.wire.vle import vle_size
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from forebay.conduit.core.wire.messages import Data, WriteData
-    from forebay.conduit.core.wire.ownmessages import Fragment
+    from forebay.conduit.core.wire.messages import Data, Fragment, WriteData
 
 
 class Lost(NamedTuple):

@@ -7,12 +7,7 @@ complement of its number (`~number`), so always below 0.
 from __future__ import annotations
 
 from enum import IntEnum, IntFlag
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
-
-from forebay.conduit.core.wire.ownmessages import BatchData, ConduitClose, Fragment, Migrate, Pull, Query, Reply
-
-if TYPE_CHECKING:
-    from forebay.conduit.core.wire.declarations import Declaration
+from typing import NamedTuple, TypeAlias
 
 VERSION = 1
 """Of the protocol, as OPEN tells it."""
@@ -47,6 +42,161 @@ class CloseReason(IntEnum):
     PARAMETER = 5
     INCOMPATIBLE_DECLARATION = 6
     ERROR = 255
+
+
+class SubscriptionMode(IntEnum):
+    """How a subscriber gets its samples."""
+
+    PUSH = 1
+    PULL = 2
+    PERIODIC_PUSH = 3
+    PERIODIC_PULL = 4
+    PUSH_AND_PULL = 5
+
+
+PERIODIC = frozenset({SubscriptionMode.PERIODIC_PUSH, SubscriptionMode.PERIODIC_PULL})
+"""Modes that a period goes with."""
+
+
+class ResultStatus(IntEnum):
+    """What became of a transaction."""
+
+    OK = 0
+    NO_SPACE = 1
+    CONFLICT = 2
+    TRANSACTION_SIZE = 3
+    AGAIN = 4
+    INVALID = 5
+    UNSUPPORTED = 6
+    OTHER = 7
+
+
+class Period(NamedTuple):
+    """When a periodic subscription gets or may pull samples: from origin + n * period on, for a duration."""
+
+    origin: int
+    """Milliseconds."""
+    period: int
+    """Milliseconds."""
+    duration: int
+    """Milliseconds, below the period."""
+
+
+class ResourceDeclaration(NamedTuple):
+    """Binds a resource id to a URI or a pattern."""
+
+    rid: int
+    uri: str
+    properties: Properties = ()
+
+
+class PublisherDeclaration(NamedTuple):
+    """The sender publishes this resource or selection."""
+
+    rid: int
+    properties: Properties = ()
+
+
+class SubscriberDeclaration(NamedTuple):
+    """The sender wants samples of this resource or selection."""
+
+    rid: int
+    mode: int = SubscriptionMode.PUSH
+    """A `SubscriptionMode`."""
+    period: Period | None = None
+    """With the periodic modes, and with them alone; absent it is sent as zeros."""
+    properties: Properties = ()
+
+
+class SelectionDeclaration(NamedTuple):
+    """Binds a selection id to a query."""
+
+    sid: int
+    query: str
+    globally: bool = False
+    """The id is valid for all nodes."""
+    properties: Properties = ()
+
+
+class BindingDeclaration(NamedTuple):
+    """Gives a selection another id."""
+
+    old: int
+    new: int
+    globally: bool = False
+    """The new id is valid for all nodes."""
+
+
+class Commit(NamedTuple):
+    """Ends a transaction: all since the last one succeed, or none; the last of its list."""
+
+    commit_id: int
+    """0 to 255."""
+
+
+class Result(NamedTuple):
+    """Answer to a commit."""
+
+    commit_id: int
+    status: int
+    """A `ResultStatus`, 0 to 254."""
+    rid: int | None = None
+    """The resource or selection that failed; with every status but OK."""
+
+
+class ForgetResource(NamedTuple):
+    """As far as the sender is concerned the resource may go."""
+
+    rid: int
+
+
+class ForgetPublisher(NamedTuple):
+    """The sender publishes this no more."""
+
+    rid: int
+
+
+class ForgetSubscriber(NamedTuple):
+    """The sender wants this no more."""
+
+    rid: int
+
+
+class ForgetSelection(NamedTuple):
+    """The sender uses this selection no more."""
+
+    sid: int
+
+
+class TokenDeclaration(NamedTuple):
+    """A liveliness token: lives as long as the sender's session does. For our own nodes alone."""
+
+    token: int
+    """The sender's own id of it."""
+    uri: str
+
+
+class ForgetToken(NamedTuple):
+    """The token lives no more. For our own nodes alone."""
+
+    token: int
+
+
+Declaration: TypeAlias = (
+    ResourceDeclaration
+    | PublisherDeclaration
+    | SubscriberDeclaration
+    | SelectionDeclaration
+    | BindingDeclaration
+    | Commit
+    | Result
+    | ForgetResource
+    | ForgetPublisher
+    | ForgetSubscriber
+    | ForgetSelection
+    | TokenDeclaration
+    | ForgetToken
+)
 
 
 class Scout(NamedTuple):
@@ -181,6 +331,145 @@ class Pong(NamedTuple):
     """Answer to a PING."""
 
     hash: int
+
+
+class BatchData(NamedTuple):
+    """BDATA: samples of one resource or selection under one number."""
+
+    conduit: int
+    reliable: bool
+    s: bool
+    number: int
+    rid: int
+    prids: tuple[int, ...] | None
+    """The resource of each sample, where they are others."""
+    payloads: tuple[bytes, ...]
+
+
+class Pull(NamedTuple):
+    """Asks for samples that are kept for a subscriber that pulls."""
+
+    conduit: int
+    s: bool
+    final: bool
+    """It will pull no more."""
+    number: int
+    rid: int
+    limit: int | None = None
+    """At most so many."""
+
+    @property
+    def reliable(self) -> bool:
+        """Always."""
+        return True
+
+
+class Query(NamedTuple):
+    """Asks whoever answers for matching resources; the protocol names it, and leaves its body open."""
+
+    conduit: int
+    s: bool
+    number: int
+    query: int
+    """The asker's own id of it."""
+    uri: str
+    """A resource or a pattern."""
+    payload: bytes
+    """For those who answer."""
+
+    @property
+    def reliable(self) -> bool:
+        """Always."""
+        return True
+
+
+class Reply(NamedTuple):
+    """One answer to a query."""
+
+    conduit: int
+    s: bool
+    final: bool
+    """The last one of this node; it holds no answer itself, its payload is empty or says why there is none."""
+    number: int
+    query: int
+    """The asker's id of it."""
+    uri: str
+    """The resource; empty in the final one."""
+    payload: bytes
+
+    @property
+    def reliable(self) -> bool:
+        """Always."""
+        return True
+
+
+class ConduitClose(NamedTuple):
+    """The sender's last message on this conduit."""
+
+    conduit: int
+    s: bool
+    number: int
+
+    @property
+    def reliable(self) -> bool:
+        """Always."""
+        return True
+
+
+class Migrate(NamedTuple):
+    """What went over another conduit comes over this one from now on."""
+
+    conduit: int
+    number: int
+    old: int
+    """The conduit that it comes from."""
+    rid: int | None
+    """The resource or selection that moves; all of them when absent, and the old conduit is then closed."""
+    reliable_next: int
+    """The number after the last one that went over the old conduit's reliable channel."""
+    unreliable_next: int
+    """The same of its unreliable channel."""
+
+    @property
+    def reliable(self) -> bool:
+        """Always."""
+        return True
+
+    @property
+    def s(self) -> bool:
+        """Never: its bit has another meaning here."""
+        return False
+
+
+class Fragment(NamedTuple):
+    """A piece of a sample too large for one datagram; each piece is a message of its own number."""
+
+    base: int
+    """Number of the first piece; the others follow it without a gap."""
+    pieces: int
+    """In all, at least 2."""
+    piece: Data | WriteData
+    """The sample, with this piece of its payload."""
+
+    @property
+    def conduit(self) -> int:
+        """The conduit that carries it."""
+        return self.piece.conduit
+
+    @property
+    def reliable(self) -> bool:
+        """Whether it goes over the reliable channel."""
+        return self.piece.reliable
+
+    @property
+    def s(self) -> bool:
+        """Acknowledge at once."""
+        return self.piece.s
+
+    @property
+    def number(self) -> int:
+        """Its own."""
+        return self.piece.number
 
 
 OwnMessage: TypeAlias = BatchData | Pull | Query | Reply | ConduitClose | Migrate | Fragment
