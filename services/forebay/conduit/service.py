@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 import structlog
@@ -19,9 +20,8 @@ from forebay.runtime.clock import SystemClock
 from forebay.runtime.data_directory import DataFolder
 from forebay.runtime.errors import FieldViolation
 from forebay.runtime.service import Degradation, ResourceService
-from forebay.spill import Spill, SpillSettingsError
+from forebay.spill.binding import SpillBinding
 from forebay.spill.planning import planned_url
-from forebay.spill.resource import settings_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -68,7 +68,7 @@ class ConduitNodeService(ResourceService):
         self._parts: NodeParts | None = None
         self._began: dict[str, object] = {}
         """What of its spec holds for as long as it runs, by field."""
-        self._url = ""
+        self._spill = SpillBinding(self.name, folder, "/".join(identity))
         self.node: ServiceNode | None = None
         """None until it is configured."""
 
@@ -116,7 +116,8 @@ class ConduitNodeService(ResourceService):
             )
         except ConduitError as error:
             ours.append(FieldViolation("spec", str(error)))
-        if trouble := self._turn_to(self.node, resource, selection):
+        on_open = partial(self.node.spill_to, name=str(self._surroundings.ordinal))
+        if trouble := self._spill.apply(selection.url, selection.durability, resource.metadata.uid, on_open):
             spill = resource.spec.spill_ref
             violations["Spill", spill.name if spill else ""] = [FieldViolation("spec", trouble)]
         return violations
@@ -139,22 +140,6 @@ class ConduitNodeService(ResourceService):
         for name, value in lasting(resource.spec).items():
             if value != self._began[name]:
                 yield FieldViolation(name, "stays as it was until the service is started again: restart it")
-
-    def _turn_to(self, node: ServiceNode, resource: ConduitNode, selection: Selection) -> str:
-        """Spill where the Spill says; what is wrong when it names another server than before."""
-        if selection.url in ("", self._url):
-            return ""
-        if node.reservoir is None:
-            settings = settings_of(selection.url, selection.durability, self.folder)
-            spill = Spill(settings, self.name, resource.metadata.uid, "/".join(self._identity))
-            node.spill_to(spill, str(self._surroundings.ordinal))
-        else:
-            try:
-                node.reservoir.authenticate(selection.url)
-            except SpillSettingsError:
-                return "the URL changed: restart the service, which then spills there"
-        self._url = selection.url
-        return ""
 
     def quiesce(self) -> None:
         """Let streams end; clients attach again, here or elsewhere."""

@@ -108,9 +108,10 @@ class _Sent(NamedTuple):
 class Reserve:
     """Entries leave Redis once the peers have acknowledged them, so that a node that dies sends them again."""
 
-    def __init__(self, outflow: Outflow, spool: Spool, limit: int, wake: Callable[[], None]) -> None:
+    def __init__(self, outflow: Outflow, spool: Spool, limit: int, wake: Callable[[], None], owner: str = "") -> None:
         """`limit`: octets in memory, beyond which no more is taken; `wake` is called when there is something to do."""
         self.outflow = outflow
+        self.owner = owner
         self.usable = True
         """Whether the last round succeeded."""
         self.retiring = False
