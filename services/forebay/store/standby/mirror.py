@@ -1,7 +1,6 @@
 """A pod's role as a mirror: it stores what the primary of the latest epoch sends."""
 
 import asyncio
-import errno
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from math import inf
@@ -9,6 +8,7 @@ from math import inf
 import structlog
 
 from forebay.msgstore import DiskFullError, MessageStoreError
+from forebay.msgstore.writer import NO_SPACE
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import FailedPreconditionError, LeaseError, ResourceExhaustedError, UnavailableError
@@ -218,7 +218,7 @@ class Mirror:
             except TimeoutError as error:
                 raise self._ended() from error
             except (MessageStoreError, OSError) as error:
-                if isinstance(error, DiskFullError) or getattr(error, "errno", 0) == errno.ENOSPC:
+                if isinstance(error, DiskFullError) or getattr(error, "errno", 0) in NO_SPACE:
                     raise self._disk_full("its disk is full") from error
                 log.error("the replica could not be written", problem=str(error))
                 raise UnavailableError(f"{self._name} cannot write its replica: {error}") from error
