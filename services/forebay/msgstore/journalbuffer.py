@@ -31,6 +31,11 @@ class JournalBuffer:
     def __len__(self) -> int:
         return len(self._waiting)
 
+    @property
+    def waiting_records(self) -> int:
+        """Number of records that are not written yet."""
+        return sum(happening.records for happening in self._waiting)
+
     def add(self, pieces: list[bytes], records: int) -> None:
         """Something happened."""
         self._waiting.append(Happening(pieces, records))

@@ -73,6 +73,8 @@ class QueueIndex:
         self._table = SegmentTable()
         self._buffer = JournalBuffer()
         self._marks = QueueMarks()
+        self._new_marks: list[tuple[bytes, int]] = []
+        """Marks set since the last `take`. `_marks` has the earlier ones."""
         self._buffer_lock = Lock()
         self._disk_lock = Lock()
         self._health = DiskHealth(folder, self.stats)
@@ -82,6 +84,8 @@ class QueueIndex:
         self._reader = EntryReader(self._files, self._table, self.stats, self._buffer_lock, self._disk_lock)
         self.next_seq = recovery.next_seq()
         """Sequence number behind the highest that was published; it never falls, whatever is acknowledged."""
+        self._taken, self._taken_seq = self._buffer.mark(), self.next_seq
+        """End of the buffer and `next_seq` at the last `take`."""
         self.incomplete = recovery.incomplete()
         """A file of the index was missing or truncated at the start."""
         if self.incomplete:
@@ -152,15 +156,13 @@ class QueueIndex:
         There may be 10,000 names; beyond that the one not set for longest goes. See also `queuemarks.PINNED`.
         """
         with self._buffer_lock:
-            self._marks.set(name, value)
+            self._new_marks.append((name, value))
             self._buffer.add([encode_mark(self._codec, name, value)], 1)
 
     def replace_marks(self, values: Mapping[bytes, int]) -> None:
         """Replace all marks, also by lower values. Blocks until that is durable; errors as those of `checkpoint`."""
         with self._buffer_lock:
-            self._marks = QueueMarks()
-            for name, value in values.items():
-                self._marks.set(name, value)
+            self._marks, self._new_marks = QueueMarks(), list(values.items())
         self.checkpoint()
 
     def has_acknowledged(self, seqs: range) -> bool:
@@ -184,7 +186,9 @@ class QueueIndex:
     def marks(self) -> dict[bytes, int]:
         """The value of each mark."""
         with self._buffer_lock:
-            return self._marks.values()
+            marks = self._marks.copy()
+            marks.update(self._new_marks)
+            return marks.values()
 
     def behind_marks(self) -> list[range]:
         """Sequence numbers that the start found published behind the last mark: a mark about them may be lost."""
@@ -194,7 +198,13 @@ class QueueIndex:
     def take(self) -> Taken | None:
         """What happened up to now, for `write`; None when all of it was written."""
         with self._buffer_lock:
-            return self._buffer.mark() if self._buffer else None
+            self._take()
+            return self._taken if self._buffer else None
+
+    def _take(self) -> None:
+        self._marks.update(self._new_marks)
+        self._new_marks.clear()
+        self._taken, self._taken_seq = self._buffer.mark(), self.next_seq
 
     def write(self, taken: Taken, *, sync: bool = True) -> None:
         """Append what happened up to then to the journal. sync: and make it durable.
@@ -228,19 +238,24 @@ class QueueIndex:
 
     def sync(self) -> None:
         """Make durable what happened before; errors as those of `write`."""
-        with self._buffer_lock:
-            taken = self._buffer.mark()
-        self.write(taken)
+        self.write(self.take() or Taken(0))
 
-    def checkpoint(self) -> None:
-        """Work the journal into the segments; errors as those of `sync`, and the journal stays."""
+    def checkpoint(self, *, taken_only: bool = False) -> None:
+        """Move the journal's records to the segments. Errors are those of `sync`, and leave the journal in place.
+
+        With `taken_only`, entries and marks added since the last `take` are left for a later `write`: the bodies that
+        they refer to may not be stored yet.
+        """
         with self._disk_lock:
             self._health.check()
             with self._buffer_lock:
-                stolen = self._buffer.steal(self._buffer.mark())
-                work = self._table.begin_saving()
-                next_seq, marks = self.next_seq, b"".join(self._marks.records(self._codec))
-                journaled, self._buffer.journaled = self._buffer.journaled, 0
+                if not taken_only:
+                    self._take()
+                stolen = self._buffer.steal(self._taken)
+                work = self._table.begin_saving(self._taken_seq)
+                next_seq, marks = self._taken_seq, b"".join(self._marks.records(self._codec))
+                journaled = self._buffer.journaled - self._buffer.waiting_records
+                self._buffer.journaled -= journaled
             saved = False
             try:
                 self._checkpoint.save(work, next_seq, marks)

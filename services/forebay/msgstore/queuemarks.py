@@ -1,6 +1,6 @@
 """Small facts that a queue keeps beside its entries: the highest number taken from each publisher."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from forebay.msgstore.queuerecord import encode_mark
 from forebay.msgstore.record import Codec
@@ -32,6 +32,17 @@ class QueueMarks:
             self._pinned[name] = value
         if len(self._values) > NAMES:
             del self._values[next(iter(self._values))]
+
+    def update(self, marks: Iterable[tuple[bytes, int]]) -> None:
+        """Set marks in order."""
+        for name, value in marks:
+            self.set(name, value)
+
+    def copy(self) -> "QueueMarks":
+        """Return a copy of the values."""
+        other = QueueMarks()
+        other._values, other._pinned = self._values.copy(), self._pinned.copy()
+        return other
 
     def restore(self, name: bytes, value: int) -> None:
         """The journal has this mark."""

@@ -244,9 +244,14 @@ class Segment:
         return self.start + self._state.index(_PUBLISHED)
 
     # Saving
-    def begin_saving(self) -> Unsaved:
-        """Hand out what must be written; what happens from now on is for the next time."""
+    def begin_saving(self, stop: int) -> Unsaved:
+        """Remove and return the unsaved changes, except the entries from sequence number `stop` on."""
         saving, self.unsaved = self.unsaved, Unsaved()
+        published, saving.published = saving.published, deque()
+        for journaled in published:
+            (saving if journaled.batch.first < stop else self.unsaved).published.append(journaled)
+        self.unsaved.octets = sum(journaled.octets for journaled in self.unsaved.published)
+        saving.octets -= self.unsaved.octets
         return saving
 
     def records(self, saving: Unsaved, codec: Codec) -> Records:

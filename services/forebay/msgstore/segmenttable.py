@@ -94,10 +94,10 @@ class SegmentTable:
             segment.set_expiries(part.start, expiries[part.start - first : part.stop - first])
 
     # Saving
-    def begin_saving(self) -> list[Saving]:
-        """What the files do not say yet, of each segment that has something of the kind."""
+    def begin_saving(self, stop: int) -> list[Saving]:
+        """Return each segment's unsaved changes, except the entries from sequence number `stop` on."""
         touched = [segment for segment in self._segments.values() if segment.unsaved or not segment.live]
-        return [Saving(segment, segment.begin_saving(), not segment.live) for segment in touched]
+        return [Saving(segment, segment.begin_saving(stop), not segment.live) for segment in touched]
 
     def end_saving(self, work: list[Saving], *, saved: bool) -> None:
         """It was written, or was not after all."""

@@ -233,7 +233,10 @@ class BackingQueue(Protocol):
         ...
 
     def checkpoint(self) -> None:
-        """Work the journals into their segments; blocks, as `write` does, with its errors; not during a `write`."""
+        """Compact the journals. Blocks and raises like `write`, and must not run during one.
+
+        It must not persist messages or marks added since the last `take`: their bodies may not be stored yet.
+        """
         ...
 
     def mark(self, name: bytes, value: int) -> None:

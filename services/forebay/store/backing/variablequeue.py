@@ -313,7 +313,7 @@ class VariableQueue:
 
     def checkpoint(self) -> None:
         """See `BackingQueue`."""
-        self._index.checkpoint()
+        self._index.checkpoint(taken_only=True)
 
     def mark(self, name: bytes, value: int) -> None:
         """See `BackingQueue`."""

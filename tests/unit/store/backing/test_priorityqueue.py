@@ -249,6 +249,7 @@ class Histories(RuleBasedStateMachine):
 
     @rule()
     def checkpoint(self):
+        self.queue.take()
         for level in self.queue._levels:
             level.checkpoint()
         self.model.written()

@@ -163,6 +163,7 @@ class Histories(RuleBasedStateMachine):
     # Disk
     @rule()
     def checkpoint(self):
+        self.queue.take()
         self.queue.checkpoint()
         self.model.written()
 
