@@ -16,7 +16,7 @@ from forebay.extras import install_hint
 from forebay.runtime import ForebayError
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.arguments import local_path
-from forebay_spark.runtime.result import Figures, line, publish
+from forebay_spark.runtime.result import JobResult, format_result, publish_result
 from forebay_spark.runtime.session import spark_session
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 FAILED = 1
 """Exit status: not, or not all of it, done."""
-MISUSED = 2
+USAGE_ERROR = 2
 """Exit status: the arguments are wrong."""
 INTERRUPTED = 130
 """Exit status: ended from the keyboard."""
@@ -42,21 +42,21 @@ class Job(Protocol):
     def arguments(self, parser: argparse.ArgumentParser) -> None:
         """Add the arguments of the job."""
 
-    def run(self, options: argparse.Namespace, spark: "SparkSession") -> Figures:
+    def run(self, options: argparse.Namespace, spark: "SparkSession") -> JobResult:
         """Do the job. Raises `ForebayError` and `OSError`."""
 
 
-def job_of(name: str) -> Job:
+def load_job(name: str) -> Job:
     """The job of a name in `JOBS`."""
     return importlib.import_module(f"forebay_spark.jobs.{JOBS[name]}")
 
 
-def parser_of(names: Iterable[str]) -> argparse.ArgumentParser:
+def build_parser(names: Iterable[str]) -> argparse.ArgumentParser:
     """The parser of a command line that names one of some jobs."""
     parser = argparse.ArgumentParser("forebay_spark", description="Run a Spark job of Forebay.")
     commands = parser.add_subparsers(dest="job", required=True, metavar="JOB")
     for name in names:
-        job = job_of(name)
+        job = load_job(name)
         text = (job.__doc__ or "").strip()
         command = commands.add_parser(name, help=text.splitlines()[0], description=text)
         job.arguments(command)
@@ -72,31 +72,31 @@ def main(arguments: Sequence[str]) -> int:
     # The others, and what they need, are not imported for nothing.
     named = [name for name in arguments[:1] if name in JOBS]
     try:
-        options = parser_of(named or JOBS).parse_args(arguments)
-        figures = run(options)
+        options = build_parser(named or JOBS).parse_args(arguments)
+        result = run(options)
     except ModuleNotFoundError as error:
         sys.stderr.write(f"Error: {error.name} is not installed. {install_hint('spark')}\n")
         return FAILED
     except (ForebayError, OSError) as error:
         sys.stderr.write(f"Error: {error}\n")
-        return MISUSED if isinstance(error, OptionError) else FAILED
+        return USAGE_ERROR if isinstance(error, OptionError) else FAILED
     except KeyboardInterrupt:
         return INTERRUPTED
-    for failure in figures.failures:
+    for failure in result.failures:
         sys.stderr.write(f"Failed: {failure}\n")
-    publish(line(options.job, figures), options.figures)
-    return FAILED if figures.failures else 0
+    publish_result(format_result(options.job, result), options.figures)
+    return FAILED if result.failures else 0
 
 
-def run(options: argparse.Namespace) -> Figures:
+def run(options: argparse.Namespace) -> JobResult:
     """Run a job in a session of its own; its figures and the seconds it took, those of Spark's start apart."""
     began = time.monotonic()
     with spark_session(options.job, options.cores) as spark:
         started = time.monotonic()
-        figures = job_of(options.job).run(options, spark)
+        result = load_job(options.job).run(options, spark)
         ended = time.monotonic()
     seconds = {"seconds": round(ended - started, 3), "startSeconds": round(started - began, 3)}
-    return replace(figures, values={**figures.values, **seconds})
+    return replace(result, values={**result.values, **seconds})
 
 
 if __name__ == "__main__":

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 
-def copied(entry: str) -> bool:
+def is_redundant_archive(entry: str) -> bool:
     """Whether a place of the search path is an archive that lies in the very package whose copy it holds.
 
     Spark puts such archives first, and Python compiles whatever comes from them at each start anew.
@@ -18,11 +18,10 @@ def copied(entry: str) -> bool:
 
 
 if __name__ == "__main__":
-    sys.path.sort(key=copied)
+    sys.path.sort(key=is_redundant_archive)
 
     import pyspark.worker  # noqa: F401 workers need it
     from pyspark.daemon import manager
-
 
     # Workers look for garbage after each task; none of this will ever be any.
     gc.freeze()

@@ -21,7 +21,7 @@ MAX_BODY = 1 << 16
 """No body is longer; a length beyond it is damage."""
 VERSION = 1
 
-_SEAL = Struct(">2sI")
+_PREFIX = Struct(">2sI")
 _START = Struct(">2sII")
 _LENGTH = Struct(">I")
 _HEADER = Struct(">4sHQ")
@@ -41,15 +41,15 @@ class Gap(NamedTuple):
         return f"{name}: {self.size} octets at {offset + self.offset} are damaged"
 
 
-def seal(checked: bytes) -> bytes:
+def frame_prefix(checked: bytes) -> bytes:
     """What goes before a length and its body, given as one, to make a frame of them."""
-    return _SEAL.pack(MAGIC, crc32c(checked))
+    return _PREFIX.pack(MAGIC, crc32c(checked))
 
 
 def frame(body: bytes) -> bytes:
     """A whole frame."""
     checked = _LENGTH.pack(len(body)) + body
-    return seal(checked) + checked
+    return frame_prefix(checked) + checked
 
 
 def header(kind: bytes, number: int) -> bytes:
@@ -75,11 +75,11 @@ def scan(data: bytes, gaps: list[Gap], start: int) -> Iterator[tuple[int, int]]:
 
     After damage the next sound frame is looked for, wherever it begins.
     """
-    for run in sound_runs(data, gaps, start):
+    for run in valid_runs(data, gaps, start):
         yield from pairwise(run)
 
 
-def sound_runs(data: bytes, gaps: list[Gap], start: int) -> Iterator[list[int]]:
+def valid_runs(data: bytes, gaps: list[Gap], start: int) -> Iterator[list[int]]:
     """The same in runs of frames that follow each other: where each of them begins, and where the last ends."""
     at, size = start, len(data)
     while at < size:
@@ -113,17 +113,17 @@ def _frame_end(data: bytes, at: int) -> int:
     return run[1] if len(run) > 1 else 0
 
 
-def _run(data: bytes, at: int, most: int = sys.maxsize) -> list[int]:
+def _run(data: bytes, at: int, max_frames: int = sys.maxsize) -> list[int]:
     """Where the frames begin that follow each other from `at` on, up to the first that is not sound, and where that is.
 
     There are millions of them: a call for each would cost as much as the look at it.
     """
-    unpack, seal_size, head_size, magic = _START.unpack_from, _SEAL.size, BODY_OFFSET, MAGIC
+    unpack, prefix_size, head_size, magic = _START.unpack_from, _PREFIX.size, BODY_OFFSET, MAGIC
     run, last = [at], len(data) - head_size
-    while at <= last and len(run) <= most:
+    while at <= last and len(run) <= max_frames:
         begin, crc, length = unpack(data, at)
         end = at + head_size + length
-        if begin != magic or length > MAX_BODY or crc32c(data[at + seal_size : end]) != crc or end > last + head_size:
+        if begin != magic or length > MAX_BODY or crc32c(data[at + prefix_size : end]) != crc or end > last + head_size:
             break
         run.append(end)
         at = end

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from struct import Struct
 from typing import NamedTuple
 
-from forebay.feedlog.frames import BODY_OFFSET, Gap, scan, seal
+from forebay.feedlog.frames import BODY_OFFSET, Gap, frame_prefix, scan
 
 SEGMENT_BITS = 14
 SEGMENT_ENTRIES = 1 << SEGMENT_BITS
@@ -88,11 +88,11 @@ def encode(records: Sequence[LogRecord], first_seq: int) -> Encoded:
         bitmap = peers.to_bytes(width, "little")
         lengths = len(message_id), len(group)
         checked = pack(fixed + sum(lengths), seq, arrival, size, *lengths, width) + message_id + group + bitmap
-        sealed = seal(checked)
-        parts += sealed, checked
+        prefix = frame_prefix(checked)
+        parts += prefix, checked
         bits.append(bitmap)
         starts.append(at)
-        at += len(sealed) + len(checked)
+        at += len(prefix) + len(checked)
     return Encoded(b"".join(parts), starts, b"".join(bits), width, [record.group for record in records])
 
 

@@ -64,13 +64,15 @@ class SegmentBits:
     def holds(self, peer: int, slot: int) -> bool:
         """Whether the peer still needs the article."""
         ordinal = self._ordinal(slot)
-        return ordinal >= 0 and peer in self.peers and bool(self._bits[self._at(peer, ordinal)] >> (peer & 7) & 1)
+        return (
+            ordinal >= 0 and peer in self.peers and bool(self._bits[self._byte_offset(peer, ordinal)] >> (peer & 7) & 1)
+        )
 
     def holds_all(self, peer: int, slots: list[int]) -> bool:
         """Whether the peer still needs each of the articles."""
         if peer not in self.peers:
             return not slots
-        return self._owes_run(peer, slots) or all(self.holds(peer, slot) for slot in slots)
+        return self._holds_run(peer, slots) or all(self.holds(peer, slot) for slot in slots)
 
     def group(self, slot: int) -> int:
         """Number of the article's group; 0 when it is not known."""
@@ -87,24 +89,24 @@ class SegmentBits:
         """Clear the peer's bit of each; returns the slots where it was set, each once."""
         if peer not in self.peers:
             return []
-        if self._owes_run(peer, slots):
+        if self._holds_run(peer, slots):
             self.clear_run(peer, slots[0], slots[-1] + 1)
             return slots
-        bits, width, octet, mask = self._bits, self.width, peer >> 3, 1 << (peer & 7)
+        bits, width, byte_index, mask = self._bits, self.width, peer >> 3, 1 << (peer & 7)
         cleared: list[int] = []
-        for slot, ordinal in self._places(slots):
-            at = ordinal * width + octet
+        for slot, ordinal in self._ordinals(slots):
+            at = ordinal * width + byte_index
             if bits[at] & mask:
                 bits[at] ^= mask
                 cleared.append(slot)
         return cleared
 
-    def _owes_run(self, peer: int, slots: list[int]) -> bool:
+    def _holds_run(self, peer: int, slots: list[int]) -> bool:
         """The slots follow each other and all have the peer's bit set: the case that has to be quick."""
         count = len(slots)
         if not count or not isinstance(self.slots, range) or slots != list(range(slots[0], slots[0] + count)):
             return False
-        column = self._bits[self._at(peer, slots[0]) : (slots[0] + count) * self.width : self.width]
+        column = self._bits[self._byte_offset(peer, slots[0]) : (slots[0] + count) * self.width : self.width]
         return column.translate(_TEST[peer & 7]).count(1) == count
 
     def clear_run(self, peer: int, start: int, stop: int) -> None:
@@ -112,7 +114,7 @@ class SegmentBits:
         if peer not in self.peers:
             return
         first, last = bisect_left(self.slots, start), bisect_left(self.slots, stop)
-        column = slice(self._at(peer, first), last * self.width, self.width)
+        column = slice(self._byte_offset(peer, first), last * self.width, self.width)
         self._bits[column] = self._bits[column].translate(_CLEAR[peer & 7])
 
     def owed(self, peer: int, start: int = 0) -> Iterator[int]:
@@ -131,13 +133,13 @@ class SegmentBits:
 
     def counts(self) -> Iterator[tuple[int, int]]:
         """Each slot with how many bits are set there."""
-        columns = [self._bits[octet :: self.width].translate(_COUNT) for octet in range(self.width)]
+        columns = [self._bits[byte_index :: self.width].translate(_COUNT) for byte_index in range(self.width)]
         counts = columns[0] if len(columns) == 1 else map(sum, zip(*columns, strict=True))
         return zip(self.slots, counts, strict=True)
 
     def live(self) -> list[int]:
         """Slots where any bit is set."""
-        columns = (int.from_bytes(self._bits[octet :: self.width], "little") for octet in range(self.width))
+        columns = (int.from_bytes(self._bits[byte_index :: self.width], "little") for byte_index in range(self.width))
         return list(compress(self.slots, reduce(or_, columns).to_bytes(len(self), "little")))
 
     def copy(self) -> "SegmentBits":
@@ -147,18 +149,18 @@ class SegmentBits:
     def keep(self, slots: Sequence[int]) -> "SegmentBits":
         """A copy that has these entries only."""
         width = self.width
-        places = [ordinal for _, ordinal in self._places(slots)]
-        bits = b"".join(self._bits[ordinal * width : (ordinal + 1) * width] for ordinal in places)
-        groups = array("H", map(self.groups.__getitem__, places))
+        ordinals = [ordinal for _, ordinal in self._ordinals(slots)]
+        bits = b"".join(self._bits[ordinal * width : (ordinal + 1) * width] for ordinal in ordinals)
+        groups = array("H", map(self.groups.__getitem__, ordinals))
         return SegmentBits(self.number, array("H", slots), bits, width, groups)
 
     def _column(self, peer: int, first: int) -> bytes:
         """One octet for each entry from ordinal `first` on: 1 where the peer's bit is set."""
         if peer not in self.peers:
             return bytes(len(self) - first)
-        return bytes(self._bits[self._at(peer, first) :: self.width]).translate(_TEST[peer & 7])
+        return bytes(self._bits[self._byte_offset(peer, first) :: self.width]).translate(_TEST[peer & 7])
 
-    def _at(self, peer: int, ordinal: int) -> int:
+    def _byte_offset(self, peer: int, ordinal: int) -> int:
         return ordinal * self.width + (peer >> 3)
 
     def _ordinal(self, slot: int) -> int:
@@ -167,7 +169,7 @@ class SegmentBits:
         ordinal = bisect_left(self.slots, slot)
         return ordinal if ordinal < len(self.slots) and self.slots[ordinal] == slot else -1
 
-    def _places(self, slots: Iterable[int]) -> Iterator[tuple[int, int]]:
+    def _ordinals(self, slots: Iterable[int]) -> Iterator[tuple[int, int]]:
         """The slots that have an entry, each with its ordinal."""
         if isinstance(self.slots, range):
             known = [slot for slot in slots if slot < len(self.slots)]
@@ -179,6 +181,6 @@ def _widen(bits: bytes | bytearray, width: int, wider: int) -> bytes | bytearray
     if width == wider:
         return bits
     wide = bytearray(len(bits) // width * wider)
-    for octet in range(width):
-        wide[octet::wider] = bits[octet::width]
+    for byte_index in range(width):
+        wide[byte_index::wider] = bits[byte_index::width]
     return wide

@@ -8,10 +8,10 @@ import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
 from numpy.typing import NDArray
 
-from forebay_spark.compaction.tokens import HEAD, heads_of, message_id, signed, times_of
+from forebay_spark.compaction.tokens import HEADER, append_times, clamp_to_int64, message_id, parse_headers
 
 
-class Origin(NamedTuple):
+class SegmentOrigin(NamedTuple):
     """Where entries are from."""
 
     owner: str
@@ -20,62 +20,62 @@ class Origin(NamedTuple):
     segment: int
 
 
-class Columns:
+class EntryColumns:
     """Entries with their ids, of one segment. What only a token can tell is null for what is none."""
 
-    def __init__(self, origin: Origin, ids: Sequence[bytes], entries: Sequence[bytes]) -> None:
+    def __init__(self, origin: SegmentOrigin, ids: Sequence[bytes], entries: Sequence[bytes]) -> None:
         self.origin = origin
         self.ids = ids
         self.entries = entries
 
     def batch(self, names: Sequence[str]) -> pa.RecordBatch:
         """The columns of these names, which are keys of `COLUMNS`."""
-        return pa.RecordBatch.from_arrays([COLUMNS[name].make(self) for name in names], names=list(names))
+        return pa.RecordBatch.from_arrays([COLUMNS[name].build(self) for name in names], names=list(names))
 
-    def same(self, value: object, kind: pa.DataType) -> pa.Array:
+    def constant(self, value: object, kind: pa.DataType) -> pa.Array:
         """One value for all."""
         return pa.repeat(pa.scalar(value, kind), len(self.entries))
 
-    def head(self, name: str) -> pa.Array:
+    def header_field(self, name: str) -> pa.Array:
         """A field of the heads of tokens."""
-        return pa.array(signed(self._heads[name].astype(np.uint64)), pa.int64(), mask=self._corrupt)
+        return pa.array(clamp_to_int64(self._headers[name].astype(np.uint64)), pa.int64(), mask=self._corrupt)
 
     def message_ids(self) -> pa.Array:
         """Message-ids."""
         return pa.array([message_id(entry) or None for entry in self.entries], pa.binary())
 
     @cached_property
-    def _heads(self) -> NDArray[Any]:
-        return heads_of(self.entries)
+    def _headers(self) -> NDArray[Any]:
+        return parse_headers(self.entries)
 
     @cached_property
     def _corrupt(self) -> NDArray[np.bool_]:
-        return np.fromiter(map(len, self.entries), np.int64, len(self.entries)) <= HEAD.itemsize
+        return np.fromiter(map(len, self.entries), np.int64, len(self.entries)) <= HEADER.itemsize
 
 
-class Column(NamedTuple):
+class ColumnSpec(NamedTuple):
     """How a column is made."""
 
     type: str
     """As Spark writes it."""
-    make: Callable[[Columns], pa.Array]
+    build: Callable[[EntryColumns], pa.Array]
 
 
 COLUMNS = {
-    "owner": Column("string", lambda columns: columns.same(columns.origin.owner, pa.string())),
-    "kind": Column("string", lambda columns: columns.same(columns.origin.kind, pa.string())),
-    "segment": Column("long", lambda columns: columns.same(columns.origin.segment, pa.int64())),
-    "appended": Column("long", lambda columns: pa.array(times_of(columns.ids), pa.int64())),
-    "arrival": Column("long", lambda columns: columns.head("arrival")),
-    "seq": Column("long", lambda columns: columns.head("seq")),
-    "size": Column("long", lambda columns: columns.head("size")),
-    "tries": Column("long", lambda columns: columns.head("tries")),
-    "message_id": Column("binary", Columns.message_ids),
-    "entry": Column("binary", lambda columns: pa.array(columns.entries, pa.binary())),
+    "owner": ColumnSpec("string", lambda columns: columns.constant(columns.origin.owner, pa.string())),
+    "kind": ColumnSpec("string", lambda columns: columns.constant(columns.origin.kind, pa.string())),
+    "segment": ColumnSpec("long", lambda columns: columns.constant(columns.origin.segment, pa.int64())),
+    "appended": ColumnSpec("long", lambda columns: pa.array(append_times(columns.ids), pa.int64())),
+    "arrival": ColumnSpec("long", lambda columns: columns.header_field("arrival")),
+    "seq": ColumnSpec("long", lambda columns: columns.header_field("seq")),
+    "size": ColumnSpec("long", lambda columns: columns.header_field("size")),
+    "tries": ColumnSpec("long", lambda columns: columns.header_field("tries")),
+    "message_id": ColumnSpec("binary", EntryColumns.message_ids),
+    "entry": ColumnSpec("binary", lambda columns: pa.array(columns.entries, pa.binary())),
 }
 """By name. Times are milliseconds since the epoch, sizes octets."""
 
 
-def schema_of(names: Iterable[str]) -> str:
+def schema_ddl(names: Iterable[str]) -> str:
     """Names and types of columns, as Spark writes a schema."""
     return ", ".join(f"{name} {COLUMNS[name].type}" for name in names)

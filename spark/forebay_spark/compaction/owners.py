@@ -8,89 +8,89 @@ from forebay.runtime.garbage_collection import collection_paused
 from forebay.spill import Kind, SpillError
 from forebay.spill.compaction import Compactor
 from forebay.spill.compactionplan import Input, Output, Plan
-from forebay_spark.compaction.compaction import Compacted, Rules, compact
-from forebay_spark.compaction.stats import Tally, failure, lack
-from forebay_spark.compaction.tokens import times_of
+from forebay_spark.compaction.compaction import CompactionLimits, CompactionResult, compact
+from forebay_spark.compaction.stats import CompactionStats, count_mismatch_message, failure_stats
+from forebay_spark.compaction.tokens import append_times
 from forebay_spark.place import SpillPlace
 
-ATTEMPTS = 3
+MAX_ATTEMPTS = 3
 """Plans that are made for one owner whose service drains it meanwhile."""
-READ = 5000
+READ_BATCH = 5000
 """Entries asked for at once."""
 KINDS = (Kind.BACKLOG, Kind.DEFERRED)
 
 
 @dataclass(frozen=True)
-class Work:
+class CompactionTask:
     """What is to be done to each owner of a place."""
 
-    place: SpillPlace
-    rules: Rules
+    location: SpillPlace
+    limits: CompactionLimits
     rotate_bytes: int
     """Octets of entries of one stream that is written."""
 
 
-def compact_owners(work: Work, owners: Iterable[str]) -> Iterator[Tally]:
+def compact_owners(task: CompactionTask, owners: Iterable[str]) -> Iterator[CompactionStats]:
     """Compact owners, as one task does; a tally of each. One that fails is left as it was and does not stop the others.
 
     Raises `OSError` for the file of the URL, and `SpillSettingsError`.
     """
-    with work.place.connect() as compactor, collection_paused():
+    with task.location.connect() as compactor, collection_paused():
         for owner in owners:
             try:
-                yield compact_owner(compactor, owner, work)
+                yield compact_owner(compactor, owner, task)
             except SpillError as error:
-                yield failure(owner, error)
+                yield failure_stats(owner, error)
 
 
-def compact_owner(compactor: Compactor, owner: str, work: Work) -> Tally:
+def compact_owner(compactor: Compactor, owner: str, task: CompactionTask) -> CompactionStats:
     """Compact one owner. Raises `SpillError`."""
     reason = ""
-    for _ in range(ATTEMPTS):
+    for _ in range(MAX_ATTEMPTS):
         plan = compactor.plan(owner)
-        staging = Staging(compactor, plan, work)
-        if staging.tally.lacking:
-            reason = lack(staging.tally)
+        compaction = OwnerCompaction(compactor, plan, task)
+        if compaction.stats.missing_entries:
+            reason = count_mismatch_message(compaction.stats)
             continue
-        if not staging.worthwhile:
-            return replace(staging.tally, streams_out=staging.tally.streams_in)
-        outputs, dropped = staging.write()
+        if not compaction.worthwhile:
+            return replace(compaction.stats, streams_out=compaction.stats.streams_in)
+        outputs, dropped = compaction.write()
         commit = compactor.commit(plan, outputs, dropped)
         if commit.done:
-            return replace(staging.tally, streams_out=len(outputs))
+            return replace(compaction.stats, streams_out=len(outputs))
         compactor.abandon([*outputs, *dropped])
         reason = commit.reason
-    return failure(owner, reason)
+    return failure_stats(owner, reason)
 
 
-class Staging:
+class OwnerCompaction:
     """What has become of the entries of a plan."""
 
-    def __init__(self, compactor: Compactor, plan: Plan, work: Work) -> None:
+    def __init__(self, compactor: Compactor, plan: Plan, task: CompactionTask) -> None:
         self._compactor = compactor
         self._plan = plan
-        self._work = work
-        self._results = {kind: self._compacted(kind) for kind in KINDS}
-        self.tally = sum(map(tally_of, plan.inputs), Tally())
-        self.tally = replace(sum(map(_after, self._results.values()), self.tally), owners=1)
+        self._task = task
+        self._results = {kind: self._compact_kind(kind) for kind in KINDS}
+        self.stats = sum(map(input_stats, plan.inputs), CompactionStats())
+        self.stats = replace(sum(map(_output_stats, self._results.values()), self.stats), owners=1)
 
     @property
     def worthwhile(self) -> bool:
         """Whether there would be fewer entries or streams, or another order."""
-        return any(result.changed or self._merges(kind) for kind, result in self._results.items())
+        return any(result.changed or self._would_merge(kind) for kind, result in self._results.items())
 
-    def _merges(self, kind: Kind) -> bool:
+    def _would_merge(self, kind: Kind) -> bool:
         size = sum(part.bytes for part in self._plan.of(kind))
-        return len(self._plan.of(kind)) > max(1, -(-size // self._work.rotate_bytes))
+        return len(self._plan.of(kind)) > max(1, -(-size // self._task.rotate_bytes))
 
-    def _compacted(self, kind: Kind) -> Compacted:
+    def _compact_kind(self, kind: Kind) -> CompactionResult:
         ids: list[bytes] = []
         entries: list[bytes] = []
         for part in self._plan.of(kind):
-            for batch in self._compactor.batches(part.stream, READ):
+            for batch in self._compactor.batches(part.stream, READ_BATCH):
                 ids += batch.ids
                 entries += batch.entries
-        return compact(entries, times_of(ids), self._work.rules)
+        return compact(entries, append_times(ids), self._task.limits)
 
     def write(self) -> tuple[list[Output], list[Output]]:
         """Write what stays and what is to be released to temporary streams. Raises `SpillError`."""
@@ -98,20 +98,20 @@ class Staging:
         dropped: list[Output] = []
         for kind, result in self._results.items():
             rows = zip(result.appended.tolist(), result.entries, strict=True)
-            outputs += self._compactor.stage(self._plan, kind, rows, self._work.rotate_bytes)
+            outputs += self._compactor.stage(self._plan, kind, rows, self._task.rotate_bytes)
             for reason, entries in result.released.items():
                 if entries:
                     dropped += self._compactor.stage_dropped(self._plan, kind, reason, entries)
         return outputs, dropped
 
 
-def tally_of(part: Input) -> Tally:
+def input_stats(part: Input) -> CompactionStats:
     """What an input has."""
-    return Tally(entries_in=part.entries, bytes_in=part.bytes, streams_in=1)
+    return CompactionStats(entries_in=part.entries, bytes_in=part.bytes, streams_in=1)
 
 
-def _after(result: Compacted) -> Tally:
-    return Tally(
+def _output_stats(result: CompactionResult) -> CompactionStats:
+    return CompactionStats(
         entries_out=len(result.entries),
         bytes_out=sum(map(len, result.entries)),
         corrupt=result.corrupt,

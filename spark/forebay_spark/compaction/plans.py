@@ -7,14 +7,14 @@ from forebay.spill import Kind
 from forebay.spill.compactionplan import Input, Plan
 
 
-def text_of(plan: Plan) -> str:
+def serialize_plan(plan: Plan) -> str:
     """A plan as JSON."""
     inputs = [part._asdict() | {"first": part.first.decode(), "last": part.last.decode()} for part in plan.inputs]
     return json.dumps(asdict(plan) | {"inputs": inputs})
 
 
 def parse_plan(text: str) -> Plan:
-    """The plan of a text that `text_of` made."""
+    """The plan of a text that `serialize_plan` made."""
     fields = json.loads(text)
     return Plan(**fields | {"inputs": tuple(map(_input, fields["inputs"]))})
 

@@ -18,167 +18,183 @@ from pyspark.sql.datasource import InputPartition
 
 from forebay.runtime.garbage_collection import collection_paused
 from forebay.spill.compactionplan import Plan
-from forebay_spark.compaction.compaction import Rules
-from forebay_spark.compaction.dedup import BATCH, READ, Budgets, cut, judged
-from forebay_spark.compaction.owners import ATTEMPTS, KINDS, Work, tally_of
-from forebay_spark.compaction.shuffle import Piece, Place, bounds_of, frozen, ordered, ranged, samples, shared, thawed
-from forebay_spark.compaction.staged import Staged
-from forebay_spark.compaction.stats import Tally, failure, lack
-from forebay_spark.compaction.tokens import HEAD
+from forebay_spark.compaction.compaction import CompactionLimits
+from forebay_spark.compaction.dedup import BATCH_ROWS, INPUT_COLUMNS, Budgets, apply_byte_budgets, deduplicate
+from forebay_spark.compaction.owners import KINDS, MAX_ATTEMPTS, CompactionTask, input_stats
+from forebay_spark.compaction.shuffle import (
+    Chunk,
+    SortKey,
+    deserialize,
+    merge_sorted,
+    partition_by_message_id,
+    partition_by_range,
+    range_bounds,
+    sample_keys,
+    serialize,
+)
+from forebay_spark.compaction.staged import StagedStreams
+from forebay_spark.compaction.stats import CompactionStats, count_mismatch_message, failure_stats
+from forebay_spark.compaction.tokens import HEADER
 from forebay_spark.errors import AbortedError
-from forebay_spark.runtime.spark_errors import SPARK_FAILURES, problem_of
+from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
 from forebay_spark.sources.spill import SpillReader, SpillWriter
 
 PART_BYTES = 32_000_000
 """Octets of entries of one task."""
-PLACES = 1 << 32
+PARTITION_STRIDE = 1 << 32
 """More than one partition that is read has entries."""
 NO_BUDGETS: Budgets = {}
 
 
-class Sum(NamedTuple):
+class RangeSize(NamedTuple):
     """Octets of entries of one kind that stay in one range."""
 
     part: int
     kind: str
-    octets: int
+    size: int
     droppable: int
     """Of tokens."""
 
 
-def compact_split(spark: SparkSession, owner: str, work: Work) -> Tally:
+def compact_split(spark: SparkSession, owner: str, task: CompactionTask) -> CompactionStats:
     """Compact one owner. When that fails it is left as it was, which its tally tells. Raises `SpillError`."""
     problem = ""
-    for _ in range(ATTEMPTS):
-        with work.place.connect() as compactor:
+    for _ in range(MAX_ATTEMPTS):
+        with task.location.connect() as compactor:
             plan = compactor.plan(owner)
         try:
-            return Split(spark, plan, work).compact()
+            return SplitCompaction(spark, plan, task).compact()
         except AbortedError as error:
             problem = str(error)
         except SPARK_FAILURES as error:
-            return failure(owner, problem_of(error))
-    return failure(owner, problem)
+            return failure_stats(owner, root_cause(error))
+    return failure_stats(owner, problem)
 
 
-class Split:
+class SplitCompaction:
     """One plan, carried out by many tasks."""
 
-    def __init__(self, spark: SparkSession, plan: Plan, work: Work) -> None:
+    def __init__(self, spark: SparkSession, plan: Plan, task: CompactionTask) -> None:
         self._context = spark.sparkContext
         self._plan = plan
-        self._rules = work.rules
-        self._reader = SpillReader(work.place, READ, [plan])
-        self._writer = SpillWriter(work.place, plan, work.rotate_bytes)
-        octets = sum(part.bytes for part in plan.inputs)
-        self._parts = max(self._context.defaultParallelism, -(-octets // PART_BYTES))
+        self._limits = task.limits
+        self._reader = SpillReader(task.location, INPUT_COLUMNS, [plan])
+        self._writer = SpillWriter(task.location, plan, task.rotate_bytes)
+        size = sum(part.bytes for part in plan.inputs)
+        self._parts = max(self._context.defaultParallelism, -(-size // PART_BYTES))
 
-    def compact(self) -> Tally:
+    def compact(self) -> CompactionStats:
         """Carry it out. Raises `AbortedError`, `SpillError`, `PySparkException` and `Py4JJavaError`."""
-        staged = self._staged() if self._plan.inputs else []
-        tally = sum((each.tally for each in staged), sum(map(tally_of, self._plan.inputs), Tally(owners=1)))
-        if tally.lacking:
+        staged = self._stage() if self._plan.inputs else []
+        stats = sum(
+            (each.stats for each in staged), sum(map(input_stats, self._plan.inputs), CompactionStats(owners=1))
+        )
+        if stats.missing_entries:
             self._writer.abort(staged)
-            raise AbortedError(lack(tally))
+            raise AbortedError(count_mismatch_message(stats))
         self._writer.commit(staged)
-        return tally
+        return stats
 
-    def _staged(self) -> list[Staged]:
+    def _stage(self) -> list[StagedStreams]:
         # Sampled first, then shared out.
-        parts = self._judged().persist(StorageLevel.DISK_ONLY)
+        parts = self._deduplicate().persist(StorageLevel.DISK_ONLY)
         try:
-            bounds = bounds_of(parts.mapPartitions(sampled).collect(), self._parts)
-            return self._written(parts.mapPartitionsWithIndex(partial(spread, bounds=bounds)))
+            bounds = range_bounds(parts.mapPartitions(sample_part).collect(), self._parts)
+            return self._write(parts.mapPartitionsWithIndex(partial(partition_part, bounds=bounds)))
         finally:
             parts.unpersist()
 
-    def _judged(self) -> RDD[bytes]:
+    def _deduplicate(self) -> RDD[bytes]:
         partitions = list(enumerate(self._reader.partitions()))
-        read = partial(read_pieces, reader=self._reader, tasks=self._parts)
+        read = partial(read_partition, reader=self._reader, tasks=self._parts)
         parts = self._context.parallelize(partitions, len(partitions)).flatMap(read).partitionBy(self._parts, int)
-        return parts.mapPartitions(partial(judge, rules=replace(self._rules, max_bytes=None)))
+        return parts.mapPartitions(partial(deduplicate_part, limits=replace(self._limits, max_bytes=None)))
 
-    def _written(self, pieces: RDD[Piece]) -> list[Staged]:
-        ranges = pieces.partitionBy(self._parts, int).mapPartitions(arrange)
-        if self._rules.max_bytes is None:
-            return ranges.mapPartitions(partial(write, writer=self._writer)).collect()
+    def _write(self, chunks: RDD[Chunk]) -> list[StagedStreams]:
+        ranges = chunks.partitionBy(self._parts, int).mapPartitions(sort_range)
+        if self._limits.max_bytes is None:
+            return ranges.mapPartitions(partial(write_range, writer=self._writer)).collect()
         # Counted first, then written.
         ranges = ranges.persist(StorageLevel.DISK_ONLY)
         try:
-            sums = ranges.mapPartitionsWithIndex(summed).collect()
-            budgets = budgets_of(sums, self._rules.max_bytes)
-            return ranges.mapPartitions(partial(write, writer=self._writer, budgets=budgets)).collect()
+            sums = ranges.mapPartitionsWithIndex(measure_range).collect()
+            budgets = byte_budgets(sums, self._limits.max_bytes)
+            return ranges.mapPartitions(partial(write_range, writer=self._writer, budgets=budgets)).collect()
         finally:
             ranges.unpersist()
 
 
-def read_pieces(numbered: tuple[int, InputPartition], reader: SpillReader, tasks: int) -> Iterator[Piece]:
+def read_partition(numbered: tuple[int, InputPartition], reader: SpillReader, tasks: int) -> Iterator[Chunk]:
     """Read one partition, and share it out."""
     number, partition = numbered
     with collection_paused():
         batches = list(reader.read(partition))
     if batches:
         table = pa.Table.from_batches(batches)
-        places = pa.array(range(number * PLACES, number * PLACES + len(table)), pa.int64())
-        yield from shared(table.append_column("place", places), tasks)
+        positions = pa.array(range(number * PARTITION_STRIDE, number * PARTITION_STRIDE + len(table)), pa.int64())
+        yield from partition_by_message_id(table.append_column("place", positions), tasks)
 
 
-def judge(pieces: Iterable[Piece], rules: Rules) -> Iterator[bytes]:
+def deduplicate_part(chunks: Iterable[Chunk], limits: CompactionLimits) -> Iterator[bytes]:
     """Compact one part."""
-    batches = chain.from_iterable(thawed(octets).to_batches() for _, octets in pieces)
+    batches = chain.from_iterable(deserialize(data).to_batches() for _, data in chunks)
     with collection_paused():
-        yield from map(_frozen_batch, judged(batches, rules))
+        yield from map(_serialize_batch, deduplicate(batches, limits))
 
 
-def sampled(part: Iterable[bytes]) -> Iterator[Place]:
+def sample_part(part: Iterable[bytes]) -> Iterator[SortKey]:
     """Some places of a part."""
-    return samples(map(thawed, part))
+    return sample_keys(map(deserialize, part))
 
 
-def spread(number: int, part: Iterable[bytes], bounds: Sequence[Place]) -> Iterator[Piece]:
+def partition_part(number: int, part: Iterable[bytes], bounds: Sequence[SortKey]) -> Iterator[Chunk]:
     """Share what is left of a part out by its place in the whole."""
-    return chain.from_iterable(ranged(table, bounds, number) for table in map(thawed, part))
+    return chain.from_iterable(partition_by_range(table, bounds, number) for table in map(deserialize, part))
 
 
-def arrange(pieces: Iterable[Piece]) -> Iterator[bytes]:
+def sort_range(chunks: Iterable[Chunk]) -> Iterator[bytes]:
     """Put one range in order."""
-    tables = [thawed(octets) for _, octets in pieces]
+    tables = [deserialize(data) for _, data in chunks]
     if tables:
-        yield from map(_frozen_batch, ordered(tables).to_batches(BATCH))
+        yield from map(_serialize_batch, merge_sorted(tables).to_batches(BATCH_ROWS))
 
 
-def _frozen_batch(batch: pa.RecordBatch) -> bytes:
+def _serialize_batch(batch: pa.RecordBatch) -> bytes:
     # All of a part at once would be too much for the Java that passes it on.
-    return frozen(pa.Table.from_batches([batch]))
+    return serialize(pa.Table.from_batches([batch]))
 
 
-def summed(number: int, batches: Iterable[bytes]) -> Iterator[Sum]:
+def measure_range(number: int, batches: Iterable[bytes]) -> Iterator[RangeSize]:
     """Octets of what stays in one range, by kind."""
-    octets: Counter[str] = Counter()
+    size: Counter[str] = Counter()
     droppable: Counter[str] = Counter()
-    for table in map(thawed, batches):
+    for table in map(deserialize, batches):
         for kind in KINDS:
             kept = table.filter(pc.and_(table["reason"].is_null(), pc.equal(table["kind"], kind.value)))
             sizes = pc.binary_length(kept["entry"]).to_numpy()
-            octets[kind.value] += int(sizes.sum())
-            droppable[kind.value] += int(sizes[sizes > HEAD.itemsize].sum())
-    yield from (Sum(number, kind, octets[kind], droppable[kind]) for kind in octets)
+            size[kind.value] += int(sizes.sum())
+            droppable[kind.value] += int(sizes[sizes > HEADER.itemsize].sum())
+    yield from (RangeSize(number, kind, size[kind], droppable[kind]) for kind in size)
 
 
-def write(batches: Iterable[bytes], writer: SpillWriter, budgets: Budgets = NO_BUDGETS) -> Iterator[Staged]:
+def write_range(
+    batches: Iterable[bytes], writer: SpillWriter, budgets: Budgets = NO_BUDGETS
+) -> Iterator[StagedStreams]:
     """Write one range but for what is over, and tell what was written."""
     with collection_paused():
-        yield writer.write(cut(chain.from_iterable(thawed(octets).to_batches() for octets in batches), budgets))
+        yield writer.write(
+            apply_byte_budgets(chain.from_iterable(deserialize(data).to_batches() for data in batches), budgets)
+        )
 
 
-def budgets_of(sums: Iterable[Sum], max_bytes: int) -> Budgets:
+def byte_budgets(sums: Iterable[RangeSize], max_bytes: int) -> Budgets:
     """Octets that are to go from each range."""
     in_order = sorted(sums)
     budgets = {}
     for kind in KINDS:
-        mine = [each for each in in_order if each.kind == kind]
-        excess = sum(each.octets for each in mine) - max_bytes
-        for each in mine:
+        of_kind = [each for each in in_order if each.kind == kind]
+        excess = sum(each.size for each in of_kind) - max_bytes
+        for each in of_kind:
             if excess > 0:
                 budgets[each.part, kind.value] = excess
             excess -= each.droppable

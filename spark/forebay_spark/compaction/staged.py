@@ -9,40 +9,40 @@ from pyspark.sql.datasource import WriterCommitMessage
 
 from forebay.spill import Kind
 from forebay.spill.compactionplan import Output
-from forebay_spark.compaction.stats import Tally
+from forebay_spark.compaction.stats import CompactionStats
 
 
 @dataclass
-class Staged(WriterCommitMessage):
+class StagedStreams(WriterCommitMessage):
     """Temporary streams, and what is in them."""
 
     outputs: list[Output] = field(default_factory=list)
     """Of entries that stay."""
     dropped: list[Output] = field(default_factory=list)
     """Of entries that are to be released."""
-    gone: Counter[str] = field(default_factory=Counter)
+    drop_counts: Counter[str] = field(default_factory=Counter)
     """Entries that go, by reason, also those that need not be released."""
     corrupt: int = 0
     """Entries that stay and are no tokens."""
 
     @property
-    def tally(self) -> Tally:
+    def stats(self) -> CompactionStats:
         """What is left of an owner, and what is not."""
-        return Tally(
+        return CompactionStats(
             entries_out=sum(output.entries for output in self.outputs),
             bytes_out=sum(output.bytes for output in self.outputs),
             corrupt=self.corrupt,
-            dropped=self.gone,
+            dropped=self.drop_counts,
             streams_out=len(self.outputs),
         )
 
     def text(self) -> str:
         """All of it as JSON."""
         outputs, dropped = ([_fields(output) for output in each] for each in (self.outputs, self.dropped))
-        return json.dumps({"outputs": outputs, "dropped": dropped, "gone": self.gone, "corrupt": self.corrupt})
+        return json.dumps({"outputs": outputs, "dropped": dropped, "gone": self.drop_counts, "corrupt": self.corrupt})
 
     @classmethod
-    def parse(cls, text: str) -> "Staged":
+    def parse(cls, text: str) -> "StagedStreams":
         """Read what `text` gave."""
         fields = json.loads(text)
         outputs, dropped = ([_output(output) for output in fields[name]] for name in ("outputs", "dropped"))

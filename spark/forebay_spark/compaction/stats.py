@@ -3,14 +3,14 @@
 from collections import Counter
 from dataclasses import dataclass, field
 
-from forebay_spark.runtime.result import Figure, Figures
+from forebay_spark.runtime.result import JobResult, StatValue
 
-TOLD = 100
+MAX_REPORTED_FAILURES = 100
 """Failures that are told one by one."""
 
 
 @dataclass(frozen=True)
-class Tally:
+class CompactionStats:
     """Tallies of parts add up."""
 
     owners: int = 0
@@ -30,8 +30,8 @@ class Tally:
     streams_in: int = 0
     streams_out: int = 0
 
-    def __add__(self, other: "Tally") -> "Tally":
-        return Tally(
+    def __add__(self, other: "CompactionStats") -> "CompactionStats":
+        return CompactionStats(
             self.owners + other.owners,
             self.entries_in + other.entries_in,
             self.bytes_in + other.bytes_in,
@@ -40,19 +40,19 @@ class Tally:
             self.corrupt + other.corrupt,
             self.dropped + other.dropped,
             self.failed + other.failed,
-            (self.failures + other.failures)[:TOLD],
+            (self.failures + other.failures)[:MAX_REPORTED_FAILURES],
             self.streams_in + other.streams_in,
             self.streams_out + other.streams_out,
         )
 
     @property
-    def lacking(self) -> int:
+    def missing_entries(self) -> int:
         """Entries that went in and were neither kept nor dropped: the streams did not have them."""
         return self.entries_in - self.entries_out - self.dropped.total()
 
-    def figures(self) -> Figures:
+    def to_result(self) -> JobResult:
         """The same as figures of a run."""
-        values: dict[str, Figure] = {
+        values: dict[str, StatValue] = {
             "owners": self.owners,
             "ownersFailed": self.failed,
             "entriesIn": self.entries_in,
@@ -64,14 +64,14 @@ class Tally:
             "corrupt": self.corrupt,
             "dropped": dict(sorted(self.dropped.items())),
         }
-        return Figures(values, self.failures, self.failed - len(self.failures))
+        return JobResult(values, self.failures, self.failed - len(self.failures))
 
 
-def lack(tally: Tally) -> str:
+def count_mismatch_message(stats: CompactionStats) -> str:
     """The problem of streams that lack entries."""
-    return f"its streams have {tally.entries_in - tally.lacking} entries, and its record tells of {tally.entries_in}"
+    return f"its streams have {stats.entries_in - stats.missing_entries} entries, and its record tells of {stats.entries_in}"
 
 
-def failure(owner: str, problem: object) -> Tally:
+def failure_stats(owner: str, problem: object) -> CompactionStats:
     """The tally of an owner that was left as it was."""
-    return Tally(failed=1, failures=(f"{owner}: {problem}",))
+    return CompactionStats(failed=1, failures=(f"{owner}: {problem}",))

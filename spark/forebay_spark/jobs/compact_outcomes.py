@@ -17,9 +17,9 @@ from pyspark.sql import DataFrame, SparkSession
 
 from forebay_spark.errors import OptionError, UnsharedPathError
 from forebay_spark.outcomes.parquet_store import OutcomeStore
-from forebay_spark.outcomes.schema import BACKLOGS, OUTCOMES, is_damaged, read_lines, rows_of
+from forebay_spark.outcomes.schema import BACKLOGS, OUTCOMES, is_damaged, read_lines, table_rows
 from forebay_spark.runtime.arguments import local_path
-from forebay_spark.runtime.result import Figures
+from forebay_spark.runtime.result import JobResult
 
 DAMAGED = ".damaged"
 """Ends the names of files whose sound lines were taken, and which are kept for the others."""
@@ -33,7 +33,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def run(options: argparse.Namespace, spark: SparkSession) -> Figures:
+def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     """Compact. Raises `OptionError`, `BusyError`, `UnsharedPathError` and `OSError`."""
     if not options.outcomes.is_dir():
         raise OptionError(
@@ -43,36 +43,36 @@ def run(options: argparse.Namespace, spark: SparkSession) -> Figures:
     with store.locked():
         lines = read_lines(spark, options.outcomes.absolute())
         inputs = [Path(unquote(urlsplit(uri).path)) for uri in lines.inputFiles()]
-        octets = sum(map(_size, inputs))
+        size = sum(map(_size, inputs))
         # The lines are read once: what the service deletes later is in all that follows, or in nothing of it.
         lines.persist(StorageLevel.DISK_ONLY)
         try:
-            return _compact(spark, store, lines, inputs, octets)
+            return _compact(spark, store, lines, inputs, size)
         finally:
             lines.unpersist()
 
 
 def _compact(
-    spark: SparkSession, store: OutcomeStore, lines: DataFrame, inputs: Sequence[Path], octets: int
-) -> Figures:
+    spark: SparkSession, store: OutcomeStore, lines: DataFrame, inputs: Sequence[Path], size: int
+) -> JobResult:
     read, damaged = _line_counts(lines)
     _check_read(inputs, read)
     entries = read.total()
-    merges = [store.merge(spark, table, rows_of(table, lines)) for table in (OUTCOMES, BACKLOGS)]
+    merges = [store.merge(spark, table, table_rows(table, lines)) for table in (OUTCOMES, BACKLOGS)]
     for merge in merges:
         store.put(merge)
     _remove(inputs, damaged)
     added = sum(merge.rows_after - merge.rows_before for merge in merges)
     lost = sum(damaged.values())
-    return Figures(
+    return JobResult(
         {
             "filesIn": len(inputs),
-            "bytesIn": octets,
+            "bytesIn": size,
             "entriesIn": entries,
             "entriesOut": added,
             "dropped": {"repeat": entries - lost - added, "damaged": lost},
             "filesOut": sum(len(merge.files) for merge in merges),
-            "bytesOut": sum(merge.octets for merge in merges),
+            "bytesOut": sum(merge.size for merge in merges),
         },
         [f"{name} has damaged lines and is kept as {name}{DAMAGED}" for name in sorted(damaged)],
     )

@@ -12,14 +12,14 @@ from collections.abc import Mapping, Sequence
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from forebay_spark.compaction.compaction import Rules
-from forebay_spark.compaction.owners import Work, compact_owners
+from forebay_spark.compaction.compaction import CompactionLimits
+from forebay_spark.compaction.owners import CompactionTask, compact_owners
 from forebay_spark.compaction.split import compact_split
-from forebay_spark.compaction.stats import Tally
+from forebay_spark.compaction.stats import CompactionStats
 from forebay_spark.place import SpillPlace, add_places, places
 from forebay_spark.runtime.arguments import duration, size
 from forebay_spark.runtime.progress import progress
-from forebay_spark.runtime.result import Figures
+from forebay_spark.runtime.result import JobResult
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -27,9 +27,9 @@ if TYPE_CHECKING:
 TASK_BYTES = 64_000_000
 """Octets of entries of an owner that one task takes; its worker needs about five times as much memory."""
 ROTATE_BYTES = 10_000_000
-WITH_ARTICLES = frozenset({"outfeed"})
+ARTICLE_SERVICES = frozenset({"outfeed"})
 """Services whose entries are articles. To sort others, or to look for repeats and old ones, would lose some."""
-TASKS = 4
+TASKS_PER_CORE = 4
 """Tasks for each core, so that cores end at about the same time."""
 
 
@@ -64,64 +64,68 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def run(options: argparse.Namespace, spark: "SparkSession") -> Figures:
+def run(options: argparse.Namespace, spark: "SparkSession") -> JobResult:
     """Compact all owners of all places. Raises `SpillError`, and `OSError` for the file of the URL."""
-    rules = Rules(_oldest(options.max_age), options.max_bytes)
-    works = [Work(place, rules, options.rotate_bytes) for place in places(options) if place.service in WITH_ARTICLES]
-    return sum((_compact(spark, work, options.task_bytes) for work in works), Tally()).figures()
+    limits = CompactionLimits(_oldest(options.max_age), options.max_bytes)
+    tasks = [
+        CompactionTask(location, limits, options.rotate_bytes)
+        for location in places(options)
+        if location.service in ARTICLE_SERVICES
+    ]
+    return sum((_compact(spark, task, options.task_bytes) for task in tasks), CompactionStats()).to_result()
 
 
-def _compact(spark: "SparkSession", work: Work, task_bytes: int) -> Tally:
-    sizes = _sizes(work.place)
-    small = {owner: octets for owner, octets in sizes.items() if octets <= task_bytes}
+def _compact(spark: "SparkSession", task: CompactionTask, task_bytes: int) -> CompactionStats:
+    sizes = _sizes(task.location)
+    small = {owner: total for owner, total in sizes.items() if total <= task_bytes}
     large = sorted(sizes.keys() - small.keys())
-    return _compact_small(spark, small, work) + _compact_large(spark, large, work)
+    return _compact_small(spark, small, task) + _compact_large(spark, large, task)
 
 
 def _oldest(age: timedelta | None) -> int | None:
     return None if age is None else round((time.time() - age.total_seconds()) * 1000)
 
 
-def _sizes(place: SpillPlace) -> dict[str, int]:
+def _sizes(location: SpillPlace) -> dict[str, int]:
     """Octets that each owner has to be compacted."""
-    with place.connect() as compactor:
+    with location.connect() as compactor:
         plans = map(compactor.plan, compactor.owners())
         return {plan.owner: sum(part.bytes for part in plan.inputs) for plan in plans if plan.inputs}
 
 
-def _compact_small(spark: "SparkSession", sizes: Mapping[str, int], work: Work) -> Tally:
+def _compact_small(spark: "SparkSession", sizes: Mapping[str, int], task: CompactionTask) -> CompactionStats:
     context = spark.sparkContext
-    groups = balanced(sizes, context.defaultParallelism * TASKS)
+    groups = balance_groups(sizes, context.defaultParallelism * TASKS_PER_CORE)
     if not groups:
-        return Tally()
+        return CompactionStats()
     done = context.accumulator(0)
 
-    def compact_group(owners: list[str]) -> Tally:
-        tally = Tally()
-        for part in compact_owners(work, owners):
-            tally += part
+    def compact_group(owners: list[str]) -> CompactionStats:
+        stats = CompactionStats()
+        for part in compact_owners(task, owners):
+            stats += part
             done.add(1)
-        return tally
+        return stats
 
     with progress("owners", len(sizes), lambda: done.value):
-        return sum(context.parallelize(groups, len(groups)).map(compact_group).collect(), Tally())
+        return sum(context.parallelize(groups, len(groups)).map(compact_group).collect(), CompactionStats())
 
 
-def _compact_large(spark: "SparkSession", owners: Sequence[str], work: Work) -> Tally:
-    tally = Tally()
+def _compact_large(spark: "SparkSession", owners: Sequence[str], task: CompactionTask) -> CompactionStats:
+    stats = CompactionStats()
     if not owners:
-        return tally
-    with progress("large owners", len(owners), lambda: tally.owners + tally.failed):
+        return stats
+    with progress("large owners", len(owners), lambda: stats.owners + stats.failed):
         for owner in owners:
-            tally += compact_split(spark, owner, work)
-    return tally
+            stats += compact_split(spark, owner, task)
+    return stats
 
 
-def balanced(sizes: Mapping[str, int], number: int) -> list[list[str]]:
+def balance_groups(sizes: Mapping[str, int], number: int) -> list[list[str]]:
     """Share names out into at most so many groups, whose sums of sizes are about the same."""
-    groups: list[tuple[int, int, list[str]]] = [(0, place, []) for place in range(min(number, len(sizes)))]
+    groups: list[tuple[int, int, list[str]]] = [(0, index, []) for index in range(min(number, len(sizes)))]
     for name in sorted(sizes, key=sizes.__getitem__, reverse=True):
-        total, place, names = groups[0]
+        total, index, names = groups[0]
         names.append(name)
-        heapq.heapreplace(groups, (total + sizes[name], place, names))
+        heapq.heapreplace(groups, (total + sizes[name], index, names))
     return [names for *_, names in groups]

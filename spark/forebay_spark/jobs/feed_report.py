@@ -14,7 +14,7 @@ from forebay_spark.outcomes.schema import BACKLOGS, OUTCOMES
 from forebay_spark.report.page import render, render_empty
 from forebay_spark.report.summary import last_days, summarise
 from forebay_spark.runtime.arguments import local_path
-from forebay_spark.runtime.result import Figures
+from forebay_spark.runtime.result import JobResult
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -28,7 +28,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--days", type=int, default=7, help="days told of, up to the newest there is (default: 7)")
 
 
-def run(options: argparse.Namespace, spark: SparkSession) -> Figures:
+def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     """Make the page. Raises `OptionError` and `OSError`."""
     if not options.outcomes.is_dir():
         raise OptionError(f"--outcomes {options.outcomes} is no folder: name the one that compact-outcomes fills")
@@ -41,7 +41,7 @@ def run(options: argparse.Namespace, spark: SparkSession) -> Figures:
     page = render(summary) if summary else render_empty()
     _write(options.to, page)
     counts = {outcome: summary.count(outcome) for outcome in summary.outcomes} if summary else {}
-    return Figures({"entriesIn": sum(counts.values()), "outcomes": counts, "bytesOut": len(page.encode())})
+    return JobResult({"entriesIn": sum(counts.values()), "outcomes": counts, "bytesOut": len(page.encode())})
 
 
 def _write(file: Path, page: str) -> None:

@@ -12,10 +12,10 @@ from pyspark.sql import SparkSession
 from forebay.msgstore import MessageStoreError
 from forebay_spark.errors import JobError
 from forebay_spark.runtime.arguments import local_path
-from forebay_spark.runtime.result import Figure, Figures
-from forebay_spark.sources.data_directory import DataFolder
-from forebay_spark.verify.inspection import Inspection
-from forebay_spark.verify.result import Verdict
+from forebay_spark.runtime.result import JobResult, StatValue
+from forebay_spark.sources.data_directory import DataDirectory
+from forebay_spark.verify.inspection import StoreInspection
+from forebay_spark.verify.result import VerifyResult
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -25,27 +25,27 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def run(options: argparse.Namespace, spark: SparkSession) -> Figures:
+def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     """Verify and print the table. Raises `JobError`, `OptionError` and `OSError`."""
-    inspection = Inspection(spark, DataFolder(options.data.absolute()))
+    inspection = StoreInspection(spark, DataDirectory(options.data.absolute()))
     try:
-        verdict = inspection.verdict()
+        result = inspection.result()
     except MessageStoreError as error:
         raise JobError(f"{options.data}: {error}") from error
     finally:
         inspection.close()
-    sys.stdout.writelines(f"{line}\n" for line in verdict.lines())
-    return _figures(verdict)
+    sys.stdout.writelines(f"{line}\n" for line in result.lines())
+    return _job_result(result)
 
 
-def _figures(verdict: Verdict) -> Figures:
-    values: dict[str, Figure] = {
-        "files": len(verdict.files),
-        "bytesIn": sum(file.octets for file in verdict.files),
-        "messages": verdict.messages,
-        "garbageBytes": sum(file.garbage for file in verdict.files),
-        "tornFiles": verdict.torn,
-        "faults": dict(verdict.faults),
+def _job_result(result: VerifyResult) -> JobResult:
+    values: dict[str, StatValue] = {
+        "files": len(result.files),
+        "bytesIn": sum(file.size for file in result.files),
+        "messages": result.messages,
+        "garbageBytes": sum(file.garbage for file in result.files),
+        "tornFiles": result.torn,
+        "faults": dict(result.problems),
     }
-    found = ", ".join(f"{count} {kind}" for kind, count in verdict.faults.items())
-    return Figures(values, [f"the store is not sound: {found}"] if found else [])
+    found = ", ".join(f"{count} {kind}" for kind, count in result.problems.items())
+    return JobResult(values, [f"the store is not sound: {found}"] if found else [])

@@ -18,7 +18,7 @@ from pyspark.sql import DataFrame, Observation, SparkSession
 from pyspark.sql import functions as sf
 
 from forebay_spark.errors import BusyError, UnsharedPathError
-from forebay_spark.outcomes.schema import Table, tidied
+from forebay_spark.outcomes.schema import ParquetTable, deduplicate_and_sort
 from forebay_spark.runtime.paths import spark_path, spark_pattern
 
 FILE = "rows.parquet"
@@ -28,7 +28,7 @@ LOCK = "_lock"
 
 
 @dataclass(frozen=True)
-class Merge:
+class StagedMerge:
     """Rows that are ready to be put in place."""
 
     files: dict[Path, Path]
@@ -36,15 +36,15 @@ class Merge:
     rows_before: int
     """Of the files that are replaced."""
     rows_after: int
-    octets: int
+    size: int
     """Of the staged files."""
 
 
 class OutcomeStore:
     """One such folder."""
 
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
 
     @contextmanager
     def locked(self) -> Iterator[None]:
@@ -52,72 +52,77 @@ class OutcomeStore:
 
         Raises `BusyError` while another one runs.
         """
-        self._folder.mkdir(parents=True, exist_ok=True)
-        with (self._folder / LOCK).open("ab") as file:
+        self._directory.mkdir(parents=True, exist_ok=True)
+        with (self._directory / LOCK).open("ab") as file:
             try:
                 fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError as error:
-                raise BusyError(f"another run writes to {self._folder}: wait until it has ended") from error
-            self._sweep()
+                raise BusyError(f"another run writes to {self._directory}: wait until it has ended") from error
+            self._clear_staging()
             yield
-            self._sweep()
+            self._clear_staging()
 
-    def read(self, session: SparkSession, table: Table) -> DataFrame:
+    def read(self, session: SparkSession, table: ParquetTable) -> DataFrame:
         """All rows of a table."""
-        folder = self._folder / table.name
-        if not folder.exists():
+        directory = self._directory / table.name
+        if not directory.exists():
             return session.createDataFrame([], table.schema)
-        return session.read.schema(table.schema).parquet(spark_pattern(folder))
+        return session.read.schema(table.schema).parquet(spark_pattern(directory))
 
-    def merge(self, session: SparkSession, table: Table, rows: DataFrame) -> Merge:
-        """Stage rows, gathered as by `tidied`, together with those that are kept for the same days and peers."""
-        fresh, merged = (self._folder / STAGING / step / table.name for step in ("fresh", "merged"))
+    def merge(self, session: SparkSession, table: ParquetTable, rows: DataFrame) -> StagedMerge:
+        """Stage rows, gathered as by `deduplicate_and_sort`, together with those that are kept for the same days and peers."""
+        fresh, merged = (self._directory / STAGING / step / table.name for step in ("fresh", "merged"))
         files = _write(rows, fresh)
-        grown = [place for place in files if self._place(table, place).exists()]
-        before = [self._place(table, place) for place in grown]
-        if grown:
-            kept = _read(session, table, self._folder / table.name, before)
-            new = _read(session, table, fresh, [files[place] for place in grown])
-            files |= _write(tidied(table, kept.unionByName(new)), merged)
+        existing = [target for target in files if self._target(table, target).exists()]
+        before = [self._target(table, target) for target in existing]
+        if existing:
+            kept = _read(session, table, self._directory / table.name, before)
+            new = _read(session, table, fresh, [files[target] for target in existing])
+            files |= _write(deduplicate_and_sort(table, kept.unionByName(new)), merged)
         staged = list(files.values())
-        in_place = {self._place(table, place): file for place, file in files.items()}
-        return Merge(in_place, _count(before), _count(staged), sum(file.stat().st_size for file in staged))
+        in_place = {self._target(table, target): file for target, file in files.items()}
+        return StagedMerge(in_place, _count(before), _count(staged), sum(file.stat().st_size for file in staged))
 
-    def put(self, merge: Merge) -> None:
+    def put(self, merge: StagedMerge) -> None:
         """Put staged rows in place, durably, a file at a time; a run killed in between is made good by the next one."""
-        for place, staged in merge.files.items():
-            place.parent.mkdir(parents=True, exist_ok=True)
+        for target, staged in merge.files.items():
+            target.parent.mkdir(parents=True, exist_ok=True)
             _sync(staged)
-            staged.replace(place)
-        folders = {folder for place in merge.files for folder in place.parents if folder.is_relative_to(self._folder)}
-        for folder in folders:
-            _sync(folder)
+            staged.replace(target)
+        directories = {
+            directory
+            for target in merge.files
+            for directory in target.parents
+            if directory.is_relative_to(self._directory)
+        }
+        for directory in directories:
+            _sync(directory)
 
-    def _place(self, table: Table, partition: Path) -> Path:
-        return self._folder / table.name / partition / FILE
+    def _target(self, table: ParquetTable, partition: Path) -> Path:
+        return self._directory / table.name / partition / FILE
 
-    def _sweep(self) -> None:
-        shutil.rmtree(self._folder / STAGING, ignore_errors=True)
+    def _clear_staging(self) -> None:
+        shutil.rmtree(self._directory / STAGING, ignore_errors=True)
 
 
-def _write(rows: DataFrame, folder: Path) -> dict[Path, Path]:
+def _write(rows: DataFrame, directory: Path) -> dict[Path, Path]:
     """Write rows that are gathered by day and peer; the file of each, by the partition's folder.
 
     Raises `UnsharedPathError` unless the driver finds every row: Spark reports success when executors write elsewhere.
     """
     written = Observation()
     rows = rows.observe(written, sf.count("*").alias("rows"))
-    rows.write.option("maxRecordsPerFile", 0).partitionBy("day", "peer").parquet(spark_path(folder))
-    files = {file.parent.relative_to(folder): file for file in folder.glob("day=*/peer=*/*.parquet")}
+    rows.write.option("maxRecordsPerFile", 0).partitionBy("day", "peer").parquet(spark_path(directory))
+    files = {file.parent.relative_to(directory): file for file in directory.glob("day=*/peer=*/*.parquet")}
     found, expected = _count(list(files.values())), written.get["rows"]
     if found != expected:
-        raise UnsharedPathError(f"the executors wrote {expected} rows to {folder}, but the driver finds {found}")
+        raise UnsharedPathError(f"the executors wrote {expected} rows to {directory}, but the driver finds {found}")
     return files
 
 
-def _read(session: SparkSession, table: Table, folder: Path, files: Sequence[Path]) -> DataFrame:
+def _read(session: SparkSession, table: ParquetTable, directory: Path, files: Sequence[Path]) -> DataFrame:
     paths = [spark_pattern(file) for file in files]
-    return session.read.schema(table.schema).option("basePath", spark_path(folder)).parquet(*paths)
+    return session.read.schema(table.schema).option("basePath", spark_path(directory)).parquet(*paths)
 
 
 def _count(files: Sequence[Path]) -> int:

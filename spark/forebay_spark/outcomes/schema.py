@@ -14,10 +14,10 @@ from pyspark.sql import functions as sf
 
 from forebay_spark.runtime.paths import spark_pattern
 
-WHOLE = "*.jsonl"
+CLOSED_FILES = "*.jsonl"
 """Names of files that the service is done with; the one it writes ends otherwise."""
 DAY_MS = 86_400_000
-PARTS = 4
+PARTITIONS_PER_CORE = 4
 """Parts for each core, so that cores end at about the same time."""
 _LINE = """
     time long, peer string, outcome string, reason string, message_id string, `group` string, size long,
@@ -27,7 +27,7 @@ _KEY = ("day", "peer")
 
 
 @dataclass(frozen=True)
-class Table:
+class ParquetTable:
     """Rows of one kind as Parquet, one file a day and peer."""
 
     name: str
@@ -43,24 +43,24 @@ class Table:
         return ", ".join((*self.columns, "day date", "peer string"))
 
 
-OUTCOMES = Table(
+OUTCOMES = ParquetTable(
     "outcomes",
     ("time timestamp", "outcome string", "reason string", "message_id string", "`group` string", "size long"),
     ("time", "message_id", "outcome", "reason"),
 )
 """Each answer of a peer, or what stands for one; `size` in octets."""
-BACKLOGS = Table("backlogs", ("time timestamp", "queued long", "deferred long", "in_flight long"), ("time",))
+BACKLOGS = ParquetTable("backlogs", ("time timestamp", "queued long", "deferred long", "in_flight long"), ("time",))
 """How many articles waited for a peer."""
 
 
-def read_lines(session: SparkSession, folder: Path) -> DataFrame:
+def read_lines(session: SparkSession, directory: Path) -> DataFrame:
     """The lines of all whole files of a folder, parsed, each with the name of its file.
 
     Files that their service deletes meanwhile are skipped, and so are files that an executor cannot see:
     compare the result with the files before deleting any.
     """
     text = session.read.option("ignoreMissingFiles", "true").text(
-        spark_pattern(folder), lineSep="\n", pathGlobFilter=WHOLE
+        spark_pattern(directory), lineSep="\n", pathGlobFilter=CLOSED_FILES
     )
     return text.select(sf.from_json("value", _LINE).alias("line"), sf.col("_metadata.file_name").alias("file"))
 
@@ -71,18 +71,18 @@ def is_damaged() -> Column:
     return sf.col("line.time").isNull() | sf.col("line.peer").isNull() | (incomplete & sf.col("line.backlog").isNull())
 
 
-def rows_of(table: Table, lines: DataFrame) -> DataFrame:
+def table_rows(table: ParquetTable, lines: DataFrame) -> DataFrame:
     """The rows of a table that are in lines, each once, gathered by day and peer and sorted."""
-    sound = lines.filter(~is_damaged())
+    valid = lines.filter(~is_damaged())
     if table is BACKLOGS:
-        rows = sound.filter("line.backlog is not null").select("line.time", "line.peer", "line.backlog.*")
+        rows = valid.filter("line.backlog is not null").select("line.time", "line.peer", "line.backlog.*")
     else:
-        rows = sound.filter("line.backlog is null").select("line.*").drop("backlog")
+        rows = valid.filter("line.backlog is null").select("line.*").drop("backlog")
     day = sf.date_from_unix_date(sf.floor(sf.col("time") / DAY_MS).cast("int"))
-    return tidied(table, rows.withColumn("day", day).withColumn("time", sf.timestamp_millis("time")))
+    return deduplicate_and_sort(table, rows.withColumn("day", day).withColumn("time", sf.timestamp_millis("time")))
 
 
-def tidied(table: Table, rows: DataFrame) -> DataFrame:
+def deduplicate_and_sort(table: ParquetTable, rows: DataFrame) -> DataFrame:
     """Rows of a table, each once, gathered by day and peer and sorted."""
-    parts = rows.sparkSession.sparkContext.defaultParallelism * PARTS
+    parts = rows.sparkSession.sparkContext.defaultParallelism * PARTITIONS_PER_CORE
     return rows.repartition(parts, *_KEY).dropDuplicates().sortWithinPartitions(*_KEY, *table.order)

@@ -9,15 +9,15 @@ from matplotlib.axes import Axes
 from matplotlib.ticker import FuncFormatter, MaxNLocator, MultipleLocator
 
 from forebay_spark.report.drawing import FAINT, INK, REST, SERIES, Drawing
-from forebay_spark.report.numbers import exact, short
-from forebay_spark.report.summary import HourCount, Summary, Waiting
+from forebay_spark.report.numbers import format_exact, format_short
+from forebay_spark.report.summary import BacklogPeak, HourCount, ReportSummary
 
 OTHERS = "all others"
 HEIGHT = 2.5
 """Of a plot over time, in inches."""
 BAR_HEIGHT = 0.35
 """Of a bar with its name above it, in inches."""
-LONGEST_NAME = 42
+MAX_NAME_LENGTH = 42
 HOUR = timedelta(hours=1)
 DAY = 86_400
 EPOCH = date(1970, 1, 1)
@@ -33,13 +33,13 @@ class Bar(NamedTuple):
     value: int
 
 
-def colours(summary: Summary) -> dict[str, str]:
+def colours(summary: ReportSummary) -> dict[str, str]:
     """A colour for each peer that has a line of its own, and one for all others together."""
     found = dict(zip(summary.named, SERIES, strict=False))
     return found if len(summary.peers) == len(found) else {**found, OTHERS: REST}
 
 
-def lines(summary: Summary, points: Iterable[HourCount | Waiting]) -> dict[str, Line]:
+def lines(summary: ReportSummary, points: Iterable[HourCount | BacklogPeak]) -> dict[str, Line]:
     """What `colours` has a colour for, over time."""
     found: dict[str, defaultdict[datetime, int]] = {name: defaultdict(int) for name in colours(summary)}
     for time, peer, articles in points:
@@ -47,7 +47,7 @@ def lines(summary: Summary, points: Iterable[HourCount | Waiting]) -> dict[str, 
     return dict(found)
 
 
-def accepted(summary: Summary) -> str:
+def accepted(summary: ReportSummary) -> str:
     """Articles accepted in each hour, the peers' parts upon one another."""
     drawing = Drawing("accepted", HEIGHT)
     total = Counter[datetime]()
@@ -58,61 +58,71 @@ def accepted(summary: Summary) -> str:
         heights = [[line.get(hour, 0) for hour in hours] for line in lines(summary, summary.hours).values()]
         drawing.axes.stackplot(_days(hours), heights, colors=colours(summary).values(), step="post", linewidth=0)
     _over_time(drawing.axes, summary)
-    most = max(total, key=total.__getitem__, default=None)
-    told = f"the most, {exact(total[most])}, in the hour from {_when(most)}" if most else "there were none"
-    return drawing.svg(f"Stacked bars of the articles that peers accepted in each hour: {told}.")
+    maximum = max(total, key=total.__getitem__, default=None)
+    detail = (
+        f"the most, {format_exact(total[maximum])}, in the hour from {_format_time(maximum)}"
+        if maximum
+        else "there were none"
+    )
+    return drawing.svg(f"Stacked bars of the articles that peers accepted in each hour: {detail}.")
 
 
-def backlog(summary: Summary) -> str:
+def backlog(summary: ReportSummary) -> str:
     """Articles that waited for each peer."""
     drawing = Drawing("backlog", HEIGHT)
     for name, line in lines(summary, summary.waiting).items():
         drawing.axes.plot(_days(line), list(line.values()), color=colours(summary)[name], linewidth=1.4)
     _over_time(drawing.axes, summary)
     peak = max(summary.waiting, key=lambda waiting: waiting.articles, default=None)
-    told = f"the most, {exact(peak.articles)}, for {peak.peer} at {_when(peak.time)}" if peak else "there is no sample"
-    return drawing.svg(f"Lines of the articles that waited for each peer: {told}.")
+    detail = (
+        f"the most, {format_exact(peak.articles)}, for {peak.peer} at {_format_time(peak.time)}"
+        if peak
+        else "there is no sample"
+    )
+    return drawing.svg(f"Lines of the articles that waited for each peer: {detail}.")
 
 
-def refusals(summary: Summary) -> str:
+def refusals(summary: ReportSummary) -> str:
     """The most frequent reasons for which articles were not accepted."""
     bars = [Bar(f"{refusal.outcome}: {refusal.reason}", refusal.articles) for refusal in summary.refusals]
     return _bars("refusals", bars, SERIES[3], "the reasons for which articles were not accepted")
 
 
-def groups(summary: Summary) -> str:
+def groups(summary: ReportSummary) -> str:
     """The groups with the most accepted articles."""
     bars = [Bar(total.group, total.articles) for total in summary.groups]
     return _bars("groups", bars, SERIES[0], "the groups with the most accepted articles")
 
 
-def _over_time(axes: Axes, summary: Summary) -> None:
+def _over_time(axes: Axes, summary: ReportSummary) -> None:
     first, stop = ((day - EPOCH).days for day in (summary.first, summary.last + timedelta(days=1)))
     axes.set_xlim(first, stop)
     axes.xaxis.set_major_locator(MultipleLocator(0.25) if stop - first <= FEW_DAYS else MaxNLocator(6, integer=True))
-    axes.xaxis.set_major_formatter(FuncFormatter(lambda day, _: _moment(datetime.fromtimestamp(day * DAY, UTC))))
+    axes.xaxis.set_major_formatter(FuncFormatter(lambda day, _: _tick_label(datetime.fromtimestamp(day * DAY, UTC))))
     axes.yaxis.set_major_locator(MaxNLocator(5, integer=True))
-    axes.yaxis.set_major_formatter(FuncFormatter(lambda value, _: short(value)))
+    axes.yaxis.set_major_formatter(FuncFormatter(lambda value, _: format_short(value)))
     axes.set_ylim(bottom=0)
     axes.grid(visible=True, axis="y")
     axes.set_axisbelow(True)
     axes.tick_params(length=0, pad=6)
 
 
-def _bars(name: str, bars: Sequence[Bar], colour: str, what: str) -> str:
+def _bars(name: str, bars: Sequence[Bar], colour: str, subject: str) -> str:
     drawing = Drawing(name, BAR_HEIGHT * max(len(bars), 1))
-    axes, places = drawing.axes, range(len(bars))
-    most = max((bar.value for bar in bars), default=1)
+    axes, positions = drawing.axes, range(len(bars))
+    maximum = max((bar.value for bar in bars), default=1)
     axes.set_axis_off()
-    axes.set_xlim(0, most)
+    axes.set_xlim(0, maximum)
     axes.set_ylim(len(bars) - 0.6, -0.8)
-    axes.barh(places, [most] * len(bars), 0.26, color=FAINT)
-    axes.barh(places, [bar.value for bar in bars], 0.26, color=colour)
-    for place, bar in enumerate(bars):
-        axes.text(0, place - 0.22, _shortened(bar.name), va="bottom", parse_math=False, color=INK, in_layout=False)
-        axes.text(most, place - 0.22, short(bar.value), ha="right", va="bottom", color=INK, in_layout=False)
-    told = "; ".join(f"{bar.name}: {exact(bar.value)}" for bar in bars[:3]) or "there are none"
-    return drawing.svg(f"Bars of {what}: {told}.")
+    axes.barh(positions, [maximum] * len(bars), 0.26, color=FAINT)
+    axes.barh(positions, [bar.value for bar in bars], 0.26, color=colour)
+    for position, bar in enumerate(bars):
+        axes.text(0, position - 0.22, _shortened(bar.name), va="bottom", parse_math=False, color=INK, in_layout=False)
+        axes.text(
+            maximum, position - 0.22, format_short(bar.value), ha="right", va="bottom", color=INK, in_layout=False
+        )
+    detail = "; ".join(f"{bar.name}: {format_exact(bar.value)}" for bar in bars[:3]) or "there are none"
+    return drawing.svg(f"Bars of {subject}: {detail}.")
 
 
 def _hours(counted: Iterable[datetime]) -> list[datetime]:
@@ -125,16 +135,16 @@ def _hours(counted: Iterable[datetime]) -> list[datetime]:
 
 def _shortened(name: str) -> str:
     plain = "".join(letter if letter.isprintable() else "\N{REPLACEMENT CHARACTER}" for letter in name)
-    return plain if len(plain) <= LONGEST_NAME else f"{plain[: LONGEST_NAME - 1]}…"
+    return plain if len(plain) <= MAX_NAME_LENGTH else f"{plain[: MAX_NAME_LENGTH - 1]}…"
 
 
 def _days(times: Iterable[datetime]) -> list[float]:
     return [time.timestamp() / DAY for time in times]
 
 
-def _moment(time: datetime) -> str:
+def _tick_label(time: datetime) -> str:
     return f"{time:%d %b}" if time.hour == 0 else f"{time:%H:%M}"
 
 
-def _when(time: datetime) -> str:
+def _format_time(time: datetime) -> str:
     return f"{time:%d %B, %H:%M}"

@@ -10,16 +10,16 @@ from pyspark.sql import Column, DataFrame, Row
 from pyspark.sql import functions as sf
 
 ACCEPTED = "accepted"
-ANSWERS = (ACCEPTED, "refused", "rejected")
+FINAL_REPLIES = (ACCEPTED, "refused", "rejected")
 """Outcomes by which a peer is done with an article."""
-ORDER = (*ANSWERS, "deferred", "failed", "missing", "expired", "dropped", "dead-lettered")
+ORDER = (*FINAL_REPLIES, "deferred", "failed", "missing", "expired", "dropped", "dead-lettered")
 TOP = 12
 """Reasons, and groups, that are told of by name."""
-POINTS = 240
+MAX_POINTS = 240
 """Samples of a backlog that are left of all there are at most: the highest of each stretch."""
-STRETCHES = (1, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1440)
+INTERVAL_MINUTES = (1, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1440)
 """Minutes that a stretch may have: parts of a day."""
-NAMED = 8
+MAX_NAMED_PEERS = 8
 """Peers with a colour of their own in the plots."""
 HOUR_MS = 3_600_000
 MINUTE_MS = 60_000
@@ -40,7 +40,7 @@ class PeerTotal(NamedTuple):
     peer: str
     outcome: str
     articles: int
-    octets: int
+    size: int
 
 
 class Refusal(NamedTuple):
@@ -52,7 +52,7 @@ class Refusal(NamedTuple):
     peers: int
 
 
-class Waiting(NamedTuple):
+class BacklogPeak(NamedTuple):
     """The most articles that waited for a peer in a stretch of time."""
 
     time: datetime
@@ -65,11 +65,11 @@ class GroupTotal(NamedTuple):
 
     group: str
     articles: int
-    octets: int
+    size: int
 
 
 @dataclass(frozen=True)
-class Summary:
+class ReportSummary:
     """All that a report tells."""
 
     first: date
@@ -78,7 +78,7 @@ class Summary:
     totals: Sequence[PeerTotal]
     refusals: Sequence[Refusal]
     """The most frequent first."""
-    waiting: Sequence[Waiting]
+    waiting: Sequence[BacklogPeak]
     groups: Sequence[GroupTotal]
     """The largest first."""
 
@@ -106,7 +106,7 @@ class Summary:
         for counts in (_accepted(self.totals), _peaks(self.waiting)):
             for peer, share in _shares(counts):
                 shares[peer] = max(share, shares[peer])
-        chosen = sorted(shares, key=lambda peer: (-shares[peer], peer))[:NAMED]
+        chosen = sorted(shares, key=lambda peer: (-shares[peer], peer))[:MAX_NAMED_PEERS]
         return [peer for peer in self.peers if peer in chosen]
 
 
@@ -116,26 +116,28 @@ def last_days(outcomes: DataFrame, count: int) -> tuple[date, date] | None:
     return (row["first"], row["last"]) if row and row["last"] else None
 
 
-def summarise(outcomes: DataFrame, backlogs: DataFrame, first: date, last: date) -> Summary:
+def summarise(outcomes: DataFrame, backlogs: DataFrame, first: date, last: date) -> ReportSummary:
     """Count what happened from one day to another, both included."""
     span = sf.col("day").between(sf.lit(first), sf.lit(last))
     outcomes, backlogs = outcomes.filter(span), backlogs.filter(span)
     accepted = outcomes.filter(sf.col("outcome") == ACCEPTED)
-    minutes = ((last - first).days + 1) * 1440 / POINTS
-    stretch = next((stretch for stretch in STRETCHES if stretch >= minutes), STRETCHES[-1]) * MINUTE_MS
-    return Summary(
+    minutes = ((last - first).days + 1) * 1440 / MAX_POINTS
+    interval = (
+        next((interval for interval in INTERVAL_MINUTES if interval >= minutes), INTERVAL_MINUTES[-1]) * MINUTE_MS
+    )
+    return ReportSummary(
         first,
         last,
         _hours(accepted),
         _totals(outcomes),
         _refusals(outcomes.filter(sf.col("outcome") != ACCEPTED)),
-        _waiting(backlogs, stretch),
+        _backlog_peaks(backlogs, interval),
         _groups(accepted),
     )
 
 
 def _hours(accepted: DataFrame) -> list[HourCount]:
-    rows = accepted.groupBy(_stretch(HOUR_MS).alias("at"), "peer").count().orderBy("at", "peer").collect()
+    rows = accepted.groupBy(_interval_start(HOUR_MS).alias("at"), "peer").count().orderBy("at", "peer").collect()
     return [HourCount(_instant(row), row["peer"], row["count"]) for row in rows]
 
 
@@ -149,10 +151,10 @@ def _refusals(others: DataFrame) -> list[Refusal]:
     return [Refusal(*row) for row in counted.orderBy(sf.desc("articles"), "outcome", "reason").limit(TOP).collect()]
 
 
-def _waiting(backlogs: DataFrame, stretch: int) -> list[Waiting]:
-    most = sf.max(sf.col("queued") + sf.col("deferred")).alias("most")
-    rows = backlogs.groupBy(_stretch(stretch).alias("at"), "peer").agg(most).orderBy("at", "peer").collect()
-    return [Waiting(_instant(row), row["peer"], row["most"]) for row in rows]
+def _backlog_peaks(backlogs: DataFrame, interval: int) -> list[BacklogPeak]:
+    peak = sf.max(sf.col("queued") + sf.col("deferred")).alias("most")
+    rows = backlogs.groupBy(_interval_start(interval).alias("at"), "peer").agg(peak).orderBy("at", "peer").collect()
+    return [BacklogPeak(_instant(row), row["peer"], row["most"]) for row in rows]
 
 
 def _groups(accepted: DataFrame) -> list[GroupTotal]:
@@ -161,7 +163,7 @@ def _groups(accepted: DataFrame) -> list[GroupTotal]:
     return [GroupTotal(*row) for row in counted.orderBy(sf.desc("articles"), "group").limit(TOP).collect()]
 
 
-def _stretch(milliseconds: int) -> Column:
+def _interval_start(milliseconds: int) -> Column:
     """The beginning of the stretch of time that a row lies in, in milliseconds since the epoch."""
     return sf.unix_millis("time") - sf.unix_millis("time") % milliseconds
 
@@ -174,7 +176,7 @@ def _accepted(totals: Sequence[PeerTotal]) -> dict[str, int]:
     return {total.peer: total.articles for total in totals if total.outcome == ACCEPTED}
 
 
-def _peaks(waiting: Sequence[Waiting]) -> dict[str, int]:
+def _peaks(waiting: Sequence[BacklogPeak]) -> dict[str, int]:
     peaks: dict[str, int] = {}
     for _, peer, articles in waiting:
         peaks[peer] = max(articles, peaks.get(peer, 0))

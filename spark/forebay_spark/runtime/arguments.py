@@ -27,9 +27,9 @@ def duration(text: str) -> timedelta:
 def size(text: str) -> int:
     """Octets of a size such as `10MB`. Raises `ArgumentTypeError`."""
     try:
-        octets = parse_size(text)
+        byte_count = parse_size(text)
     except ValueError as error:
         raise ArgumentTypeError(str(error)) from None
-    if octets == 0:
+    if byte_count == 0:
         raise ArgumentTypeError(f"{text!r} is nothing; give 1B or more")
-    return octets
+    return byte_count

@@ -5,27 +5,27 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-PAUSE = 1.0
+POLL_INTERVAL = 1.0
 """Seconds between two looks."""
 
 
 @contextmanager
-def progress(what: str, total: int, done: Callable[[], int]) -> Iterator[None]:
+def progress(unit: str, total: int, done: Callable[[], int]) -> Iterator[None]:
     """Tell how many of `total` are done whenever that has changed, as long as the block runs, and once at its end."""
-    ended = threading.Event()
+    finished = threading.Event()
 
-    def tell() -> None:
-        told = None
-        while not ended.wait(PAUSE):
-            if (number := done()) != told:
-                sys.stderr.write(f"{number} of {total} {what}\n")
-                told = number
+    def report() -> None:
+        reported = None
+        while not finished.wait(POLL_INTERVAL):
+            if (number := done()) != reported:
+                sys.stderr.write(f"{number} of {total} {unit}\n")
+                reported = number
 
-    thread = threading.Thread(target=tell, daemon=True)
+    thread = threading.Thread(target=report, daemon=True)
     thread.start()
     try:
         yield
     finally:
-        ended.set()
+        finished.set()
         thread.join()
-        sys.stderr.write(f"{done()} of {total} {what}\n")
+        sys.stderr.write(f"{done()} of {total} {unit}\n")

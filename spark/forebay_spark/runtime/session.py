@@ -32,10 +32,10 @@ LOCAL: Settings = {
     "spark.ui.enabled": "false",
     "spark.ui.showConsoleProgress": "false",
 }
-JAVA = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
+JVM_OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
 """Python does most of the work, on the same cores: what Java would spend on better code and on collecting garbage in
 many threads, it takes away from that."""
-SUBMITTED = "PYSPARK_GATEWAY_PORT"
+SUBMIT_VARIABLE = "PYSPARK_GATEWAY_PORT"
 """Set by spark-submit, whose Java already runs and whose settings count."""
 
 
@@ -46,34 +46,34 @@ def spark_session(job: str, cores: int | None = None) -> Iterator["SparkSession"
     Without spark-submit everything runs in this process and its children, on `cores` cores (None: all there are).
     Raises `JavaMissingError`.
     """
-    from forebay_spark.runtime.spark_errors import SPARK_FAILURES, problem_of
+    from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
 
     try:
-        session = _started(job, cores)
+        session = _start_session(job, cores)
         try:
             yield session
         finally:
             session.stop()
     except SPARK_FAILURES as error:
-        raise SparkFailedError(problem_of(error)) from error
+        raise SparkFailedError(root_cause(error)) from error
 
 
-def _started(job: str, cores: int | None) -> "SparkSession":
+def _start_session(job: str, cores: int | None) -> "SparkSession":
     from pyspark.sql import SparkSession
 
     builder = SparkSession.builder.appName(f"forebay {job}").config(map=COMMON)
     with as_file(files("forebay_spark").joinpath("log4j2.properties")) as logging:
-        if SUBMITTED not in os.environ:
-            _prepare()
+        if SUBMIT_VARIABLE not in os.environ:
+            _prepare_environment()
             options: Settings = {
                 **LOCAL,
-                "spark.driver.extraJavaOptions": f"{JAVA} -Dlog4j2.configurationFile={logging}",
+                "spark.driver.extraJavaOptions": f"{JVM_OPTIONS} -Dlog4j2.configurationFile={logging}",
             }
             builder = builder.master(f"local[{cores or '*'}]").config(map=options)
         return builder.getOrCreate()
 
 
-def _prepare() -> None:
+def _prepare_environment() -> None:
     home = java_home(os.environ)
     if home:
         os.environ["JAVA_HOME"] = home

@@ -10,14 +10,14 @@ from typing import Self
 
 from forebay.msgstore.indexfile import Kind
 from forebay_spark.errors import OptionError, UnsharedPathError
-from forebay_spark.sources.sequential_file import ReadFile
+from forebay_spark.sources.sequential_file import SequentialFile
 
 MESSAGES = ".messages"
 """Ends the names of message files."""
 
 
 @dataclass(frozen=True)
-class DataFolder:
+class DataDirectory:
     """A data folder, or the folder of a message store alone. Nothing in it is changed."""
 
     path: Path
@@ -25,9 +25,9 @@ class DataFolder:
     @property
     def messages(self) -> Path:
         """Where the message files are. Raises `OptionError`."""
-        for folder in (self.path / "messages" / "persistent", self.path / "persistent"):
-            if folder.is_dir():
-                return folder
+        for directory in (self.path / "messages" / "persistent", self.path / "persistent"):
+            if directory.is_dir():
+                return directory
         raise OptionError(f"{self.path} holds no messages: name the data folder of a service, or a copy of it")
 
     @property
@@ -39,25 +39,25 @@ class DataFolder:
     @property
     def feed(self) -> Path | None:
         """The feed log of an outfeed."""
-        folder = self.path / "feed"
-        return folder if folder.is_dir() else None
+        directory = self.path / "feed"
+        return directory if directory.is_dir() else None
 
     @property
     def queues(self) -> list[Path]:
         """The indexes of queues."""
-        return sorted(folder for folder in self._folders() if any(map(_is_index, folder.iterdir())))
+        return sorted(directory for directory in self._directories() if any(map(_is_index, directory.iterdir())))
 
     @property
-    def closing(self) -> tuple[int, int] | None:
+    def shutdown_id(self) -> tuple[int, int] | None:
         """Tells one clean stop from another: while it is the same, nothing changes. None when there was none."""
         if self.snapshot is None or (self.feed is not None and not (self.feed / "clean").exists()):
             return None
         found = self.snapshot.stat()
         return found.st_ino, found.st_mtime_ns
 
-    def open(self, file: Path) -> ReadFile:
+    def open(self, file: Path) -> SequentialFile:
         """Open a file; its name is relative to the folder. Raises `OSError`."""
-        return ReadFile(file, str(file.relative_to(self.path)))
+        return SequentialFile(file, str(file.relative_to(self.path)))
 
     def message_file(self, number: int) -> Path:
         """A message file."""
@@ -73,8 +73,8 @@ class DataFolder:
                         found[int(entry.name.removesuffix(MESSAGES))] = entry.stat().st_size
         return dict(sorted(found.items()))
 
-    def _folders(self) -> Iterator[Path]:
-        return (Path(folder) for folder, _, _ in os.walk(self.path))
+    def _directories(self) -> Iterator[Path]:
+        return (Path(directory) for directory, _, _ in os.walk(self.path))
 
 
 def _is_index(file: Path) -> bool:

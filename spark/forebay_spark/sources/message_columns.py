@@ -11,7 +11,7 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from numpy.typing import NDArray
 
 
-class Facts(NamedTuple):
+class MessageColumns(NamedTuple):
     """Something about each of some messages."""
 
     ids: NDArray[np.void]
@@ -19,7 +19,7 @@ class Facts(NamedTuple):
     """By their names in the table; all are as long as `ids`."""
 
 
-def binaries(values: NDArray[np.void]) -> pa.Array:
+def to_binary_array(values: NDArray[np.void]) -> pa.Array:
     """Octets, the same number in each value, for Arrow."""
     size, count = values.dtype.itemsize, len(values)
     ends = np.arange(0, size * count + 1, size, dtype="<i4")

@@ -13,26 +13,26 @@ import pyarrow as pa  # type: ignore[import-untyped]
 
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE, Codec, FileHead, decode_file_head, new_marker
 from forebay.msgstore.scan import Damage, guess_marker
-from forebay_spark.sources.data_directory import DataFolder
-from forebay_spark.sources.message_columns import Facts, binaries
-from forebay_spark.sources.recordcolumns import Records, records_of
-from forebay_spark.sources.sequential_file import ReadFile
+from forebay_spark.sources.data_directory import DataDirectory
+from forebay_spark.sources.message_columns import MessageColumns, to_binary_array
+from forebay_spark.sources.recordcolumns import RecordColumns, read_records
+from forebay_spark.sources.sequential_file import SequentialFile
 
-WHOLE = "whole"
+INTACT = "whole"
 """State of a record whose checksum is right."""
 DAMAGED = "damaged"
 """State of octets that are no whole record."""
 TORN = "torn"
 """State of such octets at the end of a file: most likely a write that is under way, or that a crash cut short."""
-GONE = "gone"
+DELETED = "gone"
 """State of a file that was deleted before it could be read: garbage collection has moved what was needed of it."""
-LARGEST = 512 << 20
+MAX_PART_BYTES = 512 << 20
 """Octets of a partition at most, but for a single file that is longer."""
 _COLUMNS = ["file", "place", "octets", "stamp", "id", "state"]
 
 
 @dataclass(frozen=True)
-class Files:
+class FileGroup:
     """Message files that one task reads."""
 
     numbers: Sequence[int]
@@ -44,30 +44,30 @@ class MessageFiles:
 
     schema = "file bigint, place bigint, octets bigint, stamp bigint, id binary, state string"
 
-    def __init__(self, folder: DataFolder, first: int = 0) -> None:
-        self._folder = folder
+    def __init__(self, directory: DataDirectory, first: int = 0) -> None:
+        self._directory = directory
         self._first = first
 
-    def parts(self, count: int) -> list[Files]:
+    def parts(self, count: int) -> list[FileGroup]:
         """Whole files in so many parts, or in more. Raises `FormatError` for those of a newer release."""
-        sizes = {number: size for number, size in self._folder.sizes().items() if number >= self._first}
-        limit = min(LARGEST, sum(sizes.values()) // count)
+        sizes = {number: size for number, size in self._directory.sizes().items() if number >= self._first}
+        limit = min(MAX_PART_BYTES, sum(sizes.values()) // count)
         marker = self._marker(sizes)
-        return [Files(numbers, marker) for numbers in _groups(sizes, limit)]
+        return [FileGroup(numbers, marker) for numbers in _groups(sizes, limit)]
 
-    def read(self, files: Files) -> Iterator[pa.RecordBatch]:
+    def read(self, files: FileGroup) -> Iterator[pa.RecordBatch]:
         """The rows of a part."""
-        for piece in self.pieces(files):
-            yield _whole(piece) if isinstance(piece, Facts) else piece
+        for batch in self.batches(files):
+            yield _intact_rows(batch) if isinstance(batch, MessageColumns) else batch
 
-    def pieces(self, files: Files) -> Iterator[Facts | pa.RecordBatch]:
+    def batches(self, files: FileGroup) -> Iterator[MessageColumns | pa.RecordBatch]:
         """The same, the whole records as facts."""
         codec = Codec(files.marker)
         for number in files.numbers:
             try:
-                file = self._folder.open(self._folder.message_file(number))
+                file = self._directory.open(self._directory.message_file(number))
             except FileNotFoundError:
-                yield _broken(number, [Damage("", 0, 0, "", torn=False)], GONE)
+                yield _damage_rows(number, [Damage("", 0, 0, "", torn=False)], DELETED)
                 continue
             with file:
                 yield from _read(file, number, codec)
@@ -77,7 +77,7 @@ class MessageFiles:
         known: Counter[bytes] = Counter()
         for number in numbers:
             try:
-                file = self._folder.open(self._folder.message_file(number))
+                file = self._directory.open(self._directory.message_file(number))
             except FileNotFoundError:
                 continue
             with file:
@@ -87,34 +87,36 @@ class MessageFiles:
         return known.most_common(1)[0][0] if known else new_marker()
 
 
-def _head(file: ReadFile) -> FileHead | None:
+def _head(file: SequentialFile) -> FileHead | None:
     return decode_file_head(file.pread(FILE_HEAD_SIZE, 0), file.name)
 
 
-def _read(file: ReadFile, number: int, codec: Codec) -> Iterator[Facts | pa.RecordBatch]:
+def _read(file: SequentialFile, number: int, codec: Codec) -> Iterator[MessageColumns | pa.RecordBatch]:
     damages: list[Damage] = []
-    for records in records_of(file, codec, damages):
-        yield _facts(number, records)
+    for records in read_records(file, codec, damages):
+        yield _to_columns(number, records)
     if _head(file) is None:
         size = min(FILE_HEAD_SIZE, file.size())
         damages = [Damage(file.name, 0, size, "", size == file.size()), *damages]
     for is_torn, state in ((False, DAMAGED), (True, TORN)):
         if found := [damage for damage in damages if damage.torn == is_torn]:
-            yield _broken(number, found, state)
+            yield _damage_rows(number, found, state)
 
 
-def _facts(number: int, records: Records) -> Facts:
+def _to_columns(number: int, records: RecordColumns) -> MessageColumns:
     file = np.full(len(records.ids), number)
-    octets = records.lengths + HEAD_SIZE
-    return Facts(records.ids, {"file": file, "place": records.places, "octets": octets, "stamp": records.stamps})
+    total = records.lengths + HEAD_SIZE
+    return MessageColumns(
+        records.ids, {"file": file, "place": records.offsets, "octets": total, "stamp": records.stamps}
+    )
 
 
-def _whole(facts: Facts) -> pa.RecordBatch:
-    numbers = [pa.array(facts.columns[name]) for name in ("file", "place", "octets", "stamp")]
-    return pa.record_batch([*numbers, binaries(facts.ids), pa.repeat(WHOLE, len(facts.ids))], _COLUMNS)
+def _intact_rows(intact: MessageColumns) -> pa.RecordBatch:
+    numbers = [pa.array(intact.columns[name]) for name in ("file", "place", "octets", "stamp")]
+    return pa.record_batch([*numbers, to_binary_array(intact.ids), pa.repeat(INTACT, len(intact.ids))], _COLUMNS)
 
 
-def _broken(number: int, damages: Sequence[Damage], state: str) -> pa.RecordBatch:
+def _damage_rows(number: int, damages: Sequence[Damage], state: str) -> pa.RecordBatch:
     columns = [
         pa.repeat(number, len(damages)),
         pa.array([damage.offset for damage in damages], pa.int64()),
@@ -128,12 +130,12 @@ def _broken(number: int, damages: Sequence[Damage], state: str) -> pa.RecordBatc
 
 def _groups(sizes: Mapping[int, int], limit: int) -> Iterator[list[int]]:
     group: list[int] = []
-    octets = 0
+    total = 0
     for number, size in sizes.items():
-        if group and octets + size > limit:
+        if group and total + size > limit:
             yield group
-            group, octets = [], 0
+            group, total = [], 0
         group.append(number)
-        octets += size
+        total += size
     if group:
         yield group

@@ -24,14 +24,14 @@ from forebay.msgstore.queuerecord import (
 from forebay.msgstore.record import FILE_HEAD_SIZE, Codec, decode_file_head
 from forebay.msgstore.scan import Scanner, guess_marker
 from forebay.msgstore.segment import ENTRIES
-from forebay_spark.sources.data_directory import DataFolder
-from forebay_spark.sources.sequential_file import ReadFile
+from forebay_spark.sources.data_directory import DataDirectory
+from forebay_spark.sources.sequential_file import SequentialFile
 
 _COLUMNS = ["queue", "seq", "id", "size", "expiry", "embedded", "deliveries", "damage"]
-_OF_MESSAGES = {PUBLISH, DELIVER, ACKNOWLEDGE}
+_MESSAGE_KINDS = {PUBLISH, DELIVER, ACKNOWLEDGE}
 
 
-class Record(NamedTuple):
+class IndexRecord(NamedTuple):
     """A record about messages of a queue."""
 
     kind: int
@@ -41,10 +41,10 @@ class Record(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Queue:
+class QueuePart:
     """A queue that one task reads."""
 
-    folder: Path
+    directory: Path
 
 
 class QueueEntries:
@@ -55,22 +55,22 @@ class QueueEntries:
         " damage string"
     )
 
-    def __init__(self, folder: DataFolder) -> None:
-        self._folder = folder
+    def __init__(self, directory: DataDirectory) -> None:
+        self._directory = directory
 
-    def parts(self, count: int) -> list[Queue]:
+    def parts(self, count: int) -> list[QueuePart]:
         """A part for each queue."""
-        return [Queue(folder) for folder in self._folder.queues]
+        return [QueuePart(directory) for directory in self._directory.queues]
 
-    def read(self, part: Queue) -> Iterator[pa.RecordBatch]:
+    def read(self, part: QueuePart) -> Iterator[pa.RecordBatch]:
         """The rows of a queue. Raises `FormatError` for an index of a newer release."""
-        index = _Index(self._folder, part.folder)
-        name = str(part.folder.relative_to(self._folder.path))
+        index = _Index(self._directory, part.directory)
+        name = str(part.directory.relative_to(self._directory.path))
         for entries in index.segments():
             yield _batch(name, entries)
         yield _damages(name, index.damage)
 
-    def pieces(self, part: Queue) -> Iterator[pa.RecordBatch]:
+    def batches(self, part: QueuePart) -> Iterator[pa.RecordBatch]:
         """The same; there are too few to be told of in another way."""
         return self.read(part)
 
@@ -78,17 +78,17 @@ class QueueEntries:
 class _Index:
     """The index of a queue that is read once; `damage` tells what could not be."""
 
-    def __init__(self, folder: DataFolder, queue: Path) -> None:
+    def __init__(self, directory: DataDirectory, queue: Path) -> None:
         self.damage: list[str] = []
-        self._folder = folder
+        self._directory = directory
         self._queue = queue
 
     def segments(self) -> Iterator[list[QueueEntry]]:
         """What waits, a segment at a time."""
-        journaled: defaultdict[int, list[Record]] = defaultdict(list)
+        journaled: defaultdict[int, list[IndexRecord]] = defaultdict(list)
         for file in sorted(self._queue.glob(f"*.{Kind.JOURNAL.value}")):
             for record in self._records(file, Kind.JOURNAL):
-                for number in _segments_of(record):
+                for number in _affected_segments(record):
                     journaled[number].append(record)
         files = {int(file.stem): file for file in self._queue.glob(f"*.{Kind.SEGMENT.value}")}
         for number in sorted(files.keys() | journaled.keys()):
@@ -96,28 +96,28 @@ class _Index:
             if number in files:
                 segment.add(self._records(files[number], Kind.SEGMENT))
             segment.add(journaled[number])
-            yield segment.waiting()
+            yield segment.pending()
 
-    def _records(self, path: Path, kind: Kind) -> list[Record]:
+    def _records(self, path: Path, kind: Kind) -> list[IndexRecord]:
         """The whole records of a file; none when it was deleted, as its records are in another one by now."""
         try:
-            file = self._folder.open(path)
+            file = self._directory.open(path)
         except FileNotFoundError:
             return []
         with file:
             marker = self._marker(file, kind)
             scanner = Scanner(file, Codec(marker))
             records = [
-                Record(found.kind, found.stamp, found.id, scanner.body(found))
+                IndexRecord(found.kind, found.stamp, found.id, scanner.body(found))
                 for block in scanner.blocks()
                 for found in block
-                if found.kind in _OF_MESSAGES
+                if found.kind in _MESSAGE_KINDS
             ]
             damages = [damage for damage in scanner.damages if not damage.torn]
             self.damage += [f"{file.name}: {size} octets at {at} are damaged" for _, at, size, _, _ in damages]
         return records
 
-    def _marker(self, file: ReadFile, kind: Kind) -> bytes:
+    def _marker(self, file: SequentialFile, kind: Kind) -> bytes:
         head = decode_file_head(file.pread(FILE_HEAD_SIZE, 0), file.name, kind.magic)
         if head is not None:
             return head.marker
@@ -131,38 +131,38 @@ class _Segment:
 
     def __init__(self, number: int) -> None:
         self._seqs = range(number * ENTRIES, (number + 1) * ENTRIES)
-        self._waiting: dict[int, QueueEntry] = {}
+        self._pending: dict[int, QueueEntry] = {}
         self._known: set[int] = set()
         self._delivered: dict[int, int] = {}
 
-    def add(self, records: Sequence[Record]) -> None:
+    def add(self, records: Sequence[IndexRecord]) -> None:
         """A message counts once, however many records publish it, and no more once it was acknowledged."""
         for kind, stamp, id, body in records:
             if kind == PUBLISH:
                 self._publish(decode_publish(stamp, id, body))
             elif kind == DELIVER:
-                seqs, times = decode_deliver(stamp, body)
-                self._delivered |= dict.fromkeys(self._mine(seqs), times)
+                seqs, deliveries = decode_deliver(stamp, body)
+                self._delivered |= dict.fromkeys(self._in_segment(seqs), deliveries)
             else:
-                for seq in self._mine(decode_acknowledge(stamp, body)):
-                    self._waiting.pop(seq, None)
+                for seq in self._in_segment(decode_acknowledge(stamp, body)):
+                    self._pending.pop(seq, None)
 
-    def waiting(self) -> list[QueueEntry]:
+    def pending(self) -> list[QueueEntry]:
         """All that was not acknowledged."""
         delivered = self._delivered
-        return [entry._replace(deliveries=delivered.get(seq, 0)) for seq, entry in sorted(self._waiting.items())]
+        return [entry._replace(deliveries=delivered.get(seq, 0)) for seq, entry in sorted(self._pending.items())]
 
     def _publish(self, entry: QueueEntry) -> None:
         if entry.seq not in self._known:
             self._known.add(entry.seq)
             if entry.persistent:
-                self._waiting[entry.seq] = entry
+                self._pending[entry.seq] = entry
 
-    def _mine(self, seqs: range) -> range:
+    def _in_segment(self, seqs: range) -> range:
         return range(max(seqs.start, self._seqs.start), min(seqs.stop, self._seqs.stop))
 
 
-def _segments_of(record: Record) -> range:
+def _affected_segments(record: IndexRecord) -> range:
     kind, stamp, _, body = record
     seqs = range(stamp, stamp + 1)
     if kind == DELIVER:

@@ -16,17 +16,17 @@ from forebay.feedlog import logsegment, releases
 from forebay.feedlog.frames import Gap, content_start, scan, torn_tail
 from forebay.feedlog.messagekey import message_key
 from forebay.feedlog.segmentbits import SegmentBits
-from forebay_spark.sources.data_directory import DataFolder
-from forebay_spark.sources.logcolumns import LogColumns, columns_of
-from forebay_spark.sources.message_columns import Facts, binaries
+from forebay_spark.sources.data_directory import DataDirectory
+from forebay_spark.sources.logcolumns import LogColumns, parse_columns
+from forebay_spark.sources.message_columns import MessageColumns, to_binary_array
 
-GROUP = 32
+MAX_PART_SEGMENTS = 32
 """Segments of a partition at most; each has up to 16,384 articles."""
 _COLUMNS = ["id", "owners", "damage"]
 
 
 @dataclass(frozen=True)
-class Segments:
+class SegmentGroup:
     """Segments of the feed log that one task reads."""
 
     numbers: Sequence[int]
@@ -39,34 +39,34 @@ class FeedReferences:
 
     schema = "id binary, owners bigint, damage string"
 
-    def __init__(self, folder: DataFolder) -> None:
-        self._feed = folder.feed
-        self._is_closed = folder.closing is not None
+    def __init__(self, directory: DataDirectory) -> None:
+        self._feed = directory.feed
+        self._is_closed = directory.shutdown_id is not None
 
-    def parts(self, count: int) -> list[Segments]:
+    def parts(self, count: int) -> list[SegmentGroup]:
         """Segments in so many parts, or in more."""
         if self._feed is None:
             return []
         numbers = _numbers(self._feed / logsegment.FOLDER, logsegment.segment_number)
-        group = min(GROUP, max(len(numbers) // count, 1))
-        return [Segments(numbers[first : first + group], first == 0) for first in range(0, len(numbers), group)]
+        group = min(MAX_PART_SEGMENTS, max(len(numbers) // count, 1))
+        return [SegmentGroup(numbers[first : first + group], first == 0) for first in range(0, len(numbers), group)]
 
-    def read(self, part: Segments) -> Iterator[pa.RecordBatch]:
+    def read(self, part: SegmentGroup) -> Iterator[pa.RecordBatch]:
         """The rows of a part. Raises `FormatError` for a log of a newer release."""
-        for piece in self.pieces(part):
-            yield _batch(piece) if isinstance(piece, Facts) else piece
+        for batch in self.batches(part):
+            yield _batch(batch) if isinstance(batch, MessageColumns) else batch
 
-    def pieces(self, part: Segments) -> Iterator[Facts | pa.RecordBatch]:
+    def batches(self, part: SegmentGroup) -> Iterator[MessageColumns | pa.RecordBatch]:
         """The same, what there is about bodies as facts."""
         if self._feed is None:
             return
-        log = _Log(self._feed, self._is_closed)
+        log = _LogReader(self._feed, self._is_closed)
         segments = [segment for number in part.numbers if (segment := log.segment(number))]
         # The journal comes last, for it tells of releases of all that is in the segments by now, however it grows.
-        told = log.replay({segment.bits.number: segment.bits for segment in segments})
+        journal_damage = log.replay({segment.bits.number: segment.bits for segment in segments})
         for segment in segments:
-            yield _facts(segment)
-        if damage := log.damage + told if part.is_first else log.damage:
+            yield _to_columns(segment)
+        if damage := log.damage + journal_damage if part.is_first else log.damage:
             yield _damages(damage)
 
 
@@ -75,7 +75,7 @@ class _Segment(NamedTuple):
     bits: SegmentBits
 
 
-class _Log:
+class _LogReader:
     """A feed log that is read once; `damage` tells what could not be."""
 
     def __init__(self, feed: Path, is_closed: bool) -> None:
@@ -92,8 +92,8 @@ class _Log:
             return None
         gaps: list[Gap] = []
         start = content_start(data, logsegment.KIND, name)
-        articles = columns_of(data, gaps, start)
-        self.damage += self._told(name, data, gaps)
+        articles = parse_columns(data, gaps, start)
+        self.damage += self._describe(name, data, gaps)
         count, width = articles.bits.shape
         slots = array("H", articles.slots.tobytes())
         bits = SegmentBits(number, slots, articles.bits.tobytes(), width, array("H", bytes(2 * count)))
@@ -105,7 +105,7 @@ class _Log:
         gaps: list[Gap] = []
         for begin, end in scan(data, gaps, content_start(data, releases.KIND, name)):
             releases.replay(data, begin, end, segments, {})
-        return self._told(name, data, gaps)
+        return self._describe(name, data, gaps)
 
     def _journal(self) -> tuple[str, bytes]:
         while numbers := _numbers(self._feed / releases.FOLDER, releases.journal_number):
@@ -116,27 +116,31 @@ class _Log:
                 continue  # a shorter one has taken its place
         return "", b""
 
-    def _told(self, name: str, data: bytes, gaps: list[Gap]) -> list[str]:
+    def _describe(self, name: str, data: bytes, gaps: list[Gap]) -> list[str]:
         """Damage in words. Until it was closed, a log may end in a write that is under way, or was cut short."""
         if not self._is_closed and torn_tail(data, gaps) is not None:
             gaps = gaps[:-1]
         return [gap.describe(f"{self._feed.name}/{name}", 0) for gap in gaps]
 
 
-def _numbers(folder: Path, number: Callable[[str], int | None]) -> list[int]:
-    names = [file.name for file in folder.iterdir()] if folder.is_dir() else []
+def _numbers(directory: Path, number: Callable[[str], int | None]) -> list[int]:
+    names = [file.name for file in directory.iterdir()] if directory.is_dir() else []
     return sorted(found for name in names if (found := number(name)) is not None)
 
 
-def _facts(segment: _Segment) -> Facts:
+def _to_columns(segment: _Segment) -> MessageColumns:
     counts = [count for _, count in segment.bits.counts()]
     # Of most articles nobody needs the body any more: theirs are not looked for.
     ids = b"".join(map(message_key, segment.articles.message_ids(counts)))
-    return Facts(np.frombuffer(ids, "V16"), {"owners": np.array(list(filter(None, counts)), np.int64)})
+    return MessageColumns(np.frombuffer(ids, "V16"), {"owners": np.array(list(filter(None, counts)), np.int64)})
 
 
-def _batch(facts: Facts) -> pa.RecordBatch:
-    return _rows(binaries(facts.ids), pa.array(facts.columns["owners"]), pa.nulls(len(facts.ids), pa.string()))
+def _batch(references: MessageColumns) -> pa.RecordBatch:
+    return _rows(
+        to_binary_array(references.ids),
+        pa.array(references.columns["owners"]),
+        pa.nulls(len(references.ids), pa.string()),
+    )
 
 
 def _damages(damage: Sequence[str]) -> pa.RecordBatch:

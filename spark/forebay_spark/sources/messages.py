@@ -15,8 +15,8 @@ from pyspark.sql.types import StructType
 
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.paths import parse_local_path
-from forebay_spark.sources.data_directory import DataFolder, DriverView
-from forebay_spark.sources.message_columns import Facts
+from forebay_spark.sources.data_directory import DataDirectory, DriverView
+from forebay_spark.sources.message_columns import MessageColumns
 from forebay_spark.sources.messagefiles import MessageFiles
 from forebay_spark.sources.messagequeues import QueueEntries
 from forebay_spark.sources.messagereferences import FeedReferences
@@ -35,7 +35,7 @@ TABLES: Mapping[str, type[MessageFiles | MessageSnapshot | FeedReferences | Queu
 }
 
 
-class Table(Protocol):
+class MessageTable(Protocol):
     """A kind of rows."""
 
     def parts(self, count: int) -> Sequence[Any]:
@@ -44,7 +44,7 @@ class Table(Protocol):
     def read(self, part: Any) -> Iterator[pa.RecordBatch]:
         """The rows of a part."""
 
-    def pieces(self, part: Any) -> Iterator[Facts | pa.RecordBatch]:
+    def batches(self, part: Any) -> Iterator[MessageColumns | pa.RecordBatch]:
         """The same, where that is quicker as facts."""
 
 
@@ -62,8 +62,10 @@ class MessagesSource(DataSource):
 
     def reader(self, schema: StructType) -> DataSourceReader:
         """Raises `OptionError`."""
-        folder = DataFolder(parse_local_path(self._option("path")).absolute())
-        return MessagesReader(self._table()(folder), int(self.options.get("parts", "1")), DriverView.of(folder.path))
+        directory = DataDirectory(parse_local_path(self._option("path")).absolute())
+        return MessagesReader(
+            self._table()(directory), int(self.options.get("parts", "1")), DriverView.of(directory.path)
+        )
 
     def _table(self) -> type[MessageFiles | MessageSnapshot | FeedReferences | QueueEntries]:
         name = self.options.get("table", RECORDS)
@@ -78,7 +80,7 @@ class MessagesSource(DataSource):
 
 
 @dataclass(frozen=True)
-class Part(InputPartition):
+class TablePartition(InputPartition):
     """What one task reads."""
 
     content: Any
@@ -87,18 +89,18 @@ class Part(InputPartition):
 class MessagesReader(DataSourceReader):
     """Reads one table."""
 
-    def __init__(self, table: Table, count: int, view: DriverView | None = None) -> None:
+    def __init__(self, table: MessageTable, count: int, view: DriverView | None = None) -> None:
         self._view = view
         self._table = table
         self._count = count
 
     def partitions(self) -> Sequence[InputPartition]:
         """The parts."""
-        return [Part(content) for content in self._table.parts(self._count)]
+        return [TablePartition(content) for content in self._table.parts(self._count)]
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
         """The rows of a part; of a table without parts Spark asks for one of its own making."""
         if self._view:
             self._view.check()
-        if isinstance(partition, Part):
+        if isinstance(partition, TablePartition):
             yield from self._table.read(partition.content)

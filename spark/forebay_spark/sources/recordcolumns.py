@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE, SUMMED_FROM, VERSION, Codec
 from forebay.msgstore.scan import BLOCK, Damage, Found, Scanner
-from forebay_spark.sources.sequential_file import ReadFile
+from forebay_spark.sources.sequential_file import SequentialFile
 
 HEAD = np.dtype(
     [
@@ -34,43 +34,43 @@ ROWS = 8192
 """Records that are told of at once, about."""
 
 
-class Records(NamedTuple):
+class RecordColumns(NamedTuple):
     """Whole records of a file; all columns are as long."""
 
-    places: NDArray[np.int64]
+    offsets: NDArray[np.int64]
     lengths: NDArray[np.int64]
     """Octets of the bodies."""
     stamps: NDArray[np.int64]
     ids: NDArray[np.void]
 
 
-def records_of(file: ReadFile, codec: Codec, damages: list[Damage]) -> Iterator[Records]:
+def read_records(file: SequentialFile, codec: Codec, damages: list[Damage]) -> Iterator[RecordColumns]:
     """The records of a file; what holds none is added to `damages`.
 
     Raises `FormatError` for a record of a newer version.
     """
-    reading = _Reading(file, codec)
-    while reading.goes_on():
-        if len(reading.heads) >= ROWS:
-            yield reading.taken()
-    if reading.heads:
-        yield reading.taken()
-    if reading.at < file.size():
-        yield from _scanned(file, codec, reading.at, damages)
+    reader = _FastReader(file, codec)
+    while reader.read_block():
+        if len(reader.headers) >= ROWS:
+            yield reader.take()
+    if reader.headers:
+        yield reader.take()
+    if reader.at < file.size():
+        yield from _scan_from(file, codec, reader.at, damages)
 
 
-class _Reading:
+class _FastReader:
     """Goes through a file for as long as all is sound."""
 
-    def __init__(self, file: ReadFile, codec: Codec) -> None:
+    def __init__(self, file: SequentialFile, codec: Codec) -> None:
         self.at = FILE_HEAD_SIZE
         """Up to where all was read."""
-        self.heads: list[bytes] = []
+        self.headers: list[bytes] = []
         """Of the records that were not taken yet, which follow each other up to there."""
         self._file = file
         self._codec = codec
 
-    def goes_on(self) -> bool:
+    def read_block(self) -> bool:
         """Read on; whether there was anything sound."""
         try:
             data = self._file.pread(BLOCK, self.at)
@@ -80,17 +80,17 @@ class _Reading:
         self.at += read
         return read > 0
 
-    def taken(self) -> Records:
+    def take(self) -> RecordColumns:
         """The records, which nobody has taken yet."""
-        heads = np.frombuffer(b"".join(self.heads), HEAD)
-        self.heads = []
-        lengths = heads["length"].astype(np.int64)
-        places = self.at - np.cumsum((lengths + HEAD_SIZE)[::-1])[::-1]
-        return Records(places, lengths, heads["stamp"].astype(np.int64), heads["id"])
+        headers = np.frombuffer(b"".join(self.headers), HEAD)
+        self.headers = []
+        lengths = headers["length"].astype(np.int64)
+        offsets = self.at - np.cumsum((lengths + HEAD_SIZE)[::-1])[::-1]
+        return RecordColumns(offsets, lengths, headers["stamp"].astype(np.int64), headers["id"])
 
     def _walk(self, data: bytes) -> int:
         """Find the records from the start of a block on; returns where the first that is not sound and whole begins."""
-        unpack, checksum, add = _START.unpack_from, extend, self.heads.append
+        unpack, checksum, add = _START.unpack_from, extend, self.headers.append
         start, marker, head_size, summed_from = self._codec.start, self._codec.marker, HEAD_SIZE, SUMMED_FROM
         at, size = 0, len(data)
         last = size - head_size
@@ -106,16 +106,16 @@ class _Reading:
         return at
 
 
-def _scanned(file: ReadFile, codec: Codec, since: int, damages: list[Damage]) -> Iterator[Records]:
+def _scan_from(file: SequentialFile, codec: Codec, since: int, damages: list[Damage]) -> Iterator[RecordColumns]:
     """What there is from a place on, where a record or something else begins."""
     scanner = Scanner(file, codec)
     for block in scanner.blocks():
         if found := [record for record in block if record.offset >= since]:
-            yield _found(found)
+            yield _to_columns(found)
     damages += scanner.damages
 
 
-def _found(found: list[Found]) -> Records:
-    places, lengths, stamps, ids, _ = zip(*found, strict=True)
-    numbers = np.array([places, lengths, stamps], np.int64)
-    return Records(numbers[0], numbers[1], numbers[2], np.frombuffer(b"".join(ids), "V16"))
+def _to_columns(found: list[Found]) -> RecordColumns:
+    offsets, lengths, stamps, ids, _ = zip(*found, strict=True)
+    numbers = np.array([offsets, lengths, stamps], np.int64)
+    return RecordColumns(numbers[0], numbers[1], numbers[2], np.frombuffer(b"".join(ids), "V16"))

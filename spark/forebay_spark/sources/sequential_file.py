@@ -6,11 +6,11 @@ from types import TracebackType
 
 from forebay.osfeatures import read_ahead
 
-AHEAD = 8 << 20
+READ_AHEAD_BYTES = 8 << 20
 """Octets that the disk is asked for before they are read, so that it works while checksums are made."""
 
 
-class ReadFile:
+class SequentialFile:
     """An open file, which is read from front to back."""
 
     def __init__(self, path: Path, name: str) -> None:
@@ -18,9 +18,9 @@ class ReadFile:
         self.name = name
         self._descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
         self._size = os.fstat(self._descriptor).st_size
-        self._asked = 0
+        self._prefetched = 0
 
-    def __enter__(self) -> "ReadFile":
+    def __enter__(self) -> "SequentialFile":
         return self
 
     def __exit__(
@@ -30,17 +30,17 @@ class ReadFile:
 
     def pread(self, size: int, offset: int) -> bytes:
         """Up to `size` octets from `offset`; fewer only at the end of the file."""
-        self._ask(offset + size)
+        self._prefetch(offset + size)
         data = os.pread(self._descriptor, size, offset)
         while 0 < len(data) < size and (more := os.pread(self._descriptor, size - len(data), offset + len(data))):
             data += more
         return data
 
-    def _ask(self, stop: int) -> None:
-        if self._asked < min(stop + AHEAD // 2, self._size):
-            self._asked = max(self._asked, stop)
-            read_ahead(self._descriptor, self._asked, AHEAD)
-            self._asked += AHEAD
+    def _prefetch(self, stop: int) -> None:
+        if self._prefetched < min(stop + READ_AHEAD_BYTES // 2, self._size):
+            self._prefetched = max(self._prefetched, stop)
+            read_ahead(self._descriptor, self._prefetched, READ_AHEAD_BYTES)
+            self._prefetched += READ_AHEAD_BYTES
 
     def size(self) -> int:
         """Octets there were in the file when it was opened."""

@@ -22,21 +22,21 @@ from pyspark.sql.types import StructType
 
 from forebay.spill import Kind
 from forebay.spill.compactionplan import Input, Output, Plan, Reason
-from forebay_spark.compaction.columns import COLUMNS, Columns, Origin, schema_of
+from forebay_spark.compaction.columns import COLUMNS, EntryColumns, SegmentOrigin, schema_ddl
 from forebay_spark.compaction.plans import parse_plan
-from forebay_spark.compaction.staged import Staged
-from forebay_spark.compaction.tokens import HEAD, times_of
+from forebay_spark.compaction.staged import StagedStreams
+from forebay_spark.compaction.tokens import HEADER, append_times
 from forebay_spark.errors import AbortedError, OptionError
 from forebay_spark.place import SpillPlace
 
 FORMAT = "forebay.spill"
-READ = 10_000
+READ_BATCH = 10_000
 """Entries of one batch."""
-PARTITION = 250_000
+PARTITION_ENTRIES = 250_000
 """Entries of one partition, if they were appended at an even rate."""
-LAST = 2**64 - 1
+MAX_ID_SEQUENCE = 2**64 - 1
 """The highest second part of an id."""
-WRITTEN = "kind:string,appended:bigint,entry:binary,reason:string"
+WRITE_SCHEMA = "kind:string,appended:bigint,entry:binary,reason:string"
 """Schema of what is written, in the order of partitions and rows: entries that stay, without a reason, and entries that
 are dropped, with one. Of those, null ones need not be released. Rows of the same kind and reason follow each other."""
 
@@ -54,20 +54,20 @@ class SpillSource(DataSource):
 
     def schema(self) -> str:
         """All columns."""
-        return schema_of(COLUMNS)
+        return schema_ddl(COLUMNS)
 
     def reader(self, schema: StructType) -> DataSourceReader:
         """Raises `OptionError`."""
         unknown = set(schema.names) - set(COLUMNS)
         if unknown:
             raise OptionError(f"schema: {', '.join(sorted(unknown))}: there are only {', '.join(COLUMNS)}")
-        place = SpillPlace.of(self.options)
-        return SpillReader(place, schema.names, plans_of(place, self.options.get("owner")))
+        location = SpillPlace.of(self.options)
+        return SpillReader(location, schema.names, load_plans(location, self.options.get("owner")))
 
     def writer(self, schema: StructType, overwrite: bool) -> DataSourceArrowWriter:
         """Raises `OptionError`."""
-        if schema.simpleString() != f"struct<{WRITTEN}>":
-            raise OptionError(f"schema: give the columns {WRITTEN}")
+        if schema.simpleString() != f"struct<{WRITE_SCHEMA}>":
+            raise OptionError(f"schema: give the columns {WRITE_SCHEMA}")
         missing = [name for name in ("plan", "rotateBytes") if name not in self.options]
         if missing:
             raise OptionError(f"{', '.join(missing)}: not given, but says what is replaced, and how large streams are")
@@ -88,8 +88,8 @@ class SpillPartition(InputPartition):
 class SpillReader(DataSourceReader):
     """Reads what plans have; what has been drained or dropped since they were made is left out."""
 
-    def __init__(self, place: SpillPlace, columns: Sequence[str], plans: Sequence[Plan]) -> None:
-        self._place = place
+    def __init__(self, location: SpillPlace, columns: Sequence[str], plans: Sequence[Plan]) -> None:
+        self._location = location
         self._columns = columns
         self._plans = plans
 
@@ -99,7 +99,7 @@ class SpillReader(DataSourceReader):
             SpillPartition(plan.owner, part, after, until)
             for plan in self._plans
             for part in plan.inputs
-            for after, until in ranges(part, PARTITION)
+            for after, until in id_ranges(part, PARTITION_ENTRIES)
         ]
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
@@ -108,54 +108,54 @@ class SpillReader(DataSourceReader):
             # Spark makes one of its own where there are none.
             return
         part = partition.part
-        origin = Origin(partition.owner, part.kind.value, part.segment)
-        with self._place.connect() as compactor:
-            for batch in compactor.batches(part.stream, READ, partition.after, partition.until):
-                yield Columns(origin, batch.ids, batch.entries).batch(self._columns)
+        origin = SegmentOrigin(partition.owner, part.kind.value, part.segment)
+        with self._location.connect() as compactor:
+            for batch in compactor.batches(part.stream, READ_BATCH, partition.after, partition.until):
+                yield EntryColumns(origin, batch.ids, batch.entries).batch(self._columns)
 
 
-def plans_of(place: SpillPlace, owner: str | None) -> list[Plan]:
+def load_plans(location: SpillPlace, owner: str | None) -> list[Plan]:
     """Plans of one owner, or of all. Raises `SpillError`."""
-    with place.connect() as compactor:
+    with location.connect() as compactor:
         return [compactor.plan(name) for name in (compactor.owners() if owner is None else [owner])]
 
 
-def ranges(part: Input, most: int) -> list[tuple[bytes | None, bytes | None]]:
-    """Cut a stream by time into pieces of about `most` entries: behind which id each begins, and with which it ends."""
-    pieces = max(1, -(-part.entries // most))
-    first, last = times_of([part.first, part.last]).tolist() if part.first else (0, 0)
-    cuts = sorted({first + (last - first) * piece // pieces for piece in range(1, pieces)})
-    ends = [b"%d-%d" % (cut, LAST) for cut in cuts]
+def id_ranges(part: Input, max_entries: int) -> list[tuple[bytes | None, bytes | None]]:
+    """Cut a stream by time into pieces of about `max_entries` entries: behind which id each begins, and with which it ends."""
+    count = max(1, -(-part.entries // max_entries))
+    first, last = append_times([part.first, part.last]).tolist() if part.first else (0, 0)
+    cuts = sorted({first + (last - first) * index // count for index in range(1, count)})
+    ends = [b"%d-%d" % (cut, MAX_ID_SEQUENCE) for cut in cuts]
     return list(zip([None, *ends], [*ends, None], strict=True))
 
 
 class SpillWriter(DataSourceArrowWriter):
     """Writes temporary streams, which take the place of what a plan has when all are there."""
 
-    def __init__(self, place: SpillPlace, plan: Plan, rotate_bytes: int) -> None:
-        self._place = place
+    def __init__(self, location: SpillPlace, plan: Plan, rotate_bytes: int) -> None:
+        self._location = location
         self._plan = plan
         self._rotate_bytes = rotate_bytes
 
-    def write(self, iterator: Iterator[pa.RecordBatch]) -> Staged:
-        """Write the rows of a partition, which are as `WRITTEN` says. Raises `SpillError`."""
-        staged = Staged()
-        with self._place.connect() as compactor:
+    def write(self, iterator: Iterator[pa.RecordBatch]) -> StagedStreams:
+        """Write the rows of a partition, which are as `WRITE_SCHEMA` says. Raises `SpillError`."""
+        staged = StagedStreams()
+        with self._location.connect() as compactor:
             for (kind, reason), rows in groupby(_rows(iterator), lambda row: row[:2]):
                 if reason is None:
-                    kept = _counted(rows, staged)
+                    kept = _kept_entries(rows, staged)
                     staged.outputs += compactor.stage(self._plan, Kind(kind), kept, self._rotate_bytes)
                     continue
-                gone = [entry for *_, entry in rows]
-                staged.gone[reason] += len(gone)
-                if released := [entry for entry in gone if entry is not None]:
+                dropped = [entry for *_, entry in rows]
+                staged.drop_counts[reason] += len(dropped)
+                if released := [entry for entry in dropped if entry is not None]:
                     staged.dropped += compactor.stage_dropped(self._plan, Kind(kind), reason, released)
         return staged
 
     def commit(self, messages: Sequence[WriterCommitMessage | None]) -> None:
         """Replace what the plan has. Raises `AbortedError`, and `SpillError`; nothing is changed by the former."""
-        outputs, dropped = _gathered(messages)
-        with self._place.connect() as compactor:
+        outputs, dropped = _staged_outputs(messages)
+        with self._location.connect() as compactor:
             commit = compactor.commit(self._plan, sorted(outputs, key=lambda output: output.kind), dropped)
         if not commit.done:
             self.abort(messages)
@@ -163,8 +163,8 @@ class SpillWriter(DataSourceArrowWriter):
 
     def abort(self, messages: Sequence[WriterCommitMessage | None]) -> None:
         """Delete what was written. Raises `SpillError`."""
-        outputs, dropped = _gathered(messages)
-        with self._place.connect() as compactor:
+        outputs, dropped = _staged_outputs(messages)
+        with self._location.connect() as compactor:
             compactor.abandon([*outputs, *dropped])
 
 
@@ -174,15 +174,15 @@ def _rows(batches: Iterable[pa.RecordBatch]) -> Iterator[Row]:
         yield from zip(*columns, strict=True)
 
 
-def _counted(rows: Iterable[Row], staged: Staged) -> Iterator[tuple[int, bytes]]:
+def _kept_entries(rows: Iterable[Row], staged: StagedStreams) -> Iterator[tuple[int, bytes]]:
     """Rows that stay; those that are no tokens are counted."""
     for *_, appended, entry in rows:
         if entry is not None:
-            staged.corrupt += len(entry) <= HEAD.itemsize
+            staged.corrupt += len(entry) <= HEADER.itemsize
             yield appended, entry
 
 
-def _gathered(messages: Iterable[WriterCommitMessage | None]) -> tuple[list[Output], list[Output]]:
-    staged = [message for message in messages if isinstance(message, Staged)]
+def _staged_outputs(messages: Iterable[WriterCommitMessage | None]) -> tuple[list[Output], list[Output]]:
+    staged = [message for message in messages if isinstance(message, StagedStreams)]
     outputs = [output for message in staged for output in message.outputs]
     return outputs, [output for message in staged for output in message.dropped]

@@ -16,159 +16,178 @@ from forebay.msgstore.errors import SnapshotError
 from forebay.runtime.garbage_collection import collection_paused
 from forebay_spark.errors import JobError, OptionError
 from forebay_spark.runtime.progress import progress
-from forebay_spark.sources.data_directory import DataFolder, DriverView
+from forebay_spark.sources.data_directory import DataDirectory, DriverView
 from forebay_spark.sources.messagefiles import MessageFiles
 from forebay_spark.sources.messagequeues import QueueEntries
 from forebay_spark.sources.messagereferences import FeedReferences
-from forebay_spark.sources.messages import Table
+from forebay_spark.sources.messages import MessageTable
 from forebay_spark.sources.messagesnapshot import MessageSnapshot
 from forebay_spark.verify.findings import Findings
-from forebay_spark.verify.reference_checker import Judge
-from forebay_spark.verify.result import Verdict
-from forebay_spark.verify.rows import ROW, Kind, Packed, Rows, findings_of, rows_of, shared, unpacked
+from forebay_spark.verify.reference_checker import ReferenceChecker
+from forebay_spark.verify.result import VerifyResult
+from forebay_spark.verify.rows import (
+    ROW,
+    PackedRows,
+    RowKind,
+    Rows,
+    damage_findings,
+    partition_rows,
+    to_rows,
+    unpack_rows,
+)
 
-CHASES = 10
+MAX_RESCANS = 10
 """Times that files are read which were made while others were read."""
-PARTS = 2
+PARTS_PER_CORE = 2
 """Parts of a table, and buckets of messages, for each core: enough for cores to end at about the same time."""
-AT_ONCE = 1 << 20
+FLUSH_ROWS = 1 << 20
 """Rows that a task holds, about, before it shares them out."""
-BUCKET = 1 << 30
+MAX_BUCKET_BYTES = 1 << 30
 """Octets of message files, at most, for each bucket; what is known of their messages fits a worker's memory."""
-Shares = RDD[tuple[int, Packed | Findings]]
+BucketedRows = RDD[tuple[int, PackedRows | Findings]]
 """What tasks found, by bucket of messages; what is found in no message is in the first."""
 
 
 @dataclass(frozen=True)
-class Work:
+class ReadTask:
     """What one task reads."""
 
-    kind: Kind
-    table: Table
+    kind: RowKind
+    table: MessageTable
     part: object
 
-    def do(self, buckets: int) -> Iterator[tuple[int, Packed | Findings]]:
+    def run(self, buckets: int) -> Iterator[tuple[int, PackedRows | Findings]]:
         """Read it."""
         rows: list[Rows] = [np.empty(0, ROW)]
         with collection_paused():
-            for piece in self.table.pieces(self.part):
-                rows.append(rows_of(piece, self.kind))
-                if (found := findings_of(piece)) != Findings():
+            for batch in self.table.batches(self.part):
+                rows.append(to_rows(batch, self.kind))
+                if (found := damage_findings(batch)) != Findings():
                     yield 0, found
-                if sum(map(len, rows)) >= AT_ONCE:
-                    yield from shared(np.concatenate(rows), buckets)
+                if sum(map(len, rows)) >= FLUSH_ROWS:
+                    yield from partition_rows(np.concatenate(rows), buckets)
                     rows = rows[:1]
-        yield from shared(np.concatenate(rows), buckets)
+        yield from partition_rows(np.concatenate(rows), buckets)
 
 
-class Inspection:
+class StoreInspection:
     """One look at a folder."""
 
-    def __init__(self, spark: SparkSession, folder: DataFolder) -> None:
+    def __init__(self, spark: SparkSession, directory: DataDirectory) -> None:
         self._context = spark.sparkContext
-        self._folder = folder
-        self._sizes = folder.sizes()
-        self._view = DriverView.of(folder.path)
-        self._parts = self._context.defaultParallelism * PARTS
-        self._buckets = max(self._parts, sum(self._sizes.values()) // BUCKET)
-        self._kept: list[Shares] = []
+        self._directory = directory
+        self._sizes = directory.sizes()
+        self._view = DriverView.of(directory.path)
+        self._parts = self._context.defaultParallelism * PARTS_PER_CORE
+        self._buckets = max(self._parts, sum(self._sizes.values()) // MAX_BUCKET_BYTES)
+        self._persisted: list[BucketedRows] = []
 
-    def verdict(self) -> Verdict:
+    def result(self) -> VerifyResult:
         """Read everything and judge.
 
         Raises `OptionError` when there is nothing to be read, `JobError` and, of the store, `FormatError`.
         """
-        if self._folder.feed is None and not self._folder.queues:
+        if self._directory.feed is None and not self._directory.queues:
             raise OptionError(
-                f"{self._folder.path} has neither a feed log nor queues: name the data folder of a service"
+                f"{self._directory.path} has neither a feed log nor queues: name the data folder of a service"
             )
-        closing = self._folder.closing
+        shutdown_id = self._directory.shutdown_id
         try:
-            findings = self._of_closed() if closing else self._of_running()
+            findings = self._inspect_stopped() if shutdown_id else self._inspect_running()
         except SnapshotError as error:
-            told = Findings(damage=frozenset({f"{self._folder.snapshot}: {error}"}))
-            findings = self._of_running() + told
-        if closing != self._folder.closing:  # a service was started meanwhile
-            findings = self._of_running()
-        return findings.verdict(self._sizes)
+            snapshot_damage = Findings(damage=frozenset({f"{self._directory.snapshot}: {error}"}))
+            findings = self._inspect_running() + snapshot_damage
+        if shutdown_id != self._directory.shutdown_id:  # a service was started meanwhile
+            findings = self._inspect_running()
+        return findings.result(self._sizes)
 
     def close(self) -> None:
         """Let go of what executors keep."""
-        for shares in self._kept:
-            shares.unpersist()
+        for bucketed in self._persisted:
+            bucketed.unpersist()
 
-    def _of_closed(self) -> Findings:
+    def _inspect_stopped(self) -> Findings:
         """Nothing changes, so that everything can be read at once, and the index is as true as the files."""
-        work = [*self._owners(Kind.OWNERS), *self._records(0), *self._work(Kind.COUNTED, MessageSnapshot(self._folder))]
-        shares, done = self._shares(work)
+        work = [
+            *self._owners(RowKind.OWNERS),
+            *self._records(0),
+            *self._tasks(RowKind.COUNTED, MessageSnapshot(self._directory)),
+        ]
+        bucketed, done = self._distribute(work)
         with progress("parts", len(work), lambda: done.value):
-            return self._judged(Judge(asks_twice=False, has_index=True), shares)
+            return self._check(ReferenceChecker(owners_read_twice=False, has_index=True), bucketed)
 
-    def _of_running(self) -> Findings:
+    def _inspect_running(self) -> Findings:
         """Owners are asked before the files are read and afterwards: who needs a message all the time finds it."""
-        shares, _ = self._read(self._owners(Kind.OWNERS))
+        bucketed, _ = self._read(self._owners(RowKind.OWNERS))
         records = list(self._all_records())
-        later, _ = self._read(self._owners(Kind.LATER))
-        return self._judged(Judge(asks_twice=True, has_index=False), self._context.union([shares, *records, later]))
+        later, _ = self._read(self._owners(RowKind.LATER))
+        return self._check(
+            ReferenceChecker(owners_read_twice=True, has_index=False), self._context.union([bucketed, *records, later])
+        )
 
-    def _all_records(self) -> Iterator[Shares]:
+    def _all_records(self) -> Iterator[BucketedRows]:
         """Read files until none was deleted before it was read: its records are in files of higher numbers by then."""
         first = 0
-        for _ in range(CHASES):
-            sizes = {number: size for number, size in self._folder.sizes().items() if number >= first}
+        for _ in range(MAX_RESCANS):
+            sizes = {number: size for number, size in self._directory.sizes().items() if number >= first}
             self._sizes |= sizes
-            shares, findings = self._read(self._records(first))
-            yield shares
-            if not findings.gone:
+            bucketed, findings = self._read(self._records(first))
+            yield bucketed
+            if not findings.deleted_files:
                 return
             first = max(sizes) + 1
         raise JobError(
-            f"{self._folder.path}: messages are moved faster than they can be read: verify a snapshot of the volume"
+            f"{self._directory.path}: messages are moved faster than they can be read: verify a snapshot of the volume"
         )
 
-    def _owners(self, kind: Kind) -> list[Work]:
-        return self._work(kind, FeedReferences(self._folder)) + self._work(kind, QueueEntries(self._folder))
+    def _owners(self, kind: RowKind) -> list[ReadTask]:
+        return self._tasks(kind, FeedReferences(self._directory)) + self._tasks(kind, QueueEntries(self._directory))
 
-    def _records(self, first: int) -> list[Work]:
-        return self._work(Kind.RECORD, MessageFiles(self._folder, first))
+    def _records(self, first: int) -> list[ReadTask]:
+        return self._tasks(RowKind.RECORD, MessageFiles(self._directory, first))
 
-    def _work(self, kind: Kind, table: Table) -> list[Work]:
-        return [Work(kind, table, part) for part in table.parts(self._parts)]
+    def _tasks(self, kind: RowKind, table: MessageTable) -> list[ReadTask]:
+        return [ReadTask(kind, table, part) for part in table.parts(self._parts)]
 
-    def _read(self, work: list[Work]) -> tuple[Shares, Findings]:
+    def _read(self, work: list[ReadTask]) -> tuple[BucketedRows, Findings]:
         """Read now, and never again; also returns what is found in no message."""
-        shares, done = self._shares(work)
-        self._kept.append(shares.persist(StorageLevel.DISK_ONLY))
+        bucketed, done = self._distribute(work)
+        self._persisted.append(bucketed.persist(StorageLevel.DISK_ONLY))
         with progress("parts", len(work), lambda: done.value):
-            return shares, reduce(add, shares.values().filter(_is_findings).collect(), Findings())
+            return bucketed, reduce(add, bucketed.values().filter(_is_findings).collect(), Findings())
 
-    def _shares(self, work: list[Work]) -> tuple[Shares, Accumulator[int]]:
+    def _distribute(self, work: list[ReadTask]) -> tuple[BucketedRows, Accumulator[int]]:
         """What tasks will find, and how many of them are done."""
         done = self._context.accumulator(0)
-        task = partial(_do, self._view, self._buckets, done)
+        task = partial(_run_task, self._view, self._buckets, done)
         return self._context.parallelize(work, len(work) or 1).flatMap(task), done
 
-    def _judged(self, judge: Judge, shares: Shares) -> Findings:
+    def _check(self, checker: ReferenceChecker, bucketed: BucketedRows) -> Findings:
         return reduce(
-            add, shares.partitionBy(self._buckets, int).mapPartitions(partial(_judge, judge)).collect(), Findings()
+            add,
+            bucketed.partitionBy(self._buckets, int).mapPartitions(partial(_check_bucket, checker)).collect(),
+            Findings(),
         )
 
 
-def _do(view: DriverView, buckets: int, done: Accumulator[int], work: Work) -> Iterator[tuple[int, Packed | Findings]]:
+def _run_task(
+    view: DriverView, buckets: int, done: Accumulator[int], work: ReadTask
+) -> Iterator[tuple[int, PackedRows | Findings]]:
     view.check()
-    yield from work.do(buckets)
+    yield from work.run(buckets)
     done.add(1)
 
 
-def _is_findings(piece: Packed | Findings) -> bool:
-    return isinstance(piece, Findings)
+def _is_findings(batch: PackedRows | Findings) -> bool:
+    return isinstance(batch, Findings)
 
 
-def _judge(judge: Judge, bucket: Iterable[tuple[int, Packed | Findings]]) -> Iterator[Findings]:
+def _check_bucket(checker: ReferenceChecker, bucket: Iterable[tuple[int, PackedRows | Findings]]) -> Iterator[Findings]:
     findings, rows = Findings(), []
-    for _, piece in bucket:
-        if isinstance(piece, Findings):
-            findings += piece
+    for _, batch in bucket:
+        if isinstance(batch, Findings):
+            findings += batch
         else:
-            rows.append(unpacked(piece))
-    yield findings + judge.judge(rows) if rows else findings
+            rows.append(unpack_rows(batch))
+    yield findings + checker.check(rows) if rows else findings

@@ -6,42 +6,42 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from forebay_spark.verify.findings import LEAKED, MISCOUNTED, ORPHAN, TOLD, Findings, Message
-from forebay_spark.verify.rows import Kind, Rows
+from forebay_spark.verify.findings import LEAKED, MAX_REPORTED, MISCOUNTED, ORPHAN, Findings, MessageLocation
+from forebay_spark.verify.rows import RowKind, Rows
 
 Mask = NDArray[np.bool_]
 
 
 @dataclass(frozen=True)
-class Judge:
+class ReferenceChecker:
     """Judges messages by rows of all kinds that there are."""
 
-    asks_twice: bool
+    owners_read_twice: bool
     """Owners were asked a second time; who needs a message is told by both answers."""
     has_index: bool
 
-    def judge(self, pieces: Iterable[Rows]) -> Findings:
+    def check(self, batches: Iterable[Rows]) -> Findings:
         """Findings about messages; all rows of each must be there."""
-        groups = _Groups(np.concatenate(list(pieces)))
-        owners, counted = groups.total(Kind.OWNERS), groups.total(Kind.COUNTED)
+        groups = _MessageGroups(np.concatenate(list(batches)))
+        owners, counted = groups.total(RowKind.OWNERS), groups.total(RowKind.COUNTED)
         is_owned = owners > 0
-        if self.asks_twice:
-            is_owned &= groups.total(Kind.LATER) > 0
-        is_stored = groups.newest["kind"] == Kind.RECORD
-        faults = {LEAKED: is_owned & ~is_stored}
+        if self.owners_read_twice:
+            is_owned &= groups.total(RowKind.LATER) > 0
+        is_stored = groups.newest["kind"] == RowKind.RECORD
+        problems = {LEAKED: is_owned & ~is_stored}
         if self.has_index:
-            faults[ORPHAN] = is_stored & ~is_owned & (counted > 0)
-            faults[MISCOUNTED] = is_stored & is_owned & (counted != owners)
+            problems[ORPHAN] = is_stored & ~is_owned & (counted > 0)
+            problems[MISCOUNTED] = is_stored & is_owned & (counted != owners)
         live = groups.newest[is_stored & is_owned]
         return Findings(
-            live=_octets(live),
+            live=_live_bytes(live),
             messages=len(live),
-            faults={kind: int(mask.sum()) for kind, mask in faults.items()},
-            faulty={kind: tuple(groups.messages(mask)) for kind, mask in faults.items()},
+            problems={kind: int(mask.sum()) for kind, mask in problems.items()},
+            examples={kind: tuple(groups.messages(mask)) for kind, mask in problems.items()},
         )
 
 
-class _Groups:
+class _MessageGroups:
     """Rows sorted so that those of one message are together."""
 
     def __init__(self, rows: Rows) -> None:
@@ -56,21 +56,25 @@ class _Groups:
         stamps = self._rows["stamp"]
         highest = np.maximum.reduceat(stamps, self._firsts)
         is_newest = stamps == np.repeat(highest, np.diff(self._firsts, append=len(stamps)))
-        places: NDArray[np.int64] = np.maximum.reduceat(np.where(is_newest, np.arange(len(stamps)), -1), self._firsts)
-        return places
+        indexes: NDArray[np.int64] = np.maximum.reduceat(np.where(is_newest, np.arange(len(stamps)), -1), self._firsts)
+        return indexes
 
-    def total(self, kind: Kind) -> NDArray[np.int64]:
+    def total(self, kind: RowKind) -> NDArray[np.int64]:
         """Sums of references of one kind, by message."""
         values = np.where(self._rows["kind"] == kind, self._rows["value"], 0)
         sums: NDArray[np.int64] = np.add.reduceat(values, self._firsts)
         return sums
 
-    def messages(self, mask: Mask) -> Iterator[Message]:
+    def messages(self, mask: Mask) -> Iterator[MessageLocation]:
         """Some of the messages that a mask has."""
-        for row in self.newest[mask][:TOLD]:
+        for row in self.newest[mask][:MAX_REPORTED]:
             id = int(row["high"]).to_bytes(8, "big") + int(row["low"]).to_bytes(8, "big")
-            is_placed = row["kind"] in (Kind.RECORD, Kind.COUNTED)
-            yield Message(id, int(row["file"]), int(row["place"])) if is_placed else Message(id, None, None)
+            has_location = row["kind"] in (RowKind.RECORD, RowKind.COUNTED)
+            yield (
+                MessageLocation(id, int(row["file"]), int(row["place"]))
+                if has_location
+                else MessageLocation(id, None, None)
+            )
 
 
 def _by_message(rows: Rows) -> NDArray[np.int64]:
@@ -87,8 +91,8 @@ def _differs(values: NDArray[np.uint64]) -> Mask:
     return mask
 
 
-def _octets(live: Rows) -> dict[int, int]:
-    files, places = np.unique(live["file"], return_inverse=True)
+def _live_bytes(live: Rows) -> dict[int, int]:
+    files, indexes = np.unique(live["file"], return_inverse=True)
     sums = np.zeros(len(files), np.int64)
-    np.add.at(sums, places, live["octets"])
+    np.add.at(sums, indexes, live["octets"])
     return dict(zip(files.tolist(), sums.tolist(), strict=True))

@@ -11,9 +11,9 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from numpy.typing import NDArray
 from pyarrow.compute import equal, invert, is_valid, not_equal  # type: ignore[import-untyped]
 
-from forebay_spark.sources.message_columns import Facts
-from forebay_spark.sources.messagefiles import GONE, TORN, WHOLE
-from forebay_spark.verify.findings import TOLD, Findings, Stretch
+from forebay_spark.sources.message_columns import MessageColumns
+from forebay_spark.sources.messagefiles import DELETED, INTACT, TORN
+from forebay_spark.verify.findings import MAX_REPORTED, DamagedRange, Findings
 
 Rows = NDArray[np.void]
 ROW = np.dtype(
@@ -39,7 +39,7 @@ _FIELDS = {
 """Fields by the columns that they are filled from."""
 
 
-class Kind(IntEnum):
+class RowKind(IntEnum):
     """What is known."""
 
     OWNERS = 0
@@ -52,97 +52,101 @@ class Kind(IntEnum):
     """A whole record of it is at this place."""
 
 
-class Narrow(NamedTuple):
+class PackedColumn(NamedTuple):
     """Numbers in as few octets as they need."""
 
-    least: int
-    more: NDArray[Any] | None
+    minimum: int
+    deltas: NDArray[Any] | None
     """What each is more than the least; None when all are the same."""
 
 
-class Packed(NamedTuple):
+class PackedRows(NamedTuple):
     """Rows as they go from task to task."""
 
     ids: NDArray[np.void]
-    numbers: tuple[Narrow, ...]
+    numbers: tuple[PackedColumn, ...]
 
 
-def rows_of(piece: Facts | pa.RecordBatch, kind: Kind) -> Rows:
+def to_rows(batch: MessageColumns | pa.RecordBatch, kind: RowKind) -> Rows:
     """The rows that a piece of a table of `forebay.messages` makes; of records the whole ones."""
-    facts = piece if isinstance(piece, Facts) else _facts(piece, kind)
-    rows = np.zeros(len(facts.ids), ROW)
+    message_columns = batch if isinstance(batch, MessageColumns) else _to_columns(batch, kind)
+    rows = np.zeros(len(message_columns.ids), ROW)
     rows["kind"] = kind
     # Below that of any record: sorted by stamp, the newest record of a message comes last, and else the index.
-    rows["stamp"] = -1 if kind is Kind.COUNTED else -2
-    halves = facts.ids.view(_ID)
+    rows["stamp"] = -1 if kind is RowKind.COUNTED else -2
+    halves = message_columns.ids.view(_ID)
     rows["high"], rows["low"] = halves["high"], halves["low"]
-    for name, values in facts.columns.items():
+    for name, values in message_columns.columns.items():
         if field := _FIELDS.get(name):
             rows[field] = values
     return rows
 
 
-def _facts(batch: pa.RecordBatch, kind: Kind) -> Facts:
-    batch = batch.filter(equal(batch.column("state"), WHOLE) if kind is Kind.RECORD else is_valid(batch.column("id")))
+def _to_columns(batch: pa.RecordBatch, kind: RowKind) -> MessageColumns:
+    batch = batch.filter(
+        equal(batch.column("state"), INTACT) if kind is RowKind.RECORD else is_valid(batch.column("id"))
+    )
     ids = np.frombuffer(b"".join(batch.column("id").to_pylist()), "V16")
     columns = {
         name: batch.column(name).to_numpy(zero_copy_only=False) for name in batch.schema.names if name in _FIELDS
     }
     if "embedded" in batch.schema.names:
         columns["owners"] = invert(batch.column("embedded")).to_numpy(zero_copy_only=False)
-    return Facts(ids, columns)
+    return MessageColumns(ids, columns)
 
 
-def findings_of(piece: Facts | pa.RecordBatch) -> Findings:
+def damage_findings(batch: MessageColumns | pa.RecordBatch) -> Findings:
     """What a piece tells of damage."""
-    if isinstance(piece, Facts):
+    if isinstance(batch, MessageColumns):
         return Findings()
-    names = piece.schema.names
+    names = batch.schema.names
     if "damage" in names:
-        return Findings(damage=frozenset(piece.column("damage").drop_null().to_pylist()))
-    return _findings(piece) if "state" in names else Findings()
+        return Findings(damage=frozenset(batch.column("damage").drop_null().to_pylist()))
+    return _findings(batch) if "state" in names else Findings()
 
 
 def _findings(batch: pa.RecordBatch) -> Findings:
-    broken = batch.filter(not_equal(batch.column("state"), WHOLE)).to_pylist()
-    gone = frozenset(row["file"] for row in broken if row["state"] == GONE)
-    stretches = [
-        Stretch(row["file"], row["place"], row["octets"], row["id"] or b"", row["state"] == TORN)
+    broken = batch.filter(not_equal(batch.column("state"), INTACT)).to_pylist()
+    deleted = frozenset(row["file"] for row in broken if row["state"] == DELETED)
+    ranges = [
+        DamagedRange(row["file"], row["place"], row["octets"], row["id"] or b"", row["state"] == TORN)
         for row in broken
-        if row["state"] != GONE
+        if row["state"] != DELETED
     ]
-    damaged = Counter(stretch.file for stretch in stretches if not stretch.is_torn)
-    torn = sum(stretch.is_torn for stretch in stretches)
-    return Findings(damaged=damaged, torn=torn, stretches=tuple(stretches[:TOLD]), gone=gone)
+    damaged = Counter(damaged_range.file for damaged_range in ranges if not damaged_range.is_torn)
+    torn = sum(damaged_range.is_torn for damaged_range in ranges)
+    return Findings(damaged=damaged, torn=torn, ranges=tuple(ranges[:MAX_REPORTED]), deleted_files=deleted)
 
 
-def shared(rows: Rows, buckets: int) -> Iterator[tuple[int, Packed]]:
+def partition_rows(rows: Rows, buckets: int) -> Iterator[tuple[int, PackedRows]]:
     """Share rows out; all of one message go to one bucket."""
     # Numbers of 16 bits are sorted in a time that does not grow faster than their number does.
-    places = (rows["low"] % np.uint64(buckets)).astype(np.uint16 if buckets <= 1 << 16 else np.uint64)
-    order = np.argsort(places, kind="stable")
-    bounds = np.searchsorted(places[order], np.arange(buckets + 1))
+    row_buckets = (rows["low"] % np.uint64(buckets)).astype(np.uint16 if buckets <= 1 << 16 else np.uint64)
+    order = np.argsort(row_buckets, kind="stable")
+    bounds = np.searchsorted(row_buckets[order], np.arange(buckets + 1))
     for bucket, (first, stop) in enumerate(pairwise(bounds)):
         if first < stop:
-            yield bucket, packed(rows[order[first:stop]])
+            yield bucket, pack_rows(rows[order[first:stop]])
 
 
-def packed(rows: Rows) -> Packed:
+def pack_rows(rows: Rows) -> PackedRows:
     """Rows for the way to another task."""
-    return Packed(
-        rows[["high", "low"]].astype(_HALVES), tuple(_narrow(rows[name].astype(np.int64)) for name in _NUMBERS)
+    return PackedRows(
+        rows[["high", "low"]].astype(_HALVES), tuple(_pack_column(rows[name].astype(np.int64)) for name in _NUMBERS)
     )
 
 
-def unpacked(piece: Packed) -> Rows:
+def unpack_rows(batch: PackedRows) -> Rows:
     """The rows again."""
-    rows = np.empty(len(piece.ids), ROW)
-    rows["high"], rows["low"] = piece.ids["high"], piece.ids["low"]
-    for name, (least, more) in zip(_NUMBERS, piece.numbers, strict=True):
-        rows[name] = least if more is None else more.astype(np.int64) + least
+    rows = np.empty(len(batch.ids), ROW)
+    rows["high"], rows["low"] = batch.ids["high"], batch.ids["low"]
+    for name, (minimum, deltas) in zip(_NUMBERS, batch.numbers, strict=True):
+        rows[name] = minimum if deltas is None else deltas.astype(np.int64) + minimum
     return rows
 
 
-def _narrow(values: NDArray[np.int64]) -> Narrow:
-    least, most = int(values.min()), int(values.max())
-    return Narrow(least, None if least == most else (values - least).astype(np.min_scalar_type(most - least)))
+def _pack_column(values: NDArray[np.int64]) -> PackedColumn:
+    minimum, maximum = int(values.min()), int(values.max())
+    return PackedColumn(
+        minimum, None if minimum == maximum else (values - minimum).astype(np.min_scalar_type(maximum - minimum))
+    )

@@ -15,13 +15,13 @@ from forebay.announcer.forwarding.job import Job
 from forebay.announcer.lasting.digest import NO_DIGEST
 from forebay.announcer.lasting.jobcodec import Times, encode
 from forebay.spill.keys import Kind, OwnerKeys, registry_key
-from forebay_spark.compaction.compaction import Rules
-from forebay_spark.compaction.owners import Work
-from forebay_spark.compaction.plans import text_of
+from forebay_spark.compaction.compaction import CompactionLimits
+from forebay_spark.compaction.owners import CompactionTask
+from forebay_spark.compaction.plans import serialize_plan
 from forebay_spark.compaction.split import compact_split
 from forebay_spark.jobs import compact_spill
 from forebay_spark.place import SpillPlace
-from forebay_spark.runtime.result import Figures
+from forebay_spark.runtime.result import JobResult
 from forebay_spark.sources.spill import SpillSource
 from support.announcer.forwardings import announce
 from support.common.environment import examples
@@ -40,7 +40,7 @@ FEW = settings(
     phases=[Phase.explicit, Phase.reuse, Phase.generate],
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
-KEEP_ALL = Rules()
+KEEP_ALL = CompactionLimits()
 
 
 def options(valkey: Valkey, *arguments: str) -> argparse.Namespace:
@@ -49,11 +49,11 @@ def options(valkey: Valkey, *arguments: str) -> argparse.Namespace:
     return parser.parse_args(["--uid", UID, "--url", valkey.url, *arguments])
 
 
-def run(spark: SparkSession, valkey: Valkey, *arguments: str) -> Figures:
+def run(spark: SparkSession, valkey: Valkey, *arguments: str) -> JobResult:
     return compact_spill.run(options(valkey, *arguments), spark)
 
 
-def wanted(found: Contents, rules: Rules = KEEP_ALL) -> dict[Kind, Expected]:
+def wanted(found: Contents, rules: CompactionLimits = KEEP_ALL) -> dict[Kind, Expected]:
     return {
         kind: expected([entry for segment in segments for entry in segment], rules.oldest, rules.max_bytes)
         for kind, segments in found.items()
@@ -82,7 +82,7 @@ def test_every_owner_becomes_what_plain_python_makes_of_it(
     for owner, found in owners.items():
         fill(client, owner, found)
     figures = run(spark, valkey, "--rotate-bytes", "500B", "--max-bytes", "600B")
-    results = [wanted(found, Rules(max_bytes=600)) for found in owners.values()]
+    results = [wanted(found, CompactionLimits(max_bytes=600)) for found in owners.values()]
     for owner, result in zip(owners, results, strict=True):
         assert data(client, owner) == {kind: part.entries for kind, part in result.items()}
     dropped = sum((part.dropped for result in results for part in result.values()), Counter())
@@ -95,14 +95,14 @@ def test_every_owner_becomes_what_plain_python_makes_of_it(
 def test_a_split_owner_becomes_the_same(spark, client, valkey, found: Contents, oldest: int, most: int) -> None:
     client.flushall()
     fill(client, "peer", found)
-    rules = Rules(oldest, most)
-    tally = compact_split(spark, "peer", Work(SpillPlace(SERVICE, UID, valkey.url), rules, 500))
+    rules = CompactionLimits(oldest, most)
+    stats = compact_split(spark, "peer", CompactionTask(SpillPlace(SERVICE, UID, valkey.url), rules, 500))
     result = wanted(found, rules)
-    assert tally.failures == ()
+    assert stats.failures == ()
     assert data(client, "peer") == {kind: part.entries for kind, part in result.items()}
-    assert tally.dropped == sum((part.dropped for part in result.values()), Counter())
-    assert tally.entries_out == sum(len(part.entries) for part in result.values())
-    assert tally.corrupt == sum(part.corrupt for part in result.values())
+    assert stats.dropped == sum((part.dropped for part in result.values()), Counter())
+    assert stats.entries_out == sum(len(part.entries) for part in result.values())
+    assert stats.corrupt == sum(part.corrupt for part in result.values())
 
 
 def test_nothing_spilled_is_nothing_done(spark, valkey) -> None:
@@ -205,5 +205,5 @@ def test_rows_can_be_written_in_the_place_of_what_a_plan_has(spark, client, valk
     rows = spark.read.format("forebay.spill").options(**place.options()).load()
     even = rows.selectExpr("kind", "appended", "entry", "if(seq % 2 = 1, 'limit-age', null) AS reason").coalesce(1)
     written = even.sort("reason", "appended").write.format("forebay.spill").mode("append")
-    written.options(**place.options(), plan=text_of(plan), rotateBytes="1000").save()
+    written.options(**place.options(), plan=serialize_plan(plan), rotateBytes="1000").save()
     assert data(client, "peer")[Kind.BACKLOG] == [entry for _, entry in (*numbered(0, 3), *numbered(3, 3))][::2]

@@ -19,7 +19,7 @@ from redis import Redis
 
 from forebay.spill.keys import Kind
 from forebay_spark.jobs import compact_spill
-from forebay_spark.runtime.result import Figures
+from forebay_spark.runtime.result import JobResult
 from forebay_spark.runtime.session import COMMON
 from support.common.eventually import eventually
 from support.common.processes import die_with_parent
@@ -79,7 +79,7 @@ async def settled(client: Redis) -> None:
     await eventually(lambda: all_or_nothing(client) >= 0)
 
 
-def run(spark: SparkSession, valkey: Valkey) -> Figures:
+def run(spark: SparkSession, valkey: Valkey) -> JobResult:
     parser = argparse.ArgumentParser()
     compact_spill.arguments(parser)
     return compact_spill.run(parser.parse_args(["--uid", UID, "--url", valkey.url]), spark)
@@ -91,7 +91,7 @@ class Job(threading.Thread):
     def __init__(self, spark: SparkSession, valkey: Valkey) -> None:
         super().__init__(daemon=True)
         self._run = lambda: run(spark, valkey)
-        self.figures: Figures | None = None
+        self.figures: JobResult | None = None
 
     def run(self) -> None:
         with suppress(Py4JError, PySparkException):

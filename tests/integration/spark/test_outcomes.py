@@ -15,7 +15,7 @@ from forebay_spark.errors import BusyError, OptionError, UnsharedPathError
 from forebay_spark.jobs import compact_outcomes
 from forebay_spark.outcomes import parquet_store as outcomestore
 from forebay_spark.outcomes.parquet_store import OutcomeStore
-from forebay_spark.outcomes.schema import OUTCOMES, read_lines, rows_of
+from forebay_spark.outcomes.schema import OUTCOMES, read_lines, table_rows
 from support.spark.outcomelogs import DAY, HOUR, START, outcome, sample, write
 
 pytestmark = pytest.mark.slow
@@ -26,9 +26,9 @@ NEXT_DAY = "day=2025-11-29"
 
 @pytest.fixture
 def log(tmp_path: Path) -> Path:
-    folder = tmp_path / "outcomes"
-    folder.mkdir()
-    return folder
+    directory = tmp_path / "outcomes"
+    directory.mkdir()
+    return directory
 
 
 @pytest.fixture
@@ -182,7 +182,7 @@ def test_run_killed_before_it_removed_its_input_is_made_good(spark, compact, log
     write(log, "1.jsonl", outcome(1), outcome(2, START + DAY), outcome(3, START + 2 * DAY))
     store = OutcomeStore(kept)
     with store.locked():
-        merge = store.merge(spark, OUTCOMES, rows_of(OUTCOMES, read_lines(spark, log)))
+        merge = store.merge(spark, OUTCOMES, table_rows(OUTCOMES, read_lines(spark, log)))
         first = dict(list(merge.files.items())[:1])
         store.put(replace(merge, files=first))
     assert len(list(kept.rglob("rows.parquet"))) == 1
@@ -231,8 +231,8 @@ def test_log_must_be_a_folder(compact, log):
 def test_input_that_the_executors_cannot_see_is_kept(compact, log, kept, monkeypatch):
     files = [write(log, f"{number}.jsonl", outcome(number)) for number in (1, 2)]
 
-    def read_with_fake_missing_mount(spark, folder):
-        lines = read_lines(spark, folder)
+    def read_with_fake_missing_mount(spark, directory):
+        lines = read_lines(spark, directory)
         return lines.filter("file != '2.jsonl'")
 
     monkeypatch.setattr(compact_outcomes, "read_lines", read_with_fake_missing_mount)

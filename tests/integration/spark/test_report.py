@@ -9,12 +9,12 @@ from forebay_spark.jobs import compact_outcomes, feed_report
 from forebay_spark.outcomes.parquet_store import OutcomeStore
 from forebay_spark.outcomes.schema import BACKLOGS, OUTCOMES
 from forebay_spark.report.summary import (
+    BacklogPeak,
     GroupTotal,
     HourCount,
     PeerTotal,
     Refusal,
-    Summary,
-    Waiting,
+    ReportSummary,
     last_days,
     summarise,
 )
@@ -28,7 +28,7 @@ MIDNIGHT = datetime(2025, 11, 28, tzinfo=UTC)
 @pytest.fixture(scope="module")
 def kept(spark, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Two days of two peers, compacted."""
-    folder = tmp_path_factory.mktemp("report")
+    directory = tmp_path_factory.mktemp("report")
     lines = [
         outcome(1, START, size=100),
         outcome(2, START + 5, size=200, group="sci.physics"),
@@ -42,13 +42,13 @@ def kept(spark, tmp_path_factory: pytest.TempPathFactory) -> Path:
         sample(START + HOUR, queued=1),
         outcome(8, START - 9 * DAY, size=7),
     ]
-    write(folder / "log", "1.jsonl", *lines)
-    compact_outcomes.run(argparse.Namespace(outcomes=folder / "log", to=folder / "kept"), spark)
-    return folder / "kept"
+    write(directory / "log", "1.jsonl", *lines)
+    compact_outcomes.run(argparse.Namespace(outcomes=directory / "log", to=directory / "kept"), spark)
+    return directory / "kept"
 
 
 @pytest.fixture(scope="module")
-def summary(spark, kept: Path) -> Summary:
+def summary(spark, kept: Path) -> ReportSummary:
     outcomes, backlogs = (OutcomeStore(kept).read(spark, table) for table in (OUTCOMES, BACKLOGS))
     first, last = last_days(outcomes, 7)
     return summarise(outcomes, backlogs, first, last)
@@ -74,7 +74,7 @@ def test_refusals_are_counted_by_reason(summary):
 
 def test_backlog_is_the_highest_of_each_stretch(summary):
     assert [waiting.articles for waiting in summary.waiting] == [42, 1]
-    assert summary.waiting[0] == Waiting(MIDNIGHT, "hub", 42)
+    assert summary.waiting[0] == BacklogPeak(MIDNIGHT, "hub", 42)
 
 
 def test_groups_are_ranked(summary):

@@ -17,9 +17,9 @@ pytestmark = pytest.mark.slow
 PROGRAM = "from forebay.cli.spark.commands import group; group()"
 
 
-def error_of(folder: Path, **environment: str) -> str:
+def error_of(directory: Path, **environment: str) -> str:
     """The last line on standard error of a job that fails, which tells no traceback."""
-    arguments = ["feed-report", "--outcomes", folder, "--to", folder / "report.html", "--cores", "1"]
+    arguments = ["feed-report", "--outcomes", directory, "--to", directory / "report.html", "--cores", "1"]
     command = [sys.executable, "-m", "forebay_spark", *arguments]
     ended = subprocess.run(command, capture_output=True, text=True, check=False, env={**os.environ, **environment})
     assert ended.returncode == 1

@@ -8,7 +8,7 @@ from google_crc32c import value
 from forebay.msgstore import Put, StoreSettings
 from forebay_spark.errors import JobError, OptionError
 from forebay_spark.jobs import verify_messages
-from forebay_spark.runtime.result import Figures
+from forebay_spark.runtime.result import JobResult
 from support.outfeed.feedlogs import key, records
 from support.spark.datafolders import flip, message_file, message_files, opened, place_of
 
@@ -17,14 +17,14 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture
 def verify(spark):
-    def run(folder: Path) -> Figures:
-        return verify_messages.run(argparse.Namespace(data=folder), spark)
+    def run(directory: Path) -> JobResult:
+        return verify_messages.run(argparse.Namespace(data=directory), spark)
 
     return run
 
 
 @pytest.fixture
-async def folder(tmp_path: Path) -> Path:
+async def directory(tmp_path: Path) -> Path:
     """After a clean stop: peers need the articles 0 to 9 and 20 to 39, of those up to 9 one peer alone."""
     async with opened(tmp_path) as data:
         await data.accept(0, 40)
@@ -33,49 +33,49 @@ async def folder(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def faults(figures: Figures) -> dict[str, int]:
+def faults(figures: JobResult) -> dict[str, int]:
     assert bool(figures.failures) == bool(figures.values["faults"])
     return figures.values["faults"]
 
 
-def test_sound_store_has_no_fault(verify, folder):
-    figures = verify(folder)
+def test_sound_store_has_no_fault(verify, directory):
+    figures = verify(directory)
     assert faults(figures) == {}
     assert figures.values["messages"] == 30
-    assert figures.values["files"] == len(message_files(folder))
+    assert figures.values["files"] == len(message_files(directory))
 
 
-def test_garbage_is_told_by_file(verify, folder, capsys):
-    octets = verify(folder).values["garbageBytes"]
+def test_garbage_is_told_by_file(verify, directory, capsys):
+    octets = verify(directory).values["garbageBytes"]
     lines = [line.split() for line in capsys.readouterr().out.splitlines()]
     assert lines[0] == ["file", "octets", "garbage", "damaged"]
     assert sum(int(line[2].replace(",", "")) for line in lines[1:]) == octets > 0
 
 
 @pytest.mark.parametrize("at", [0, 17, 100, 999], ids=["id", "end of the id", "body", "end of the body"])
-def test_flipped_byte_is_found_and_nothing_else(verify, folder, at):
-    file, place = place_of(folder, 25)
+def test_flipped_byte_is_found_and_nothing_else(verify, directory, at):
+    file, place = place_of(directory, 25)
     flip(file, place + at)
-    assert faults(verify(folder)) == {"damaged": 1}
+    assert faults(verify(directory)) == {"damaged": 1}
 
 
-def test_flipped_byte_in_the_last_record_is_found(verify, folder):
-    file, place = place_of(folder, 39)
+def test_flipped_byte_in_the_last_record_is_found(verify, directory):
+    file, place = place_of(directory, 39)
     flip(file, place + 100)
-    assert faults(verify(folder)) == {"damaged": 1}
+    assert faults(verify(directory)) == {"damaged": 1}
 
 
-def test_flipped_byte_is_named(verify, folder, capsys):
-    file, place = place_of(folder, 25)
+def test_flipped_byte_is_named(verify, directory, capsys):
+    file, place = place_of(directory, 25)
     flip(file, place + 100)
-    verify(folder)
+    verify(directory)
     assert f"damaged: message {key(25).hex()}" in capsys.readouterr().out
 
 
-def test_missing_file_leaks_the_references_to_what_was_in_it(verify, folder):
-    before = verify(folder).values["messages"]
-    message_files(folder)[-1].unlink()
-    figures = verify(folder)
+def test_missing_file_leaks_the_references_to_what_was_in_it(verify, directory):
+    before = verify(directory).values["messages"]
+    message_files(directory)[-1].unlink()
+    figures = verify(directory)
     assert faults(figures) == {"leaked": before - figures.values["messages"]}
 
 
@@ -163,14 +163,14 @@ async def test_unfinished_write_is_no_fault(verify, tmp_path):
         assert figures.values["tornFiles"] == 1
 
 
-async def test_damage_of_the_log_is_found(verify, folder):
-    flip(folder / "feed" / "ownership" / "0000000000.journal", 40)
-    assert "damaged" in faults(verify(folder))
+async def test_damage_of_the_log_is_found(verify, directory):
+    flip(directory / "feed" / "ownership" / "0000000000.journal", 40)
+    assert "damaged" in faults(verify(directory))
 
 
-def test_damage_of_the_index_is_found_and_nothing_else(verify, folder):
-    flip(folder / "messages" / "persistent" / "index.snapshot", 200)
-    assert faults(verify(folder)) == {"damaged": 1}
+def test_damage_of_the_index_is_found_and_nothing_else(verify, directory):
+    flip(directory / "messages" / "persistent" / "index.snapshot", 200)
+    assert faults(verify(directory)) == {"damaged": 1}
 
 
 async def test_message_put_again_is_told_of_once(verify, tmp_path):
@@ -184,10 +184,10 @@ async def test_message_put_again_is_told_of_once(verify, tmp_path):
     assert figures.values["messages"] == 3
 
 
-def test_folder_that_is_never_written_to_is_left_as_it_is(verify, folder):
-    before = {file: file.stat().st_mtime_ns for file in folder.rglob("*")}
-    verify(folder)
-    assert {file: file.stat().st_mtime_ns for file in folder.rglob("*")} == before
+def test_folder_that_is_never_written_to_is_left_as_it_is(verify, directory):
+    before = {file: file.stat().st_mtime_ns for file in directory.rglob("*")}
+    verify(directory)
+    assert {file: file.stat().st_mtime_ns for file in directory.rglob("*")} == before
 
 
 def test_folder_without_messages_is_refused(verify, tmp_path):
@@ -195,10 +195,10 @@ def test_folder_without_messages_is_refused(verify, tmp_path):
         verify(tmp_path)
 
 
-def test_store_of_a_newer_release_is_refused(verify, folder):
-    for file in message_files(folder):
+def test_store_of_a_newer_release_is_refused(verify, directory):
+    for file in message_files(directory):
         data = file.read_bytes()
         head = data[:8] + (2).to_bytes(2, "big") + data[10:28]
         file.write_bytes(head + value(head).to_bytes(4, "big") + data[32:])
     with pytest.raises(JobError, match="upgrade"):
-        verify(folder)
+        verify(directory)

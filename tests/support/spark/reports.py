@@ -4,7 +4,7 @@ import math
 import random
 from datetime import UTC, date, datetime, timedelta
 
-from forebay_spark.report.summary import GroupTotal, HourCount, PeerTotal, Refusal, Summary, Waiting
+from forebay_spark.report.summary import BacklogPeak, GroupTotal, HourCount, PeerTotal, Refusal, ReportSummary
 
 FIRST = date(2025, 11, 22)
 START = datetime(2025, 11, 22, tzinfo=UTC)
@@ -13,7 +13,7 @@ LATE = range(60, 90)
 """Hours in which the third peer takes nothing."""
 
 
-def summary(peers: list[str], *, groups: list[str] | None = None) -> Summary:
+def summary(peers: list[str], *, groups: list[str] | None = None) -> ReportSummary:
     """Each peer takes less than the one before; the third is away for a while, and catches up."""
     chance = random.Random(7)
     hours = [
@@ -22,7 +22,7 @@ def summary(peers: list[str], *, groups: list[str] | None = None) -> Summary:
         for place, peer in enumerate(peers)
     ]
     waiting = [
-        Waiting(START + timedelta(hours=hour), peer, _backlog(place, hour) + int(chance.expovariate(0.05)))
+        BacklogPeak(START + timedelta(hours=hour), peer, _backlog(place, hour) + int(chance.expovariate(0.05)))
         for hour in range(HOURS)
         for place, peer in enumerate(peers)
     ]
@@ -37,7 +37,7 @@ def summary(peers: list[str], *, groups: list[str] | None = None) -> Summary:
     names = groups or ["comp.lang.python", "news.software.nntp", "sci.physics", "rec.arts.sf.written", "misc.test"]
     sizes = [GroupTotal(name, 90_000 // (place + 1), 270_000_000 // (place + 1)) for place, name in enumerate(names)]
     totals = [total for peer in peers for total in _totals(peer, hours)]
-    return Summary(FIRST, FIRST + timedelta(days=6), hours, totals, refusals, waiting, sizes)
+    return ReportSummary(FIRST, FIRST + timedelta(days=6), hours, totals, refusals, waiting, sizes)
 
 
 def _pace(place: int, hour: int) -> float:

@@ -1,4 +1,4 @@
-from forebay_spark.compaction.columns import COLUMNS, Columns, Origin
+from forebay_spark.compaction.columns import COLUMNS, EntryColumns, SegmentOrigin
 from support.spill.contents import token
 
 TOKEN = token("a", seq=3, arrival=1700000000007, tries=2)
@@ -6,7 +6,7 @@ IDS, ENTRIES = [b"1700000000009-0", b"1700000000009-1"], [TOKEN, b"rubbish"]
 
 
 def test_a_token_fills_every_column() -> None:
-    row = Columns(Origin("peer", "B", 5), IDS, ENTRIES).batch([*COLUMNS]).to_pylist()[0]
+    row = EntryColumns(SegmentOrigin("peer", "B", 5), IDS, ENTRIES).batch([*COLUMNS]).to_pylist()[0]
     assert row == {
         "owner": "peer",
         "kind": "B",
@@ -22,10 +22,13 @@ def test_a_token_fills_every_column() -> None:
 
 
 def test_what_is_no_token_says_nothing_of_an_article() -> None:
-    row = Columns(Origin("peer", "B", 5), IDS, ENTRIES).batch([*COLUMNS]).to_pylist()[1]
+    row = EntryColumns(SegmentOrigin("peer", "B", 5), IDS, ENTRIES).batch([*COLUMNS]).to_pylist()[1]
     assert row["entry"] == b"rubbish"
     assert [row[name] for name in ("arrival", "seq", "size", "tries", "message_id")] == [None] * 5
 
 
 def test_only_columns_that_were_asked_for_are_made() -> None:
-    assert Columns(Origin("peer", "B", 5), IDS, ENTRIES).batch(["entry", "kind"]).schema.names == ["entry", "kind"]
+    assert EntryColumns(SegmentOrigin("peer", "B", 5), IDS, ENTRIES).batch(["entry", "kind"]).schema.names == [
+        "entry",
+        "kind",
+    ]

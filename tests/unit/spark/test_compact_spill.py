@@ -12,14 +12,14 @@ SIZES = st.dictionaries(st.text(max_size=3), st.integers(0, 1000), max_size=20)
 
 @given(SIZES, st.integers(1, 8))
 def test_every_name_is_in_one_group(sizes: dict[str, int], number: int) -> None:
-    groups = compact_spill.balanced(sizes, number)
+    groups = compact_spill.balance_groups(sizes, number)
     assert sorted(name for group in groups for name in group) == sorted(sizes)
     assert len(groups) == min(number, len(sizes))
 
 
 @given(SIZES, st.integers(1, 8))
 def test_no_group_has_more_than_its_share_and_one_name(sizes: dict[str, int], number: int) -> None:
-    groups = compact_spill.balanced(sizes, number)
+    groups = compact_spill.balance_groups(sizes, number)
     largest = max(sizes.values(), default=0)
     assert all(sum(sizes[name] for name in group) <= sum(sizes.values()) / len(groups) + largest for group in groups)
 

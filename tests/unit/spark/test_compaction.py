@@ -6,19 +6,19 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.outfeed.token import decode
-from forebay_spark.compaction.compaction import Compacted, Rules, compact
-from forebay_spark.compaction.tokens import times_of
+from forebay_spark.compaction.compaction import CompactionLimits, CompactionResult, compact
+from forebay_spark.compaction.tokens import append_times
 from support.spill.contents import token
 from support.spill.oracle import expected
 from support.spill.strategies import EPOCH, TIMES, segments
 
 OLDEST = st.none() | st.integers(EPOCH, EPOCH + TIMES)
 BYTES = st.none() | st.integers(1, 2000)
-KEEP_ALL = Rules()
+KEEP_ALL = CompactionLimits()
 
 
-def compacted(entries: Sequence[tuple[bytes, bytes]], rules: Rules = KEEP_ALL) -> Compacted:
-    return compact([data for _, data in entries], times_of([entry_id for entry_id, _ in entries]), rules)
+def compacted(entries: Sequence[tuple[bytes, bytes]], rules: CompactionLimits = KEEP_ALL) -> CompactionResult:
+    return compact([data for _, data in entries], append_times([entry_id for entry_id, _ in entries]), rules)
 
 
 def at(*entries: bytes) -> list[tuple[bytes, bytes]]:
@@ -28,7 +28,7 @@ def at(*entries: bytes) -> list[tuple[bytes, bytes]]:
 @given(segments(), OLDEST, BYTES)
 def test_yields_what_plain_python_yields(found: list[list[tuple[bytes, bytes]]], oldest: int, most: int) -> None:
     entries = [entry for segment in found for entry in segment]
-    result, wanted = compacted(entries, Rules(oldest, most)), expected(entries, oldest, most)
+    result, wanted = compacted(entries, CompactionLimits(oldest, most)), expected(entries, oldest, most)
     assert result.entries == wanted.entries
     assert Counter(result.dropped) == wanted.dropped
     assert result.corrupt == wanted.corrupt
@@ -67,29 +67,31 @@ def test_a_repeat_of_the_very_same_article_is_not_released() -> None:
 
 def test_an_article_dropped_twice_is_released_once() -> None:
     old = token("a", seq=1, arrival=EPOCH)
-    result = compacted(at(old, old), Rules(oldest=EPOCH + 1))
+    result = compacted(at(old, old), CompactionLimits(oldest=EPOCH + 1))
     assert result.dropped["limit-age"] == 2
     assert result.released["limit-age"] == [old]
 
 
 def test_what_is_no_token_stays_where_its_time_puts_it() -> None:
     before, after = token("a", seq=1, arrival=EPOCH), token("b", seq=2, arrival=EPOCH + 9)
-    result = compacted(at(after, b"rubbish", before), Rules(max_bytes=1))
+    result = compacted(at(after, b"rubbish", before), CompactionLimits(max_bytes=1))
     assert (result.entries, result.corrupt) == ([b"rubbish"], 1)
     assert compacted(at(after, b"rubbish", before)).entries == [before, b"rubbish", after]
 
 
 def test_bytes_over_the_limit_go_oldest_first() -> None:
     entries = [token(name, seq=number, arrival=EPOCH + number) for number, name in enumerate("abc")]
-    result = compacted(at(*entries), Rules(max_bytes=2 * len(entries[0])))
+    result = compacted(at(*entries), CompactionLimits(max_bytes=2 * len(entries[0])))
     assert result.entries == entries[1:]
     assert result.released["limit-bytes"] == entries[:1]
 
 
 @pytest.mark.parametrize(
-    "limit", [KEEP_ALL, Rules(oldest=EPOCH), Rules(max_bytes=10_000)], ids=["none", "age", "bytes"]
+    "limit",
+    [KEEP_ALL, CompactionLimits(oldest=EPOCH), CompactionLimits(max_bytes=10_000)],
+    ids=["none", "age", "bytes"],
 )
-def test_what_needs_no_compaction_is_told(limit: Rules) -> None:
+def test_what_needs_no_compaction_is_told(limit: CompactionLimits) -> None:
     entries = [token(number, seq=number, arrival=EPOCH + number) for number in range(5)]
     assert not compacted(at(*entries), limit).changed
 
@@ -107,4 +109,4 @@ def test_more_tries_are_a_change_even_where_the_repeat_was_the_last() -> None:
 def test_times_and_places_beyond_all_sense_are_the_latest() -> None:
     odd = token("a", seq=2**64 - 1, arrival=2**64 - 1)
     sane = token("b", seq=1, arrival=EPOCH)
-    assert compacted(at(odd, sane), Rules(oldest=EPOCH)).entries == [sane, odd]
+    assert compacted(at(odd, sane), CompactionLimits(oldest=EPOCH)).entries == [sane, odd]

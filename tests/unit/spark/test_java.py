@@ -6,10 +6,10 @@ from forebay_spark.errors import JavaMissingError
 from forebay_spark.runtime import java
 
 
-def program(folder: Path) -> str:
-    (folder / "java").write_text("#!/bin/sh\n")
-    (folder / "java").chmod(0o755)
-    return str(folder)
+def program(directory: Path) -> str:
+    (directory / "java").write_text("#!/bin/sh\n")
+    (directory / "java").chmod(0o755)
+    return str(directory)
 
 
 def test_java_home_counts(tmp_path) -> None:

@@ -8,15 +8,15 @@ import pytest
 
 from forebay_spark import __main__ as program
 from forebay_spark.errors import JobError, OptionError
-from forebay_spark.runtime.result import Figures
+from forebay_spark.runtime.result import JobResult
 
 
 @pytest.fixture
 def job(monkeypatch) -> SimpleNamespace:
     """A job that needs no Spark; what it does can be set."""
-    stub = SimpleNamespace(__doc__="Do a thing.", arguments=lambda parser: None, outcome=Figures({"entriesIn": 2}))
+    stub = SimpleNamespace(__doc__="Do a thing.", arguments=lambda parser: None, outcome=JobResult({"entriesIn": 2}))
 
-    def run(options: argparse.Namespace, spark: object) -> Figures:
+    def run(options: argparse.Namespace, spark: object) -> JobResult:
         if isinstance(stub.outcome, Exception):
             raise stub.outcome
         return stub.outcome
@@ -42,7 +42,7 @@ def test_the_last_line_has_the_figures_and_the_seconds(job, capsys) -> None:
 
 
 def test_what_was_not_done_is_told_and_fails_the_run(job, capsys) -> None:
-    job.outcome = Figures({}, ("peer: promoted",))
+    job.outcome = JobResult({}, ("peer: promoted",))
     assert program.main(["thing"]) == 1
     assert "Failed: peer: promoted" in capsys.readouterr().err
 
@@ -62,7 +62,7 @@ def test_errors_are_told_without_a_traceback(job, capsys, error: Exception, stat
 def test_wrong_arguments_are_told(job, capsys, arguments: list[str]) -> None:
     with pytest.raises(SystemExit) as ended:
         program.main(arguments)
-    assert ended.value.code == program.MISUSED
+    assert ended.value.code == program.USAGE_ERROR
     assert "error: " in capsys.readouterr().err
 
 

@@ -1,6 +1,6 @@
 from forebay.spill.compactionplan import Input, Plan
 from forebay.spill.keys import Kind
-from forebay_spark.compaction.plans import parse_plan, text_of
+from forebay_spark.compaction.plans import parse_plan, serialize_plan
 
 
 def test_a_plan_survives_being_text() -> None:
@@ -9,5 +9,5 @@ def test_a_plan_survives_being_text() -> None:
         Input(Kind.DEFERRED, 4, "forebay:{outfeed/uid/ü}:D:4", 0, 0, 18, b"", b""),
     )
     plan = Plan("ü", 7, 4, inputs)
-    assert parse_plan(text_of(plan)) == plan
-    assert parse_plan(text_of(plan)).inputs[0].kind is Kind.BACKLOG
+    assert parse_plan(serialize_plan(plan)) == plan
+    assert parse_plan(serialize_plan(plan)).inputs[0].kind is Kind.BACKLOG

@@ -7,15 +7,15 @@ from xml.etree import ElementTree
 import pytest
 
 from forebay_spark.report import plots
-from forebay_spark.report.numbers import exact, octets, share, short
+from forebay_spark.report.numbers import format_bytes, format_exact, format_percent, format_short
 from forebay_spark.report.page import render, render_empty
-from forebay_spark.report.summary import PeerTotal, Refusal, Summary, Waiting
+from forebay_spark.report.summary import BacklogPeak, PeerTotal, Refusal, ReportSummary
 from support.spark.reports import summary
 
 DAY = date(2025, 11, 22)
 MORNING = datetime(2025, 11, 22, tzinfo=UTC)
 PEERS = [f"peer-{number}" for number in range(1, 11)]
-NOTHING = Summary(DAY, DAY, [], [], [], [], [])
+NOTHING = ReportSummary(DAY, DAY, [], [], [], [], [])
 
 
 @pytest.mark.parametrize(
@@ -23,19 +23,19 @@ NOTHING = Summary(DAY, DAY, [], [], [], [], [])
     [(0, "0"), (999, "999"), (1000, "1k"), (1234, "1.2k"), (9960, "10k"), (999_600, "1M"), (38_400_000, "38M")],
 )
 def test_short_number_has_few_digits(number, text):
-    assert short(number) == text
+    assert format_short(number) == text
 
 
 def test_octets_have_a_unit():
-    assert [octets(950), octets(1_234_000)] == ["950\N{NO-BREAK SPACE}B", "1.2\N{NO-BREAK SPACE}MB"]
+    assert [format_bytes(950), format_bytes(1_234_000)] == ["950\N{NO-BREAK SPACE}B", "1.2\N{NO-BREAK SPACE}MB"]
 
 
 def test_exact_number_has_all_digits():
-    assert exact(1234567).split("\N{NARROW NO-BREAK SPACE}") == ["1", "234", "567"]
+    assert format_exact(1234567).split("\N{NARROW NO-BREAK SPACE}") == ["1", "234", "567"]
 
 
 def test_share_of_nothing_is_a_dash():
-    assert [share(1, 3), share(0, 0)] == ["33.3\N{NO-BREAK SPACE}%", "–"]
+    assert [format_percent(1, 3), format_percent(0, 0)] == ["33.3\N{NO-BREAK SPACE}%", "–"]
 
 
 def test_peers_with_large_parts_of_what_was_accepted_or_waited_are_named():
@@ -44,7 +44,7 @@ def test_peers_with_large_parts_of_what_was_accepted_or_waited_are_named():
 
 
 def test_peer_that_only_keeps_waiting_is_named():
-    waiting = [Waiting(MORNING, "stuck", 100_000)]
+    waiting = [BacklogPeak(MORNING, "stuck", 100_000)]
     busy = summary(PEERS)
     found = replace(busy, waiting=[*busy.waiting, *waiting])
     assert "stuck" in found.named
@@ -139,7 +139,7 @@ def test_page_fits_a_phone_and_the_night():
 def test_figures_of_the_plots_are_in_tables_too():
     found = summary(PEERS)
     texts = checked(render(found)).texts
-    assert {exact(total.articles) for total in found.totals} <= set(texts)
+    assert {format_exact(total.articles) for total in found.totals} <= set(texts)
     assert {refusal.reason for refusal in found.refusals} <= set(texts)
     assert {total.group for total in found.groups} <= set(texts)
 

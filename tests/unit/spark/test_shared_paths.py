@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from forebay_spark.__main__ import MISUSED, main
+from forebay_spark.__main__ import USAGE_ERROR, main
 from forebay_spark.errors import OptionError, UnsharedPathError
 from forebay_spark.sources.messages import MessagesSource
 from support.spark.datafolders import message_files, opened
@@ -25,7 +25,7 @@ def test_a_uri_is_refused_before_spark_starts(command, capsys):
     with pytest.raises(SystemExit) as raised:
         main(command.split())
     *_, option, uri = command.split()
-    assert raised.value.code == MISUSED
+    assert raised.value.code == USAGE_ERROR
     assert f"{option}: {uri.partition(':')[0]}:// URIs are not supported" in capsys.readouterr().err
 
 

@@ -1,7 +1,7 @@
 import pytest
 from pyspark.errors import PySparkException
 
-from forebay_spark.runtime.spark_errors import problem_of
+from forebay_spark.runtime.spark_errors import root_cause
 
 TRACEBACK = """Job aborted due to stage failure: Task 0 failed
 Traceback (most recent call last):
@@ -20,4 +20,4 @@ forebay.spill.errors.SpillUnavailableError: Redis is away
     ],
 )
 def test_of_a_long_text_the_cause_is_told(text: str, problem: str) -> None:
-    assert problem_of(PySparkException(text)) == problem
+    assert root_cause(PySparkException(text)) == problem

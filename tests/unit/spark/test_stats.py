@@ -2,33 +2,37 @@ from collections import Counter
 from functools import reduce
 from operator import add
 
-from forebay_spark.compaction.stats import TOLD, Tally, failure
+from forebay_spark.compaction.stats import MAX_REPORTED_FAILURES, CompactionStats, failure_stats
 
 
 def test_tallies_add_up() -> None:
-    both = Tally(1, 10, 100, 8, 80, 1, Counter(duplicate=2)) + Tally(2, 1, 10, 1, 10, 0, Counter(duplicate=1))
-    assert both == Tally(3, 11, 110, 9, 90, 1, Counter(duplicate=3))
-    assert Tally(streams_in=3, streams_out=1) + Tally(streams_in=2, streams_out=2) == Tally(streams_in=5, streams_out=3)
+    both = CompactionStats(1, 10, 100, 8, 80, 1, Counter(duplicate=2)) + CompactionStats(
+        2, 1, 10, 1, 10, 0, Counter(duplicate=1)
+    )
+    assert both == CompactionStats(3, 11, 110, 9, 90, 1, Counter(duplicate=3))
+    assert CompactionStats(streams_in=3, streams_out=1) + CompactionStats(
+        streams_in=2, streams_out=2
+    ) == CompactionStats(streams_in=5, streams_out=3)
 
 
 def test_figures_have_names_in_camel_case() -> None:
-    figures = Tally(1, 3, 30, 2, 20, 0, Counter({"limit-age": 1})).figures()
+    figures = CompactionStats(1, 3, 30, 2, 20, 0, Counter({"limit-age": 1})).to_result()
     assert figures.values["entriesIn"] == 3
     assert figures.values["dropped"] == {"limit-age": 1}
     assert not figures.failures
 
 
 def test_what_is_neither_kept_nor_dropped_is_lacking() -> None:
-    assert Tally(entries_in=9, entries_out=5, dropped=Counter(duplicate=3)).lacking == 1
+    assert CompactionStats(entries_in=9, entries_out=5, dropped=Counter(duplicate=3)).missing_entries == 1
 
 
 def test_a_failure_names_its_owner() -> None:
-    figures = (Tally(owners=1) + failure("peer", "Redis is away")).figures()
+    figures = (CompactionStats(owners=1) + failure_stats("peer", "Redis is away")).to_result()
     assert figures.failures == ("peer: Redis is away",)
     assert (figures.values["owners"], figures.values["ownersFailed"]) == (1, 1)
 
 
 def test_of_very_many_failures_the_first_are_told() -> None:
-    tally = reduce(add, (failure(str(number), "away") for number in range(TOLD + 5)))
-    assert (tally.failed, len(tally.failures)) == (TOLD + 5, TOLD)
-    assert tally.figures().failures_left == 5
+    stats = reduce(add, (failure_stats(str(number), "away") for number in range(MAX_REPORTED_FAILURES + 5)))
+    assert (stats.failed, len(stats.failures)) == (MAX_REPORTED_FAILURES + 5, MAX_REPORTED_FAILURES)
+    assert stats.to_result().failures_left == 5

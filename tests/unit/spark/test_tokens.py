@@ -2,7 +2,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.outfeed.token import Token, decode, message_key
-from forebay_spark.compaction.tokens import HEAD, heads_of, message_id, signed, with_tries
+from forebay_spark.compaction.tokens import HEADER, clamp_to_int64, message_id, parse_headers, with_tries
 
 TOKENS = st.builds(
     lambda name, seq, arrival, size, tries: Token(name, message_key(name), seq, arrival, size, tries),
@@ -16,7 +16,7 @@ TOKENS = st.builds(
 
 @given(st.lists(TOKENS, max_size=5))
 def test_heads_say_what_the_service_wrote(tokens: list[Token]) -> None:
-    heads = heads_of([token.encode() for token in tokens])
+    heads = parse_headers([token.encode() for token in tokens])
     found = [tuple(map(int, head)) for head in heads]
     assert found == [(token.seq, token.arrival, token.size, token.tries) for token in tokens]
 
@@ -32,9 +32,9 @@ def test_tries_alone_change(token: Token, tries: int) -> None:
 
 
 def test_a_short_entry_has_zeros() -> None:
-    assert heads_of([b"", b"\0" * 7 + b"\1"]).tolist() == [(0, 0, 0, 0), (1, 0, 0, 0)]
+    assert parse_headers([b"", b"\0" * 7 + b"\1"]).tolist() == [(0, 0, 0, 0), (1, 0, 0, 0)]
 
 
 def test_numbers_beyond_a_signed_one_are_the_largest() -> None:
-    heads = heads_of([b"\xff" * HEAD.itemsize])
-    assert signed(heads["arrival"]).tolist() == [2**63 - 1]
+    heads = parse_headers([b"\xff" * HEADER.itemsize])
+    assert clamp_to_int64(heads["arrival"]).tolist() == [2**63 - 1]

@@ -60,12 +60,12 @@ def compact(
     The service goes on meanwhile: it may run, and be drained, at the same time. Streams that it still appends to, or
     sends from, are left alone. Exit status 1 if a peer's backlog was left as it was.
     """
-    from forebay.cli.spark.launcher import options_of, run_job
+    from forebay.cli.spark.launcher import format_options, run_job
     from forebay.cli.spill.location import given_place, place_of
 
-    place = place_of(files, data, name, redis) if files else given_place(uid, url, url_file)
-    limits = options_of({"--max-age": max_age, "--max-bytes": max_bytes, "--cores": cores})
-    with place as arguments:
+    location = place_of(files, data, name, redis) if files else given_place(uid, url, url_file)
+    limits = format_options({"--max-age": max_age, "--max-bytes": max_bytes, "--cores": cores})
+    with location as arguments:
         run_job(["compact-spill", *arguments, *limits], output)
 
 
@@ -82,9 +82,9 @@ def outcomes(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Turn an outcome log into Parquet by day and peer, sorted and without repeats; then remove what was turned."""
-    from forebay.cli.spark.launcher import options_of, run_job
+    from forebay.cli.spark.launcher import format_options, run_job
 
-    options = options_of({"--outcomes": outcomes, "--to": to, "--cores": cores})
+    options = format_options({"--outcomes": outcomes, "--to": to, "--cores": cores})
     run_job(["compact-outcomes", *options], output)
 
 
@@ -102,9 +102,9 @@ def report(
 
     It is a single file that is read without a network, on a phone too.
     """
-    from forebay.cli.spark.launcher import options_of, run_job
+    from forebay.cli.spark.launcher import format_options, run_job
 
-    options = options_of({"--outcomes": outcomes, "--to": to, "--days": days, "--cores": cores})
+    options = format_options({"--outcomes": outcomes, "--to": to, "--days": days, "--cores": cores})
     run_job(["feed-report", *options], output)
 
 
@@ -121,6 +121,6 @@ def verify(
 
     Exit status 1 if there is a fault.
     """
-    from forebay.cli.spark.launcher import options_of, run_job
+    from forebay.cli.spark.launcher import format_options, run_job
 
-    run_job(["verify-messages", *options_of({"--data": data, "--cores": cores})], output)
+    run_job(["verify-messages", *format_options({"--data": data, "--cores": cores})], output)

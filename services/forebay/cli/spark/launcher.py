@@ -28,26 +28,26 @@ class Outcome(NamedTuple):
     """What it did not do and why; empty when all was done."""
 
 
-def options_of(given: Mapping[str, object]) -> list[str]:
+def format_options(options: Mapping[str, object]) -> list[str]:
     """Options and their values as a command line has them; those without a value are left out."""
-    return [text for option, value in given.items() if value not in (None, "") for text in (option, str(value))]
+    return [text for option, value in options.items() if value not in (None, "") for text in (option, str(value))]
 
 
 def run_job(arguments: Sequence[str], output: Output) -> None:
     """Run a job, print its figures, and end as it ended. Raises `InputError` when Spark is not installed."""
     check_installed()
-    said: dict[str, Any] = {}
-    with _started([sys.executable, "-m", PROGRAM, *arguments]) as process:
+    result: dict[str, Any] = {}
+    with _spawn([sys.executable, "-m", PROGRAM, *arguments]) as process:
         for line in process.stdout or ():
-            if found := said_in(line):
-                said = found
+            if found := parse_result_line(line):
+                result = found
             elif output is Output.TABLE:
                 print(line, end="", flush=True)
-    figures = said.pop("figures", {})
+    figures = result.pop("figures", {})
     if output is Output.JSON:
-        print_json({**figures, **said})
+        print_json({**figures, **result})
     elif figures:
-        print_table("", ("figure", ">value"), rows_of(figures))
+        print_table("", ("figure", ">value"), table_rows(figures))
     if process.returncode:
         sys.exit(process.returncode)
 
@@ -67,14 +67,14 @@ async def outcome_of(arguments: Sequence[str]) -> Outcome:
         if process.returncode is None:
             process.terminate()
             await process.wait()
-    said = next(filter(None, map(said_in, out.splitlines())), {})
-    return Outcome(said.get("figures", {}), last_words(err) if process.returncode else "")
+    result = next(filter(None, map(parse_result_line, out.splitlines())), {})
+    return Outcome(result.get("figures", {}), last_error_line(err) if process.returncode else "")
 
 
-def last_words(text: str) -> str:
+def last_error_line(text: str) -> str:
     """What a job that failed said last on standard error."""
-    said = next((line for line in reversed(text.splitlines()) if line.strip()), "the job said nothing")
-    return said.strip().removeprefix("Error: ").removeprefix("Failed: ")
+    result = next((line for line in reversed(text.splitlines()) if line.strip()), "the job said nothing")
+    return result.strip().removeprefix("Error: ").removeprefix("Failed: ")
 
 
 def check_installed() -> None:
@@ -83,13 +83,13 @@ def check_installed() -> None:
         raise InputError("Spark is not installed", install_hint("spark"))
 
 
-def said_in(line: str) -> dict[str, Any]:
+def parse_result_line(line: str) -> dict[str, Any]:
     """The figures, and any failures, of a line in which a job tells them; nothing in any other line."""
-    said: dict[str, Any] = json.loads(line) if line.startswith('{"job":') else {}
-    return {name: value for name, value in said.items() if name != "job"}
+    result: dict[str, Any] = json.loads(line) if line.startswith('{"job":') else {}
+    return {name: value for name, value in result.items() if name != "job"}
 
 
-def rows_of(figures: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
+def table_rows(figures: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
     """Figures by their names; those by reason are a row each."""
     for name, value in figures.items():
         if isinstance(value, Mapping):
@@ -99,7 +99,7 @@ def rows_of(figures: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
 
 
 @contextmanager
-def _started(command: Sequence[str]) -> Iterator["subprocess.Popen[str]"]:
+def _spawn(command: Sequence[str]) -> Iterator["subprocess.Popen[str]"]:
     """A process that is asked to end when this one is."""
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
 

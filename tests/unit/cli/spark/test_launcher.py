@@ -24,7 +24,7 @@ def job(tmp_path, monkeypatch):
 
 
 def test_options_without_a_value_are_left_out():
-    assert launcher.options_of({"--max-age": "10d", "--max-bytes": "", "--cores": None}) == ["--max-age", "10d"]
+    assert launcher.format_options({"--max-age": "10d", "--max-bytes": "", "--cores": None}) == ["--max-age", "10d"]
 
 
 def test_figures_are_a_table_below_what_the_job_prints(job, capsys):
@@ -60,7 +60,7 @@ async def test_the_problem_of_a_job_that_failed_is_what_it_said_last(monkeypatch
 
 @pytest.mark.parametrize("text", ["Error: no Java\n\n", "WARN a\nFailed: no Java\n"])
 def test_last_words_are_told_without_their_title(text):
-    assert launcher.last_words(text) == "no Java"
+    assert launcher.last_error_line(text) == "no Java"
 
 
 def test_a_job_without_figures_prints_none(monkeypatch, capsys):

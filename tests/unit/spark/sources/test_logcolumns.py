@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.feedlog.logsegment import SLOT_MASK, LogRecord, encode, entries
-from forebay_spark.sources.logcolumns import columns_of
+from forebay_spark.sources.logcolumns import parse_columns
 
 if TYPE_CHECKING:
     from forebay.feedlog.frames import Gap
@@ -36,7 +36,7 @@ def test_columns_hold_what_a_plain_reading_finds(batches: list[list[LogRecord]],
         data[random.Random(damage).randrange(len(data))] ^= 0xFF
     gaps: list[Gap] = []
     known: list[Gap] = []
-    found = columns_of(bytes(data), gaps, 0)
+    found = parse_columns(bytes(data), gaps, 0)
     expected = [entry for _, _, entry in entries(bytes(data), known, 0)]
     assert gaps == known
     assert found.slots.tolist() == [entry.seq & SLOT_MASK for entry in expected]
@@ -46,4 +46,4 @@ def test_columns_hold_what_a_plain_reading_finds(batches: list[list[LogRecord]],
 
 def test_only_wanted_message_ids_are_cut_out():
     data = encode([LogRecord(name, 0, 1, b"", 1) for name in (b"<a>", b"<b>", b"<c>")], 5).data
-    assert list(columns_of(data, [], 0).message_ids([1, 0, 2])) == [b"<a>", b"<c>"]
+    assert list(parse_columns(data, [], 0).message_ids([1, 0, 2])) == [b"<a>", b"<c>"]

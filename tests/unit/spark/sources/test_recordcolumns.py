@@ -14,8 +14,8 @@ from forebay.msgstore.errors import FormatError
 from forebay.msgstore.record import SUMMED_FROM, Codec, FileHead, encode_file_head
 from forebay.msgstore.scan import BLOCK, Damage, Scanner
 from forebay_spark.sources import recordcolumns
-from forebay_spark.sources.recordcolumns import records_of
-from forebay_spark.sources.sequential_file import ReadFile
+from forebay_spark.sources.recordcolumns import read_records
+from forebay_spark.sources.sequential_file import SequentialFile
 
 MARKER = b"\x01marker\xff"
 CODEC = Codec(MARKER)
@@ -36,12 +36,12 @@ def written(path: Path, data: bytes) -> Path:
 
 def in_columns(path: Path) -> tuple[list[Place], list[Damage]]:
     damages: list[Damage] = []
-    with ReadFile(path, "file") as file:
+    with SequentialFile(path, "file") as file:
         found = [
             place
-            for records in records_of(file, CODEC, damages)
+            for records in read_records(file, CODEC, damages)
             for place in zip(
-                records.places.tolist(),
+                records.offsets.tolist(),
                 records.lengths.tolist(),
                 records.stamps.tolist(),
                 [id.tobytes() for id in records.ids],
@@ -52,7 +52,7 @@ def in_columns(path: Path) -> tuple[list[Place], list[Damage]]:
 
 
 def plainly(path: Path) -> tuple[list[Place], list[Damage]]:
-    with ReadFile(path, "file") as file:
+    with SequentialFile(path, "file") as file:
         scanner = Scanner(file, CODEC)
         found = [(each.offset, each.size, each.stamp, each.id) for block in scanner.blocks() for each in block]
     return found, scanner.damages
@@ -79,7 +79,7 @@ def test_records_of_many_blocks_are_found(tmp_path, size):
     assert (len(found), damages) == (count, [])
 
 
-def without_disk(file: ReadFile, at: int) -> Callable[[int, int], bytes]:
+def without_disk(file: SequentialFile, at: int) -> Callable[[int, int], bytes]:
     """What reads the file, but for one page."""
     pread = file.pread
 
@@ -94,9 +94,9 @@ def without_disk(file: ReadFile, at: int) -> Callable[[int, int], bytes]:
 def test_what_the_disk_cannot_read_is_damaged(tmp_path):
     path = written(tmp_path / "file", b"".join(record(number, 4000) for number in range(600)))
     damages: list[Damage] = []
-    with ReadFile(path, "file") as file:
+    with SequentialFile(path, "file") as file:
         file.pread = without_disk(file, 1_500_000)
-        found = sum(len(records.places) for records in records_of(file, CODEC, damages))
+        found = sum(len(records.offsets) for records in read_records(file, CODEC, damages))
     # A page may be that of two records.
     assert 597 <= found < 600
     assert sum(damage.size for damage in damages) == (600 - found) * len(record(0, 4000))

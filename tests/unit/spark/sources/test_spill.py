@@ -9,7 +9,7 @@ from pyspark.sql.types import BinaryType, LongType, StringType, StructType
 from forebay.spill.compactionplan import Input
 from forebay.spill.keys import Kind
 from forebay_spark.errors import OptionError
-from forebay_spark.sources.spill import LAST, SpillSource, ranges
+from forebay_spark.sources.spill import MAX_ID_SEQUENCE, SpillSource, id_ranges
 
 WRITTEN = (
     StructType()
@@ -31,7 +31,7 @@ def source(**options: str) -> SpillSource:
 
 @given(st.integers(1, 10_000), st.integers(0, 10**13), st.integers(0, 10_000), st.integers(1, 3000))
 def test_ranges_follow_each_other_without_gap(entries: int, first: int, length: int, most: int) -> None:
-    found = ranges(segment(entries, first, first + length), most)
+    found = id_ranges(segment(entries, first, first + length), most)
     assert found[0][0] is None
     assert found[-1][1] is None
     assert all(before[1] == after[0] for before, after in pairwise(found))
@@ -39,12 +39,12 @@ def test_ranges_follow_each_other_without_gap(entries: int, first: int, length: 
 
 
 def test_a_long_segment_is_cut_by_time() -> None:
-    ends = [until for _, until in ranges(segment(4000, 1000, 2000), 1000)]
-    assert ends == [*(b"%d-%d" % (cut, LAST) for cut in (1250, 1500, 1750)), None]
+    ends = [until for _, until in id_ranges(segment(4000, 1000, 2000), 1000)]
+    assert ends == [*(b"%d-%d" % (cut, MAX_ID_SEQUENCE) for cut in (1250, 1500, 1750)), None]
 
 
 def test_an_empty_segment_is_one_range() -> None:
-    assert ranges(Input(Kind.BACKLOG, 1, "stream", 0, 0, 0, b"", b""), 10) == [(None, None)]
+    assert id_ranges(Input(Kind.BACKLOG, 1, "stream", 0, 0, 0, b"", b""), 10) == [(None, None)]
 
 
 def test_unknown_columns_are_refused() -> None:
