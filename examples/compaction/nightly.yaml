@@ -1,5 +1,5 @@
-# Every night at half past two the spilled entries of all peers are compacted: repeats go, and what is older than ten
-# days; and in between when what waits for one peer has grown to half a gigabyte. For the Spill of ../quickstart.
+# Compacts the Spill from ../quickstart every night at 02:30, and whenever one peer's spilled entries reach 500 MB.
+# Each run drops duplicates and articles older than ten days. and in between when what waits for one peer has grown to half a gigabyte. For the Spill of ../quickstart.
 apiVersion: forebay.dev/v1alpha1
 kind: Compaction
 metadata:
@@ -15,5 +15,5 @@ spec:
     size: 500MB
   limits:
     maxAge: 10d
-  # Without a Spark operator in your cluster: `engine: Job`.
+  # Use `engine: Job` if the cluster has no Spark operator.
   engine: SparkApplication

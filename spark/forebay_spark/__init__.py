@@ -1,1 +1,1 @@
-"""Spark jobs over spill streams and message stores: compaction, reports and checks."""
+"""Spark jobs for Forebay: spill compaction, outcome log compaction, feed reports and message store verification."""

@@ -1,7 +1,7 @@
-"""Entry of the jobs: `python -m forebay_spark JOB …`, and the same behind spark-submit.
+"""Entry point of the Spark jobs, for both `python -m forebay_spark JOB` and spark-submit.
 
-A job is a module of `forebay_spark.jobs` named in `JOBS`. Its docstring is its help; `arguments(parser)` adds what it
-takes, `run(options, spark)` does it.
+Each job is a module in `forebay_spark.jobs` that is listed in `JOBS`. The module's docstring is the job's help text,
+`arguments(parser)` adds its options, and `run(options, spark)` runs it.
 """
 
 import argparse
@@ -23,11 +23,11 @@ if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
 FAILED = 1
-"""Exit status: not, or not all of it, done."""
+"""Exit status: the job failed completely or in part."""
 USAGE_ERROR = 2
-"""Exit status: the arguments are wrong."""
+"""Exit status: invalid arguments."""
 INTERRUPTED = 130
-"""Exit status: ended from the keyboard."""
+"""Exit status: interrupted with Ctrl-C."""
 JOBS = {
     "compact-spill": "compact_spill",
     "compact-outcomes": "compact_outcomes",
@@ -37,23 +37,23 @@ JOBS = {
 
 
 class Job(Protocol):
-    """What a module of `forebay_spark.jobs` has."""
+    """The interface of a module in `forebay_spark.jobs`."""
 
     def arguments(self, parser: argparse.ArgumentParser) -> None:
-        """Add the arguments of the job."""
+        """Add the job's options to the parser."""
 
     def run(self, options: argparse.Namespace, spark: "SparkSession") -> JobResult:
-        """Do the job. Raises `ForebayError` and `OSError`."""
+        """Run the job. Raises `ForebayError` or `OSError`."""
 
 
 def load_job(name: str) -> Job:
-    """The job of a name in `JOBS`."""
+    """Import the job with the given name in `JOBS`."""
     return importlib.import_module(f"forebay_spark.jobs.{JOBS[name]}")
 
 
 def build_parser(names: Iterable[str]) -> argparse.ArgumentParser:
-    """The parser of a command line that names one of some jobs."""
-    parser = argparse.ArgumentParser("forebay_spark", description="Run a Spark job of Forebay.")
+    """Build a parser with one subcommand for each of the named jobs."""
+    parser = argparse.ArgumentParser("forebay_spark", description="Run a Forebay Spark job.")
     commands = parser.add_subparsers(dest="job", required=True, metavar="JOB")
     for name in names:
         job = load_job(name)
@@ -61,15 +61,15 @@ def build_parser(names: Iterable[str]) -> argparse.ArgumentParser:
         command = commands.add_parser(name, help=text.splitlines()[0], description=text)
         job.arguments(command)
         command.add_argument(
-            "--cores", type=int, metavar="NUMBER", help="cores of a local run (default: all there are)"
+            "--cores", type=int, metavar="NUMBER", help="number of cores for a local run (default: all)"
         )
-        command.add_argument("--figures", type=local_path, metavar="FILE", help="write the line of figures there too")
+        command.add_argument("--figures", type=local_path, metavar="FILE", help="also write the result line to FILE")
     return parser
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Run a job; the exit status."""
-    # The others, and what they need, are not imported for nothing.
+    """Run a job and return the exit status."""
+    # Import only the requested job and its dependencies.
     named = [name for name in arguments[:1] if name in JOBS]
     try:
         options = build_parser(named or JOBS).parse_args(arguments)
@@ -89,7 +89,7 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def run(options: argparse.Namespace) -> JobResult:
-    """Run a job in a session of its own; its figures and the seconds it took, those of Spark's start apart."""
+    """Run a job in a new session, and add its run time and Spark's startup time to the result."""
     began = time.monotonic()
     with spark_session(options.job, options.cores) as spark:
         started = time.monotonic()

@@ -1,6 +1,6 @@
-"""The parent of Spark's Python workers: it imports once what each of them needs, then forks them.
+"""The daemon that forks Spark's Python workers, after importing the modules that they need.
 
-Spark starts it as the module that `spark.python.daemon.module` names, in the place of its own, which imports nothing.
+It replaces `pyspark.daemon` (through `spark.python.daemon.module`), which leaves the imports to every worker.
 """
 
 import gc
@@ -9,9 +9,9 @@ from pathlib import Path
 
 
 def is_redundant_archive(entry: str) -> bool:
-    """Whether a place of the search path is an archive that lies in the very package whose copy it holds.
+    """Return whether a `sys.path` entry is a zip of PySpark inside an installed copy of PySpark.
 
-    Spark puts such archives first, and Python compiles whatever comes from them at each start anew.
+    Spark puts these archives first on the path, and Python recompiles their modules on every start.
     """
     archive = Path(entry)
     return archive.suffix == ".zip" and archive.parts[-4:-1] == ("pyspark", "python", "lib")
@@ -23,6 +23,6 @@ if __name__ == "__main__":
     import pyspark.worker  # noqa: F401 workers need it
     from pyspark.daemon import manager
 
-    # Workers look for garbage after each task; none of this will ever be any.
+    # Workers collect garbage after each task. Exclude these modules from the scan.
     gc.freeze()
     manager()

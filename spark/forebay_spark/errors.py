@@ -1,13 +1,4 @@
-"""Errors of the jobs.
-
-JobError                  a job cannot be run as asked
-├── BusyError             another run is at it
-├── AbortedError          what was to be replaced has changed meanwhile
-├── JavaMissingError      there is no Java to run Spark on
-├── SparkFailedError      Spark could not do what it was told
-├── UnsharedPathError     the driver and the executors see different files
-└── OptionError           an argument, or an option of a data source, cannot be used
-"""
+"""Exceptions raised by the Spark jobs."""
 
 from forebay.runtime import ForebayError
 
@@ -15,23 +6,23 @@ SHARING_REMEDY = "mount the same volume at the same path on the driver and on ev
 
 
 class JobError(ForebayError):
-    """Base of all errors of this package."""
+    """Base class of all errors in this package."""
 
 
 class BusyError(JobError):
-    """Another run writes to the same place; the message names it."""
+    """Another run is writing to the same directory."""
 
 
 class AbortedError(JobError):
-    """What was to be replaced has changed meanwhile, so nothing was replaced; the message tells how."""
+    """The input changed during compaction, so nothing was replaced."""
 
 
 class JavaMissingError(JobError):
-    """There is no Java to run Spark on; the message names the places that were looked at, and the remedy."""
+    """No usable Java runtime was found."""
 
 
 class SparkFailedError(JobError):
-    """Spark could not do what it was told; the message has the cause, Spark's log the rest."""
+    """Spark or one of its tasks failed. The message gives the cause; Spark's log has the details."""
 
 
 class UnsharedPathError(JobError):
@@ -42,4 +33,4 @@ class UnsharedPathError(JobError):
 
 
 class OptionError(JobError, ValueError):
-    """An argument, or an option of a data source, cannot be used; the message names it and what it takes."""
+    """A command-line argument or data source option is invalid."""

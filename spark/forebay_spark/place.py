@@ -1,4 +1,4 @@
-"""Where spilled entries are: a Redis, and the service whose they are."""
+"""The location of a service's spilled entries, and the command-line options that specify it."""
 
 from argparse import ArgumentParser, Namespace
 from collections.abc import Mapping
@@ -12,34 +12,34 @@ from forebay_spark.errors import OptionError
 
 @dataclass(frozen=True)
 class SpillPlace:
-    """Can be sent to other machines; each connects by itself."""
+    """A Redis URL and the service that owns the entries. Picklable, so that each executor opens its own connection."""
 
     service: str
-    """Kind of the service, as `outfeed`."""
+    """The kind of service, such as `outfeed`."""
     uid: str
-    """Identity of its resource."""
+    """The UID of the service's resource."""
     url: str = field(default="", repr=False)
-    """Of the Redis; one with a password belongs into a file."""
+    """The Redis URL. Use `url_file` if it contains a password."""
     url_file: str = ""
-    """A file that holds the URL, on each machine. It is read at each connection."""
+    """Path of a file that contains the URL. It must exist on every machine and is read on each connect."""
     url_options: str = field(default="", repr=False)
-    """Options to add to the URL, as a query. Files that they name must exist on each machine."""
+    """A query string to add to the URL. Files that it names must exist on every machine."""
 
     def __post_init__(self) -> None:
         if bool(self.url) is bool(self.url_file):
-            raise OptionError("url, urlFile: give the URL of the Redis by one of them, and not by both")
+            raise OptionError("url, urlFile: specify the Redis URL with exactly one of these options")
         for name in ("service", "uid"):
             if not getattr(self, name):
-                raise OptionError(f"{name} is missing: name the service whose entries they are")
+                raise OptionError(f"{name} is missing: specify the service that owns the entries")
 
     @classmethod
     def of(cls, options: Mapping[str, str]) -> "SpillPlace":
-        """The place that options of a data source name. Raises `OptionError`."""
+        """Build a location from data source options. Raises `OptionError`."""
         given = (options.get(name, "") for name in ("service", "uid", "url", "urlFile", "urlOptions"))
         return cls(*given)
 
     def options(self) -> dict[str, str]:
-        """The options of a data source that name it."""
+        """Return the equivalent data source options."""
         named = {
             "service": self.service,
             "uid": self.uid,
@@ -50,28 +50,24 @@ class SpillPlace:
         return {name: value for name, value in named.items() if value}
 
     def connect(self) -> Compactor:
-        """Connect. Raises `SpillError`, and `OSError` for the file."""
+        """Connect to Redis. Raises `SpillError`, or `OSError` if the URL file cannot be read."""
         url = with_options(self.url or Path(self.url_file).read_text(), self.url_options)
         return Compactor.connect(url, self.service, self.uid)
 
 
 def add_places(parser: ArgumentParser) -> None:
-    """Add the arguments that name places on one Redis."""
-    parser.add_argument(
-        "--service", action="append", help="kind of the service (default: outfeed); one for each --uid, or none"
-    )
-    parser.add_argument(
-        "--uid", action="append", required=True, help="identity of the service's resource; may be repeated"
-    )
-    parser.add_argument("--url", default="", help="of the Redis; one with a password belongs into a file")
-    parser.add_argument("--url-file", default="", metavar="FILE", help="a file with the URL, on each machine")
-    parser.add_argument("--url-options", default="", metavar="QUERY", help="options to add to the URL")
+    """Add the options that select services on one Redis deployment."""
+    parser.add_argument("--service", action="append", help="kind of service, once for each --uid (default: outfeed)")
+    parser.add_argument("--uid", action="append", required=True, help="UID of the service's resource; may be repeated")
+    parser.add_argument("--url", default="", help="Redis URL; use --url-file if it contains a password")
+    parser.add_argument("--url-file", default="", metavar="FILE", help="file with the Redis URL, on every machine")
+    parser.add_argument("--url-options", default="", metavar="QUERY", help="query string to add to the URL")
 
 
 def places(options: Namespace) -> list[SpillPlace]:
-    """The places that arguments name. Raises `OptionError`."""
+    """Return the locations that the parsed options specify. Raises `OptionError`."""
     services = options.service or ["outfeed"] * len(options.uid)
     if len(services) != len(options.uid):
-        raise OptionError("service: give one for each uid, in the same order, or none at all")
+        raise OptionError("service: specify one for each uid, in the same order, or omit it")
     pairs = zip(services, options.uid, strict=True)
     return [SpillPlace(service, uid, options.url, options.url_file, options.url_options) for service, uid in pairs]

@@ -1,1 +1,1 @@
-"""The formats of the feed log on disk: which articles were accepted, and which peers still need the body of each."""
+"""On-disk formats of the feed log, which records accepted articles and the peers that still need each one."""

@@ -1,6 +1,6 @@
-"""Frames: how records lie in the files of the feed log, so that a damaged one costs nothing but itself.
+"""Checksummed framing for feed log files. A damaged frame does not affect the others.
 
-    frame  = magic (2 octets) | CRC-32C of all that follows (4) | length of the body (4) | body
+    frame  = magic (2 bytes) | CRC-32C of all that follows (4) | body length (4) | body
     header = a frame at the start of a file; body = kind (4) | version (2) | number (8)
 
 All integers are big-endian.
@@ -18,7 +18,7 @@ from forebay.msgstore.errors import FormatError
 
 MAGIC = b"\xfb\x5a"
 MAX_BODY = 1 << 16
-"""No body is longer; a length beyond it is damage."""
+"""A larger length field indicates damage."""
 VERSION = 1
 
 _PREFIX = Struct(">2sI")
@@ -26,41 +26,41 @@ _START = Struct(">2sII")
 _LENGTH = Struct(">I")
 _HEADER = Struct(">4sHQ")
 BODY_OFFSET = _START.size
-"""Where the body begins in a frame."""
+"""Offset of the body within a frame."""
 HEADER_SIZE = BODY_OFFSET + _HEADER.size
 
 
 class Gap(NamedTuple):
-    """A piece of a file in which no sound frame was found."""
+    """A byte range that contains no valid frame."""
 
     offset: int
     size: int
 
     def describe(self, name: str, offset: int) -> str:
-        """For people: where it is, in a file of which a piece that begins at `offset` was read."""
-        return f"{name}: {self.size} octets at {offset + self.offset} are damaged"
+        """Describe the gap for a log message. `offset` is the file position of the data that was scanned."""
+        return f"{name}: {self.size} bytes at offset {offset + self.offset} are damaged"
 
 
 def frame_prefix(checked: bytes) -> bytes:
-    """What goes before a length and its body, given as one, to make a frame of them."""
+    """Return the magic and checksum that precede `checked`, which is the length field followed by the body."""
     return _PREFIX.pack(MAGIC, crc32c(checked))
 
 
 def frame(body: bytes) -> bytes:
-    """A whole frame."""
+    """Encode a complete frame."""
     checked = _LENGTH.pack(len(body)) + body
     return frame_prefix(checked) + checked
 
 
 def header(kind: bytes, number: int) -> bytes:
-    """The first frame of a file."""
+    """Encode the header frame of a file."""
     return frame(_HEADER.pack(kind, VERSION, number))
 
 
 def content_start(data: bytes, kind: bytes, name: str) -> int:
-    """Where the frames after the header begin; 0 when the header is damaged, which does not keep them from being read.
+    """Return the offset after the header, or 0 if the header is damaged, so that the frames can still be read.
 
-    Raises `FormatError` when the header is sound and of another kind or version.
+    Raises `FormatError` if the header is valid but has a different kind or version.
     """
     if _frame_end(data, 0) != HEADER_SIZE:
         return 0
@@ -71,16 +71,16 @@ def content_start(data: bytes, kind: bytes, name: str) -> int:
 
 
 def scan(data: bytes, gaps: list[Gap], start: int) -> Iterator[tuple[int, int]]:
-    """Where each sound frame begins and ends; what lies between them is added to `gaps`.
+    """Yield the start and end offset of each valid frame, and append damaged ranges to `gaps`.
 
-    After damage the next sound frame is looked for, wherever it begins.
+    After damage, scanning resumes at the next valid frame at any offset.
     """
     for run in valid_runs(data, gaps, start):
         yield from pairwise(run)
 
 
 def valid_runs(data: bytes, gaps: list[Gap], start: int) -> Iterator[list[int]]:
-    """The same in runs of frames that follow each other: where each of them begins, and where the last ends."""
+    """Like `scan`, but yield runs of adjacent frames: each frame's start offset, then the end of the last."""
     at, size = start, len(data)
     while at < size:
         run = _run(data, at)
@@ -93,7 +93,7 @@ def valid_runs(data: bytes, gaps: list[Gap], start: int) -> Iterator[list[int]]:
 
 
 def torn_tail(data: bytes, gaps: list[Gap]) -> int | None:
-    """Where the last gap begins when nothing sound follows it: what an unfinished write leaves behind."""
+    """Return the offset of a gap at the end of the data, as left by an incomplete write, or None."""
     if gaps and gaps[-1].offset + gaps[-1].size >= len(data):
         return gaps[-1].offset
     return None
@@ -108,15 +108,15 @@ def _next_frame(data: bytes, at: int) -> int:
 
 
 def _frame_end(data: bytes, at: int) -> int:
-    """End of the frame that begins at `at`; 0 when none does."""
+    """Return the end of the valid frame at offset `at`, or 0 if there is none."""
     run = _run(data, at, 1)
     return run[1] if len(run) > 1 else 0
 
 
 def _run(data: bytes, at: int, max_frames: int = sys.maxsize) -> list[int]:
-    """Where the frames begin that follow each other from `at` on, up to the first that is not sound, and where that is.
+    """Return the offsets of consecutive valid frames from `at`, followed by the offset where they end.
 
-    There are millions of them: a call for each would cost as much as the look at it.
+    The checks are inlined: with millions of frames, a call per frame would double the cost.
     """
     unpack, prefix_size, head_size, magic = _START.unpack_from, _PREFIX.size, BODY_OFFSET, MAGIC
     run, last = [at], len(data) - head_size

@@ -1,10 +1,11 @@
-"""Segments of the feed log on disk: the records of accepted articles, and where they lie in their file.
+"""The format of feed log segments, which hold one record per accepted article.
 
     log/<number>.log = header | record frames in order of seq
     record           = seq (8) | arrival, ms (8) | size (4) | lengths of the next three (1 each)
-                       | message-id | first group | bitmap of the peers chosen at acceptance, little-endian
+                       | message ID | first group | bitmap of the peers chosen at acceptance, little-endian
 
-A segment has the seqs from number * 16,384 on. Each record says its seq, so a compacted segment keeps the rest.
+Segment N starts at sequence number N * 16,384. Each record stores its own sequence number, so compaction can remove
+records without renumbering the rest.
 """
 
 from collections.abc import Iterator, Sequence
@@ -19,29 +20,29 @@ SLOT_MASK = SEGMENT_ENTRIES - 1
 KIND = b"FBFL"
 FOLDER = "log"
 MAX_GROUP = 255
-"""Octets kept of a group's name: it serves reports, not routing."""
+"""Group names are truncated to this many bytes. They are used for reports, not for routing."""
 
 _RECORD = Struct(">IQQIBBB")
 _BODY = Struct(">QQIBBB")
 
 
 class LogRecord(NamedTuple):
-    """An accepted article, to be logged."""
+    """An accepted article to append to the log."""
 
     message_id: bytes
-    """With its angle brackets; at most 250 octets (RFC 3977, 3.6)."""
+    """Includes the angle brackets. At most 250 bytes (RFC 3977, section 3.6)."""
     arrival: int
     """Milliseconds since the epoch."""
     size: int
-    """Octets in wire form."""
+    """Size in wire format, in bytes."""
     group: bytes
-    """The first of its newsgroups; for reports."""
+    """The article's first newsgroup, for reports."""
     peers: int
-    """Bitmap: bit n is set when the peer of number n is to get it."""
+    """Bitmap in which bit N is set if peer N should receive the article."""
 
 
 class Entry(NamedTuple):
-    """A record as it is read back."""
+    """A record read from the log."""
 
     seq: int
     arrival: int
@@ -53,30 +54,30 @@ class Entry(NamedTuple):
 
 
 class Encoded(NamedTuple):
-    """Records in their form on disk, and what memory keeps of them."""
+    """Encoded records, together with the fields that stay in memory."""
 
     data: bytes
     starts: list[int]
-    """Where each record begins in `data`."""
+    """Offset of each record in `data`."""
     bits: bytes
-    """`width` octets a record: its peers."""
+    """The peer bitmaps, `width` bytes per record."""
     width: int
     groups: list[bytes]
 
 
 def segment_name(number: int) -> str:
-    """Name of the file of a segment."""
+    """Return the relative path of a segment file."""
     return f"{FOLDER}/{number:010d}.log"
 
 
 def segment_number(name: str) -> int | None:
-    """The opposite, for a name without its folder; None for any other file."""
+    """Parse a segment's base file name. Return None for any other file."""
     stem, dot, suffix = name.partition(".")
     return int(stem) if dot and suffix == "log" and stem.isdigit() else None
 
 
 def encode(records: Sequence[LogRecord], first_seq: int) -> Encoded:
-    """Frames for records with consecutive seqs."""
+    """Encode records with consecutive sequence numbers, starting at `first_seq`."""
     width = max(1, (max(record.peers for record in records).bit_length() + 7) // 8)
     pack, fixed = _RECORD.pack, _BODY.size + width
     parts: list[bytes] = []
@@ -97,7 +98,7 @@ def encode(records: Sequence[LogRecord], first_seq: int) -> Encoded:
 
 
 def entries(data: bytes, gaps: list[Gap], start: int) -> Iterator[tuple[int, int, Entry]]:
-    """The sound records of a piece of a segment, from `start` on, each with where its frame begins and ends."""
+    """Yield (start, end, entry) for each valid record from offset `start`, and append damage to `gaps`."""
     for begin, end in scan(data, gaps, start):
         body = begin + BODY_OFFSET
         seq, arrival, size, id_length, group_length, _ = _BODY.unpack_from(data, body)

@@ -1,13 +1,13 @@
-"""The name of an article in message stores and tables."""
+"""Derive the fixed-size key that identifies an article in message stores and tables."""
 
 from hashlib import blake2b
 
 _EMPTY = blake2b(digest_size=16)
-"""Copied for each key, which takes less time than making it."""
+"""Copying a hash object is faster than creating one."""
 
 
 def message_key(message_id: bytes) -> bytes:
-    """16 octets that stand for a message-id: too long to be made to collide on purpose."""
+    """Return the 16-byte hash of a message ID, which is long enough to resist deliberate collisions."""
     hashing = _EMPTY.copy()
     hashing.update(message_id)
     return hashing.digest()

@@ -1,11 +1,11 @@
-"""The ownership journal on disk: which peers need which bodies no more, and how far peers are.
+"""The format of the ownership journal, which records released articles and each peer's checkpoint.
 
     ownership/<number>.journal = header | frames
     release    = "R" | segment (8) | peer (2) | runs: first slot (2), last slot (2) each
     checkpoint = "C" | peer (2) | seq (8)
 
-A release says that bits are clear and never that they are set, so that applying one twice, or one whose segment is
-gone, does nothing. Of several journals the one of the highest number counts.
+A release only clears bits, so replaying it twice, or for a deleted segment, has no effect. If several journals exist,
+the one with the highest number is current.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -24,18 +24,18 @@ Run = tuple[int, int]
 
 
 def journal_name(number: int) -> str:
-    """Name of a journal's file."""
+    """Return the relative path of a journal file."""
     return f"{FOLDER}/{number:010d}.journal"
 
 
 def journal_number(name: str) -> int | None:
-    """The opposite, for a name without its folder; None for any other file."""
+    """Parse a journal's base file name. Return None for any other file."""
     stem, dot, suffix = name.partition(".")
     return int(stem) if dot and suffix == "journal" and stem.isdigit() else None
 
 
 def runs(slots: Iterable[int]) -> list[Run]:
-    """Slots as (start, stop) of their runs."""
+    """Group slots into (start, stop) runs of consecutive values."""
     found: list[Run] = []
     start = stop = -1
     for slot in sorted(slots):
@@ -48,19 +48,19 @@ def runs(slots: Iterable[int]) -> list[Run]:
 
 
 def releases(number: int, peer: int, cleared: Sequence[Run]) -> Iterator[bytes]:
-    """Frames that say that these runs of a segment are released by a peer."""
+    """Encode the frames that release runs of slots in segment `number` for one peer."""
     for first in range(0, len(cleared), _MAX_RUNS):
         ends = [slot for start, stop in cleared[first : first + _MAX_RUNS] for slot in (start, stop - 1)]
         yield frame(_RELEASE.pack(b"R", number, peer) + pack(f">{len(ends)}H", *ends))
 
 
 def checkpoints(seqs: dict[int, int]) -> Iterator[bytes]:
-    """Frames that say how far peers are."""
+    """Encode one checkpoint frame per peer."""
     return (frame(_CHECKPOINT.pack(b"C", peer, seq)) for peer, seq in seqs.items() if seq >= 0)
 
 
 def state(segments: Sequence[SegmentBits], seqs: dict[int, int]) -> list[bytes]:
-    """Frames that say all there is to say."""
+    """Encode the complete current state, for a new journal."""
     frames = list(checkpoints(seqs))
     for segment in segments:
         for peer in segment.peers:

@@ -1,4 +1,4 @@
-"""The bits of one segment in memory: which peer still needs which article's body."""
+"""In-memory bitmaps that record which peers still need each article of a feed log segment."""
 
 from array import array
 from bisect import bisect_left
@@ -17,16 +17,16 @@ _CLEAR_RUN = pattern(rb"\0+")
 
 
 class SegmentBits:
-    """A bitmap of peers and a group number for each entry of a segment.
+    """A peer bitmap and a group number for each entry of a segment.
 
-    Entries are found by their slot, the low 14 bits of their seq. `slots` is a plain range until entries are left out.
-    All that touches many entries runs over octets in C: of one peer's octet in every entry, a column is made of it.
+    An entry is addressed by its slot, the low 14 bits of its sequence number. `slots` is a plain range until compaction
+    removes entries. Bulk operations slice one peer's byte out of every entry, so that the loop runs in C.
     """
 
     def __init__(
         self, number: int, slots: Sequence[int], bits: bytes | bytearray, width: int, groups: "array[int]"
     ) -> None:
-        """bits: `width` octets an entry, little-endian. slots: rising."""
+        """`bits` has `width` bytes per entry, little-endian. `slots` must be ascending."""
         self.number = number
         self.slots = slots
         self.width = width
@@ -34,26 +34,26 @@ class SegmentBits:
         self._bits = bytearray(bits)
 
     def __len__(self) -> int:
-        """Entries, owed or not."""
+        """Return the number of entries, including released ones."""
         return len(self.slots)
 
     @property
     def base(self) -> int:
-        """Seq of slot 0."""
+        """The sequence number of slot 0."""
         return self.number << SEGMENT_BITS
 
     @property
     def peers(self) -> range:
-        """Every number a peer with a bit here can have."""
+        """The peer numbers that fit in the bitmap."""
         return range(self.width * 8)
 
     @property
     def dead(self) -> bool:
-        """No bit is set."""
+        """Whether every entry has been released by every peer."""
         return self._bits.count(0) == len(self._bits)
 
     def extend(self, bits: bytes, width: int, groups: Iterable[int]) -> None:
-        """Entries were appended to a segment that has every slot up to its end."""
+        """Append entries. The segment must not have been compacted."""
         if width > self.width:
             self._bits = bytearray(_widen(self._bits, self.width, width))
             self.width = width
@@ -62,31 +62,31 @@ class SegmentBits:
         self.slots = range(len(self._bits) // self.width)
 
     def holds(self, peer: int, slot: int) -> bool:
-        """Whether the peer still needs the article."""
+        """Return whether the peer still needs the article."""
         ordinal = self._ordinal(slot)
         return (
             ordinal >= 0 and peer in self.peers and bool(self._bits[self._byte_offset(peer, ordinal)] >> (peer & 7) & 1)
         )
 
     def holds_all(self, peer: int, slots: list[int]) -> bool:
-        """Whether the peer still needs each of the articles."""
+        """Return whether the peer still needs all of the articles."""
         if peer not in self.peers:
             return not slots
         return self._holds_run(peer, slots) or all(self.holds(peer, slot) for slot in slots)
 
     def group(self, slot: int) -> int:
-        """Number of the article's group; 0 when it is not known."""
+        """Return the article's group number, or 0 if it is unknown."""
         ordinal = self._ordinal(slot)
         return self.groups[ordinal] if ordinal >= 0 else 0
 
     def groups_of(self, slots: Sequence[int]) -> Iterable[int]:
-        """As `group` for each."""
+        """Return the group number for each slot."""
         if isinstance(self.slots, range) and max(slots, default=0) < len(self.slots):
             return map(self.groups.__getitem__, slots)
         return map(self.group, slots)
 
     def clear(self, peer: int, slots: list[int]) -> list[int]:
-        """Clear the peer's bit of each; returns the slots where it was set, each once."""
+        """Clear the peer's bit in the given slots, and return the distinct slots in which it was set."""
         if peer not in self.peers:
             return []
         if self._holds_run(peer, slots):
@@ -102,7 +102,7 @@ class SegmentBits:
         return cleared
 
     def _holds_run(self, peer: int, slots: list[int]) -> bool:
-        """The slots follow each other and all have the peer's bit set: the case that has to be quick."""
+        """Return whether the slots are consecutive and all have the peer's bit set. This is the fast path."""
         count = len(slots)
         if not count or not isinstance(self.slots, range) or slots != list(range(slots[0], slots[0] + count)):
             return False
@@ -110,7 +110,7 @@ class SegmentBits:
         return column.translate(_TEST[peer & 7]).count(1) == count
 
     def clear_run(self, peer: int, start: int, stop: int) -> None:
-        """Clear the peer's bit of all slots from `start` up to `stop`, itself not included."""
+        """Clear the peer's bit in the slots from `start` up to but excluding `stop`."""
         if peer not in self.peers:
             return
         first, last = bisect_left(self.slots, start), bisect_left(self.slots, stop)
@@ -118,36 +118,36 @@ class SegmentBits:
         self._bits[column] = self._bits[column].translate(_CLEAR[peer & 7])
 
     def owed(self, peer: int, start: int = 0) -> Iterator[int]:
-        """Slots from `start` on where the peer's bit is set."""
+        """Yield the slots from `start` onward that the peer still needs."""
         first = bisect_left(self.slots, start)
         return compress(self.slots[first:], self._column(peer, first))
 
     def count_owed(self, peer: int, start: int = 0) -> int:
-        """How many slots from `start` on have the peer's bit set."""
+        """Count the slots from `start` onward that the peer still needs."""
         return self._column(peer, bisect_left(self.slots, start)).count(1)
 
     def clear_runs(self, peer: int) -> list[tuple[int, int]]:
-        """Runs of slots where the peer's bit is clear, as (start, stop); what was left out may be inside of them."""
+        """Return the (start, stop) runs of slots in which the peer's bit is clear. Runs may span removed entries."""
         spans = (match.span() for match in _CLEAR_RUN.finditer(self._column(peer, 0)))
         return [(self.slots[start], self.slots[stop - 1] + 1) for start, stop in spans]
 
     def counts(self) -> Iterator[tuple[int, int]]:
-        """Each slot with how many bits are set there."""
+        """Yield each slot with the number of peers that still need it."""
         columns = [self._bits[byte_index :: self.width].translate(_COUNT) for byte_index in range(self.width)]
         counts = columns[0] if len(columns) == 1 else map(sum, zip(*columns, strict=True))
         return zip(self.slots, counts, strict=True)
 
     def live(self) -> list[int]:
-        """Slots where any bit is set."""
+        """Return the slots that any peer still needs."""
         columns = (int.from_bytes(self._bits[byte_index :: self.width], "little") for byte_index in range(self.width))
         return list(compress(self.slots, reduce(or_, columns).to_bytes(len(self), "little")))
 
     def copy(self) -> "SegmentBits":
-        """A copy that stays as it is."""
+        """Return a snapshot of the bitmaps."""
         return SegmentBits(self.number, self.slots, self._bits, self.width, self.groups)
 
     def keep(self, slots: Sequence[int]) -> "SegmentBits":
-        """A copy that has these entries only."""
+        """Return a copy that contains only the given slots."""
         width = self.width
         ordinals = [ordinal for _, ordinal in self._ordinals(slots)]
         bits = b"".join(self._bits[ordinal * width : (ordinal + 1) * width] for ordinal in ordinals)
@@ -155,7 +155,7 @@ class SegmentBits:
         return SegmentBits(self.number, array("H", slots), bits, width, groups)
 
     def _column(self, peer: int, first: int) -> bytes:
-        """One octet for each entry from ordinal `first` on: 1 where the peer's bit is set."""
+        """Return one byte per entry from ordinal `first`: 1 if the peer's bit is set, otherwise 0."""
         if peer not in self.peers:
             return bytes(len(self) - first)
         return bytes(self._bits[self._byte_offset(peer, first) :: self.width]).translate(_TEST[peer & 7])
@@ -170,7 +170,7 @@ class SegmentBits:
         return ordinal if ordinal < len(self.slots) and self.slots[ordinal] == slot else -1
 
     def _ordinals(self, slots: Iterable[int]) -> Iterator[tuple[int, int]]:
-        """The slots that have an entry, each with its ordinal."""
+        """Yield (slot, ordinal) for each slot that has an entry."""
         if isinstance(self.slots, range):
             known = [slot for slot in slots if slot < len(self.slots)]
             return zip(known, known, strict=True)

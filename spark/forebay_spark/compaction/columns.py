@@ -1,4 +1,4 @@
-"""Entries of spill streams as columns of Arrow."""
+"""Convert spill stream entries to Arrow columns."""
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
@@ -12,16 +12,16 @@ from forebay_spark.compaction.tokens import HEADER, append_times, clamp_to_int64
 
 
 class SegmentOrigin(NamedTuple):
-    """Where entries are from."""
+    """The segment that entries were read from."""
 
     owner: str
     kind: str
-    """`B` or `D`."""
+    """`B` (backlog) or `D` (deferred)."""
     segment: int
 
 
 class EntryColumns:
-    """Entries with their ids, of one segment. What only a token can tell is null for what is none."""
+    """Builds Arrow columns from the entries of one segment. Token fields are null for a corrupt entry."""
 
     def __init__(self, origin: SegmentOrigin, ids: Sequence[bytes], entries: Sequence[bytes]) -> None:
         self.origin = origin
@@ -29,19 +29,19 @@ class EntryColumns:
         self.entries = entries
 
     def batch(self, names: Sequence[str]) -> pa.RecordBatch:
-        """The columns of these names, which are keys of `COLUMNS`."""
+        """Return a record batch with the named columns, which must be keys of `COLUMNS`."""
         return pa.RecordBatch.from_arrays([COLUMNS[name].build(self) for name in names], names=list(names))
 
     def constant(self, value: object, kind: pa.DataType) -> pa.Array:
-        """One value for all."""
+        """Return a column that repeats one value."""
         return pa.repeat(pa.scalar(value, kind), len(self.entries))
 
     def header_field(self, name: str) -> pa.Array:
-        """A field of the heads of tokens."""
+        """Return one field of the token headers as a column."""
         return pa.array(clamp_to_int64(self._headers[name].astype(np.uint64)), pa.int64(), mask=self._corrupt)
 
     def message_ids(self) -> pa.Array:
-        """Message-ids."""
+        """Return the column of message IDs."""
         return pa.array([message_id(entry) or None for entry in self.entries], pa.binary())
 
     @cached_property
@@ -54,10 +54,10 @@ class EntryColumns:
 
 
 class ColumnSpec(NamedTuple):
-    """How a column is made."""
+    """A column's type and the function that builds it."""
 
     type: str
-    """As Spark writes it."""
+    """The Spark SQL type name."""
     build: Callable[[EntryColumns], pa.Array]
 
 
@@ -73,9 +73,9 @@ COLUMNS = {
     "message_id": ColumnSpec("binary", EntryColumns.message_ids),
     "entry": ColumnSpec("binary", lambda columns: pa.array(columns.entries, pa.binary())),
 }
-"""By name. Times are milliseconds since the epoch, sizes octets."""
+"""All columns by name. Times are milliseconds since the epoch, and sizes are bytes."""
 
 
 def schema_ddl(names: Iterable[str]) -> str:
-    """Names and types of columns, as Spark writes a schema."""
+    """Return the Spark DDL schema of the named columns."""
     return ", ".join(f"{name} {COLUMNS[name].type}" for name in names)

@@ -1,8 +1,8 @@
-"""Compaction of the entries of one owner and kind, in memory: which stay, in what order, and why the others go.
+"""The in-memory compaction algorithm for the entries of one owner and kind.
 
-An entry goes when its article arrived too long ago, when another entry has the same message-id, or when there are too
-many octets; the oldest go first. What is no token has neither arrival nor message-id: it stays, in the place that the
-time when it was appended gives it.
+Entries are sorted by arrival time. An entry is dropped if it is too old, if it duplicates another entry's message ID,
+or if the total size exceeds the limit (oldest first). A corrupt entry, one that is too short to be a token, has no
+arrival time or message ID. It is always kept, and is sorted by the time when it was appended.
 """
 
 from collections.abc import Mapping, Sequence
@@ -19,43 +19,43 @@ Mask = NDArray[np.bool_]
 
 
 DROP_REASONS: tuple[Reason, ...] = ("limit-age", "duplicate", "limit-bytes")
-"""Reasons to go, in the order in which they are looked for."""
+"""Reasons for dropping an entry, in the order in which they are checked."""
 
 
 @dataclass(frozen=True)
 class CompactionLimits:
-    """What is too much. None: no limit."""
+    """Age and size limits. None means unlimited."""
 
     oldest: int | None = None
-    """Articles that arrived before that go, milliseconds since the epoch."""
+    """Articles that arrived before this time (milliseconds since the epoch) are dropped."""
     max_bytes: int | None = None
-    """Octets of entries that may stay, of one owner and kind."""
+    """Maximum total size of the entries kept for one owner and kind."""
 
 
 @dataclass(frozen=True)
 class CompactionResult:
-    """What has become of entries."""
+    """The outcome of compacting a list of entries."""
 
     entries: list[bytes]
-    """Those that stay, oldest first."""
+    """The entries that were kept, oldest first."""
     appended: Numbers
-    """When each of them was appended first, milliseconds since the epoch."""
+    """The time when each was first appended, in milliseconds since the epoch."""
     arrival: Numbers
-    """What each of them is ordered by, milliseconds since the epoch."""
+    """The primary sort key of each, in milliseconds since the epoch."""
     seq: Numbers
-    """What settles a tie: the place in the feed log."""
+    """The secondary sort key of each: its sequence number in the feed log."""
     dropped: dict[Reason, int]
-    """How many went."""
+    """Number of dropped entries by reason."""
     released: dict[Reason, list[bytes]]
-    """Those that went and stand for an article which nothing else stands for: one for each place in the feed log."""
+    """Dropped entries whose article must be released: one per feed log sequence number that no kept entry has."""
     corrupt: int
-    """How many of those that stay are no tokens."""
+    """Number of corrupt entries that were kept."""
     changed: bool
-    """Whether anything differs from what was given: entries or their order."""
+    """Whether the entries or their order differ from the input."""
 
 
 def compact(entries: Sequence[bytes], appended: Numbers, limits: CompactionLimits) -> CompactionResult:
-    """Compact entries that come in the order of their streams, with the times when they were appended."""
+    """Compact entries, given in stream order together with their append times."""
     table = EntryTable(entries, appended)
     order = np.lexsort((table.seq, table.arrival))
     dropped = {}
@@ -76,7 +76,7 @@ def compact(entries: Sequence[bytes], appended: Numbers, limits: CompactionLimit
 
 
 class EntryTable:
-    """Entries and what they say, in columns. Methods take rows by their numbers, in the order of what is to be kept."""
+    """Entries and their header fields as columns. Methods take arrays of row numbers in output order."""
 
     def __init__(self, entries: Sequence[bytes], appended: Numbers) -> None:
         headers = parse_headers(entries)
@@ -90,12 +90,12 @@ class EntryTable:
         self.patched = False
 
     def take(self, rows: Numbers) -> list[bytes]:
-        """The entries of rows."""
+        """Return the entries of the given rows."""
         entries = self.entries
         return [entries[row] for row in rows.tolist()]
 
     def releasable(self, kept: Numbers, dropped: Mapping[Reason, Numbers]) -> dict[Reason, Numbers]:
-        """Of the rows that went, the first of each place in the feed log that no row which is kept has."""
+        """Return the first dropped row for each sequence number that no kept row has."""
         held, rows = self.seq[kept[self.valid[kept]]], {}
         for reason, drop in dropped.items():
             _, first = np.unique(self.seq[drop], return_index=True)
@@ -105,7 +105,7 @@ class EntryTable:
         return rows
 
     def drop_mask(self, reason: Reason, order: Numbers, limits: CompactionLimits) -> Mask:
-        """Which of the rows go for a reason."""
+        """Return a mask of the rows to drop for one reason."""
         if reason == "limit-age":
             return self._expired(order, limits.oldest)
         if reason == "duplicate":
@@ -120,10 +120,10 @@ class EntryTable:
         return mask
 
     def _duplicates(self, order: Numbers) -> Mask:
-        """All but the first of each message-id, which takes over what the others say."""
+        """Mark all but the first row of each message ID, and merge the marked rows into the first."""
         seen: dict[bytes | int, int] = {}
         rows = order.tolist()
-        # What is no token is known by its row, and so never seen before.
+        # A corrupt entry is keyed by its row number, so it never counts as a duplicate.
         names = map(message_id, self.take(order))
         first = np.array([seen.setdefault(name or row, row) for name, row in zip(names, rows, strict=True)], np.int64)
         duplicates: Mask = first != order
@@ -131,7 +131,7 @@ class EntryTable:
         return duplicates
 
     def _merge(self, first: Numbers, duplicates: Numbers) -> None:
-        """Give each first row the highest number of tries, and the earliest time, of those that repeat it."""
+        """Give each first row the highest try count and the earliest append time among its duplicates."""
         before = self.tries[first]
         np.maximum.at(self.tries, first, self.tries[duplicates])
         np.minimum.at(self.appended, first, self.appended[duplicates])
@@ -141,7 +141,7 @@ class EntryTable:
 
 
 def oldest_excess(sizes: Numbers, droppable: Mask, excess: int) -> Mask:
-    """Which entries, given by their octets from the oldest on, go so that at least `excess` octets go."""
+    """Return a mask of the oldest droppable entries that total at least `excess` bytes. `sizes` is oldest first."""
     droppable_sizes = np.where(droppable, sizes, 0)
     drop: Mask = droppable & (np.cumsum(droppable_sizes) - droppable_sizes < excess)
     return drop

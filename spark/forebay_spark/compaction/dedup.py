@@ -1,4 +1,4 @@
-"""What Python workers do to the parts of an owner that is split: find repeats, and cut what is over a limit."""
+"""Worker-side steps of a split compaction: deduplicate one partition and enforce the size limit."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -13,7 +13,7 @@ from forebay_spark.compaction.compaction import CompactionLimits, CompactionResu
 from forebay_spark.compaction.tokens import HEADER, clamp_to_int64, parse_headers
 
 INPUT_COLUMNS = ("kind", "appended", "entry")
-"""Columns of entries that are judged."""
+"""The columns that are read from Redis."""
 OUTPUT_SCHEMA = pa.schema(
     {
         "kind": pa.string(),
@@ -25,17 +25,23 @@ OUTPUT_SCHEMA = pa.schema(
         "rank": pa.int64(),
     }
 )
-"""Rows with the reason why they go; the entry of one that need not be released is null. The rest is the order."""
+"""Deduplicated rows. `reason` is null for kept rows, and `entry` is null for dropped rows that need no release.
+
+The last three columns are the sort key.
+"""
 BATCH_ROWS = 10_000
-"""Rows that go from a worker to Spark at once."""
+"""Rows per batch sent from a worker to Spark."""
 
 Batches = Iterator[pa.RecordBatch]
 Budgets = Mapping[tuple[int, str], int]
-"""Octets that are to go, by number of partition and kind."""
+"""Bytes to drop, by partition number and kind."""
 
 
 def deduplicate(batches: Batches, limits: CompactionLimits) -> Batches:
-    """Compact one part, which has all entries of its message-ids; `max_bytes`, a rule for the whole, must be None."""
+    """Compact one partition, which must hold all entries of its message IDs.
+
+    `limits.max_bytes` must be None, because that limit applies across partitions.
+    """
     parts = list(batches)
     if not parts:
         return
@@ -69,7 +75,7 @@ def _table(kind: str, reason: str | None, entries: Any, appended: Any, arrival: 
 
 
 def apply_byte_budgets(batches: Batches, budgets: Budgets) -> Batches:
-    """Give the first of the rows that stay a reason to go, so that at least the octets of the budget go."""
+    """Mark the oldest kept rows as dropped until this partition's byte budget is met."""
     remaining = {kind: size for (part, kind), size in budgets.items() if part == _partition()}
     for batch in batches:
         kinds, sizes = batch.column("kind"), pc.binary_length(batch.column("entry")).fill_null(0).to_numpy()

@@ -1,4 +1,4 @@
-"""Compaction of owners one after the other, each read, compacted and written in memory by one task."""
+"""Compact owners that are small enough for one task to read, compact and write in memory."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -14,26 +14,26 @@ from forebay_spark.compaction.tokens import append_times
 from forebay_spark.place import SpillPlace
 
 MAX_ATTEMPTS = 3
-"""Plans that are made for one owner whose service drains it meanwhile."""
+"""Attempts per owner. An attempt is aborted if the service drains the input meanwhile."""
 READ_BATCH = 5000
-"""Entries asked for at once."""
+"""Entries per Redis read."""
 KINDS = (Kind.BACKLOG, Kind.DEFERRED)
 
 
 @dataclass(frozen=True)
 class CompactionTask:
-    """What is to be done to each owner of a place."""
+    """The parameters for compacting the owners at one location."""
 
     location: SpillPlace
     limits: CompactionLimits
     rotate_bytes: int
-    """Octets of entries of one stream that is written."""
+    """Target size of each output stream."""
 
 
 def compact_owners(task: CompactionTask, owners: Iterable[str]) -> Iterator[CompactionStats]:
-    """Compact owners, as one task does; a tally of each. One that fails is left as it was and does not stop the others.
+    """Compact each owner and yield its statistics. An owner that fails is left unchanged, and the rest continue.
 
-    Raises `OSError` for the file of the URL, and `SpillSettingsError`.
+    Raises `SpillSettingsError`, or `OSError` if the URL file cannot be read.
     """
     with task.location.connect() as compactor, collection_paused():
         for owner in owners:
@@ -64,7 +64,7 @@ def compact_owner(compactor: Compactor, owner: str, task: CompactionTask) -> Com
 
 
 class OwnerCompaction:
-    """What has become of the entries of a plan."""
+    """Reads and compacts the input of one plan, and stages the result."""
 
     def __init__(self, compactor: Compactor, plan: Plan, task: CompactionTask) -> None:
         self._compactor = compactor
@@ -76,7 +76,7 @@ class OwnerCompaction:
 
     @property
     def worthwhile(self) -> bool:
-        """Whether there would be fewer entries or streams, or another order."""
+        """Whether committing would reduce the number of entries or streams, or change the order."""
         return any(result.changed or self._would_merge(kind) for kind, result in self._results.items())
 
     def _would_merge(self, kind: Kind) -> bool:
@@ -93,7 +93,7 @@ class OwnerCompaction:
         return compact(entries, append_times(ids), self._task.limits)
 
     def write(self) -> tuple[list[Output], list[Output]]:
-        """Write what stays and what is to be released to temporary streams. Raises `SpillError`."""
+        """Write the kept entries and the entries to release to temporary streams. Raises `SpillError`."""
         outputs: list[Output] = []
         dropped: list[Output] = []
         for kind, result in self._results.items():
@@ -106,7 +106,7 @@ class OwnerCompaction:
 
 
 def input_stats(part: Input) -> CompactionStats:
-    """What an input has."""
+    """Return the statistics of one input stream."""
     return CompactionStats(entries_in=part.entries, bytes_in=part.bytes, streams_in=1)
 
 

@@ -1,4 +1,4 @@
-"""Plans of compactions as text, which options of a data source have to be."""
+"""Serialize compaction plans as JSON, because data source options must be strings."""
 
 import json
 from dataclasses import asdict
@@ -8,13 +8,13 @@ from forebay.spill.compactionplan import Input, Plan
 
 
 def serialize_plan(plan: Plan) -> str:
-    """A plan as JSON."""
+    """Return a plan as JSON."""
     inputs = [part._asdict() | {"first": part.first.decode(), "last": part.last.decode()} for part in plan.inputs]
     return json.dumps(asdict(plan) | {"inputs": inputs})
 
 
 def parse_plan(text: str) -> Plan:
-    """The plan of a text that `serialize_plan` made."""
+    """Parse the output of `serialize_plan`."""
     fields = json.loads(text)
     return Plan(**fields | {"inputs": tuple(map(_input, fields["inputs"]))})
 

@@ -1,7 +1,7 @@
-"""Batches on their way from task to task: shared out by message-id to find repeats, then by arrival to be written.
+"""Shuffle steps of a split compaction: by message ID to find duplicates, then by arrival time for writing.
 
-Spark moves each piece as one lump of octets. A row of its own for each entry would cost it several times what Python
-does to the entry.
+Rows travel in serialized Arrow tables. One Spark row per entry would cost several times as much as processing the entry
+in Python.
 """
 
 from bisect import bisect_right
@@ -18,14 +18,14 @@ from numpy.typing import NDArray
 from forebay_spark.compaction.tokens import message_id
 
 Chunk = tuple[int, bytes]
-"""The number of the task that it is for, and a table as Arrow writes it (a pickled slice would bring all along)."""
+"""A target task number and a table in Arrow IPC format. Pickling a slice would copy its whole parent table."""
 SAMPLES = 100
-"""Rows by which a part tells how its arrivals are spread."""
+"""Rows sampled from each partition to choose the range bounds."""
 ORDER = [(name, "ascending", "at_start") for name in ("kind", "reason", "arrival", "seq", "rank")]
 
 
 class SortKey(NamedTuple):
-    """What entries are put in order by."""
+    """The output order of entries."""
 
     kind: str
     arrival: int
@@ -33,7 +33,7 @@ class SortKey(NamedTuple):
 
 
 def serialize(table: pa.Table) -> bytes:
-    """A table as octets."""
+    """Encode a table in Arrow IPC format."""
     sink = pa.BufferOutputStream()
     with pa.ipc.new_stream(sink, table.schema) as stream:
         stream.write_table(table)
@@ -42,12 +42,12 @@ def serialize(table: pa.Table) -> bytes:
 
 
 def deserialize(data: bytes) -> pa.Table:
-    """The table that was frozen."""
+    """Decode the output of `serialize`."""
     return pa.ipc.open_stream(data).read_all()
 
 
 def partition_by_message_id(table: pa.Table, tasks: int) -> Iterator[Chunk]:
-    """Share entries out so that those of one message-id go to the same task; what is no token has none."""
+    """Split a table among tasks by the hash of the message ID, which is empty for corrupt entries."""
     names = map(message_id, table["entry"].to_pylist())
     numbers = np.fromiter(map(crc32, names), np.uint32, len(table)) % np.uint32(tasks)
     rows = np.argsort(numbers, kind="stable")
@@ -58,7 +58,7 @@ def partition_by_message_id(table: pa.Table, tasks: int) -> Iterator[Chunk]:
 
 
 def sample_keys(tables: Iterable[pa.Table]) -> Iterator[SortKey]:
-    """Places of some of the rows of a part that stay, evenly spread."""
+    """Yield the sort keys of an evenly spaced sample of the kept rows."""
     kept = [table.filter(table["reason"].is_null()).select(SortKey._fields) for table in tables]
     if kept:
         combined = pa.concat_tables(kept)
@@ -67,13 +67,13 @@ def sample_keys(tables: Iterable[pa.Table]) -> Iterator[SortKey]:
 
 
 def range_bounds(keys: Iterable[SortKey], tasks: int) -> list[SortKey]:
-    """Places that cut samples into so many runs of about the same length."""
+    """Return the bounds that divide the sampled keys into `tasks` ranges of about equal size."""
     ordered = sorted(keys)
     return [ordered[len(ordered) * task // tasks] for task in range(1, tasks)] if ordered else []
 
 
 def partition_by_range(table: pa.Table, bounds: Sequence[SortKey], own: int) -> Iterator[Chunk]:
-    """Share rows out by their places. Those that go need no order: they are left to the task `own`."""
+    """Split rows among tasks by sort key. Dropped rows need no order and stay with task `own`."""
     is_kept = table["reason"].is_null()
     for kind in pc.unique(table["kind"]).to_pylist():
         kept = table.filter(pc.and_(is_kept, pc.equal(table["kind"], kind)))
@@ -85,7 +85,7 @@ def partition_by_range(table: pa.Table, bounds: Sequence[SortKey], own: int) -> 
 
 
 def _cuts(kept: pa.Table, kind: str, bounds: Sequence[SortKey]) -> list[int]:
-    """Where each range begins and ends among rows of one kind, which are in order."""
+    """Return the row offsets of the range boundaries, for sorted rows of one kind."""
     arrival, seq = kept["arrival"].to_numpy(), kept["seq"].to_numpy()
     cuts = [_cut(arrival, seq, bound) if bound.kind == kind else (bound.kind > kind) * len(kept) for bound in bounds]
     return [0, *cuts, len(kept)]
@@ -97,6 +97,6 @@ def _cut(arrival: NDArray[np.int64], seq: NDArray[np.int64], bound: SortKey) -> 
 
 
 def merge_sorted(tables: Iterable[pa.Table]) -> pa.Table:
-    """All rows of one range, in their order."""
+    """Concatenate the tables of one range and sort the rows."""
     table = pa.concat_tables(tables)
     return table.take(pc.sort_indices(table, sort_keys=ORDER))

@@ -1,6 +1,7 @@
-"""Compaction of an owner too large for one task: split by message-id to find repeats, then by arrival to be written.
+"""Compact an owner that is too large for one task by spreading it across many.
 
-Every entry is shuffled twice, and none passes the driver.
+Every entry is shuffled twice: by message ID to find duplicates, then by arrival time for writing. No entry passes
+through the driver.
 """
 
 from collections import Counter
@@ -40,24 +41,24 @@ from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
 from forebay_spark.sources.spill import SpillReader, SpillWriter
 
 PART_BYTES = 32_000_000
-"""Octets of entries of one task."""
+"""Target size of the entries that one task handles."""
 PARTITION_STRIDE = 1 << 32
-"""More than one partition that is read has entries."""
+"""Spacing of row positions between input partitions; larger than any partition's entry count."""
 NO_BUDGETS: Budgets = {}
 
 
 class RangeSize(NamedTuple):
-    """Octets of entries of one kind that stay in one range."""
+    """Total size of the kept entries of one kind in one range."""
 
     part: int
     kind: str
     size: int
     droppable: int
-    """Of tokens."""
+    """The part of `size` that may be dropped, which excludes corrupt entries."""
 
 
 def compact_split(spark: SparkSession, owner: str, task: CompactionTask) -> CompactionStats:
-    """Compact one owner. When that fails it is left as it was, which its tally tells. Raises `SpillError`."""
+    """Compact one owner. On failure it is left unchanged, and the statistics say why. Raises `SpillError`."""
     problem = ""
     for _ in range(MAX_ATTEMPTS):
         with task.location.connect() as compactor:
@@ -72,7 +73,7 @@ def compact_split(spark: SparkSession, owner: str, task: CompactionTask) -> Comp
 
 
 class SplitCompaction:
-    """One plan, carried out by many tasks."""
+    """Executes one compaction plan as a Spark job."""
 
     def __init__(self, spark: SparkSession, plan: Plan, task: CompactionTask) -> None:
         self._context = spark.sparkContext
@@ -84,7 +85,7 @@ class SplitCompaction:
         self._parts = max(self._context.defaultParallelism, -(-size // PART_BYTES))
 
     def compact(self) -> CompactionStats:
-        """Carry it out. Raises `AbortedError`, `SpillError`, `PySparkException` and `Py4JJavaError`."""
+        """Run and commit the plan. Raises `AbortedError`, `SpillError`, `PySparkException` or `Py4JJavaError`."""
         staged = self._stage() if self._plan.inputs else []
         stats = sum(
             (each.stats for each in staged), sum(map(input_stats, self._plan.inputs), CompactionStats(owners=1))
@@ -96,7 +97,7 @@ class SplitCompaction:
         return stats
 
     def _stage(self) -> list[StagedStreams]:
-        # Sampled first, then shared out.
+        # Persisted because it is read twice: to sample, then to shuffle.
         parts = self._deduplicate().persist(StorageLevel.DISK_ONLY)
         try:
             bounds = range_bounds(parts.mapPartitions(sample_part).collect(), self._parts)
@@ -114,7 +115,7 @@ class SplitCompaction:
         ranges = chunks.partitionBy(self._parts, int).mapPartitions(sort_range)
         if self._limits.max_bytes is None:
             return ranges.mapPartitions(partial(write_range, writer=self._writer)).collect()
-        # Counted first, then written.
+        # Persisted because it is read twice: to measure, then to write.
         ranges = ranges.persist(StorageLevel.DISK_ONLY)
         try:
             sums = ranges.mapPartitionsWithIndex(measure_range).collect()
@@ -125,7 +126,7 @@ class SplitCompaction:
 
 
 def read_partition(numbered: tuple[int, InputPartition], reader: SpillReader, tasks: int) -> Iterator[Chunk]:
-    """Read one partition, and share it out."""
+    """Read one input partition and split it by message ID."""
     number, partition = numbered
     with collection_paused():
         batches = list(reader.read(partition))
@@ -136,36 +137,36 @@ def read_partition(numbered: tuple[int, InputPartition], reader: SpillReader, ta
 
 
 def deduplicate_part(chunks: Iterable[Chunk], limits: CompactionLimits) -> Iterator[bytes]:
-    """Compact one part."""
+    """Deduplicate one partition of the first shuffle."""
     batches = chain.from_iterable(deserialize(data).to_batches() for _, data in chunks)
     with collection_paused():
         yield from map(_serialize_batch, deduplicate(batches, limits))
 
 
 def sample_part(part: Iterable[bytes]) -> Iterator[SortKey]:
-    """Some places of a part."""
+    """Sample the sort keys of one partition."""
     return sample_keys(map(deserialize, part))
 
 
 def partition_part(number: int, part: Iterable[bytes], bounds: Sequence[SortKey]) -> Iterator[Chunk]:
-    """Share what is left of a part out by its place in the whole."""
+    """Split a deduplicated partition into ranges of the sort key."""
     return chain.from_iterable(partition_by_range(table, bounds, number) for table in map(deserialize, part))
 
 
 def sort_range(chunks: Iterable[Chunk]) -> Iterator[bytes]:
-    """Put one range in order."""
+    """Sort one range."""
     tables = [deserialize(data) for _, data in chunks]
     if tables:
         yield from map(_serialize_batch, merge_sorted(tables).to_batches(BATCH_ROWS))
 
 
 def _serialize_batch(batch: pa.RecordBatch) -> bytes:
-    # All of a part at once would be too much for the Java that passes it on.
+    # A whole partition in one value would be too large for the JVM that relays it.
     return serialize(pa.Table.from_batches([batch]))
 
 
 def measure_range(number: int, batches: Iterable[bytes]) -> Iterator[RangeSize]:
-    """Octets of what stays in one range, by kind."""
+    """Yield the size of the kept entries in one range, by kind."""
     size: Counter[str] = Counter()
     droppable: Counter[str] = Counter()
     for table in map(deserialize, batches):
@@ -180,7 +181,7 @@ def measure_range(number: int, batches: Iterable[bytes]) -> Iterator[RangeSize]:
 def write_range(
     batches: Iterable[bytes], writer: SpillWriter, budgets: Budgets = NO_BUDGETS
 ) -> Iterator[StagedStreams]:
-    """Write one range but for what is over, and tell what was written."""
+    """Drop the range's byte budget, stage the remaining entries and yield the staged streams."""
     with collection_paused():
         yield writer.write(
             apply_byte_budgets(chain.from_iterable(deserialize(data).to_batches() for data in batches), budgets)
@@ -188,7 +189,7 @@ def write_range(
 
 
 def byte_budgets(sums: Iterable[RangeSize], max_bytes: int) -> Budgets:
-    """Octets that are to go from each range."""
+    """Return the bytes to drop from each range, oldest range first, to meet `max_bytes`."""
     in_order = sorted(sums)
     budgets = {}
     for kind in KINDS:

@@ -1,4 +1,4 @@
-"""What one task of a compaction has written, and its way to the driver as text."""
+"""The temporary streams that one compaction task has written, as reported to the driver."""
 
 import json
 from collections import Counter
@@ -14,20 +14,20 @@ from forebay_spark.compaction.stats import CompactionStats
 
 @dataclass
 class StagedStreams(WriterCommitMessage):
-    """Temporary streams, and what is in them."""
+    """Temporary streams and their entry counts."""
 
     outputs: list[Output] = field(default_factory=list)
-    """Of entries that stay."""
+    """Streams of kept entries."""
     dropped: list[Output] = field(default_factory=list)
-    """Of entries that are to be released."""
+    """Streams of entries whose articles must be released."""
     drop_counts: Counter[str] = field(default_factory=Counter)
-    """Entries that go, by reason, also those that need not be released."""
+    """Number of dropped entries by reason, including those that need no release."""
     corrupt: int = 0
-    """Entries that stay and are no tokens."""
+    """Number of corrupt entries that were kept."""
 
     @property
     def stats(self) -> CompactionStats:
-        """What is left of an owner, and what is not."""
+        """The output side of the compaction statistics."""
         return CompactionStats(
             entries_out=sum(output.entries for output in self.outputs),
             bytes_out=sum(output.bytes for output in self.outputs),
@@ -37,13 +37,13 @@ class StagedStreams(WriterCommitMessage):
         )
 
     def text(self) -> str:
-        """All of it as JSON."""
+        """Serialize to JSON."""
         outputs, dropped = ([_fields(output) for output in each] for each in (self.outputs, self.dropped))
         return json.dumps({"outputs": outputs, "dropped": dropped, "gone": self.drop_counts, "corrupt": self.corrupt})
 
     @classmethod
     def parse(cls, text: str) -> "StagedStreams":
-        """Read what `text` gave."""
+        """Parse the output of `text`."""
         fields = json.loads(text)
         outputs, dropped = ([_output(output) for output in fields[name]] for name in ("outputs", "dropped"))
         return cls(outputs, dropped, Counter(fields["gone"]), fields["corrupt"])

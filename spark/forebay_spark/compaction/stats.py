@@ -1,4 +1,4 @@
-"""The tally of a compaction: what went in, what came out, and what was not done."""
+"""Compaction statistics: input, output, dropped entries and failures."""
 
 from collections import Counter
 from dataclasses import dataclass, field
@@ -6,27 +6,27 @@ from dataclasses import dataclass, field
 from forebay_spark.runtime.result import JobResult, StatValue
 
 MAX_REPORTED_FAILURES = 100
-"""Failures that are told one by one."""
+"""Further failures are only counted."""
 
 
 @dataclass(frozen=True)
 class CompactionStats:
-    """Tallies of parts add up."""
+    """Statistics of part of a compaction. Instances can be added together."""
 
     owners: int = 0
-    """Owners whose entries were compacted, or needed no compaction."""
+    """Owners that were compacted or needed no compaction."""
     entries_in: int = 0
     bytes_in: int = 0
     entries_out: int = 0
     bytes_out: int = 0
     corrupt: int = 0
-    """Entries that are no tokens; they stay."""
+    """Entries that are not valid tokens. They are kept."""
     dropped: Counter[str] = field(default_factory=Counter)
-    """Entries, by reason."""
+    """Dropped entries by reason."""
     failed: int = 0
-    """Owners whose entries are as they were."""
+    """Owners that failed and were left unchanged."""
     failures: tuple[str, ...] = ()
-    """Why, for the first of them."""
+    """Error messages of the first failed owners."""
     streams_in: int = 0
     streams_out: int = 0
 
@@ -47,11 +47,11 @@ class CompactionStats:
 
     @property
     def missing_entries(self) -> int:
-        """Entries that went in and were neither kept nor dropped: the streams did not have them."""
+        """Entries that the metadata counts but that were not found in the streams."""
         return self.entries_in - self.entries_out - self.dropped.total()
 
     def to_result(self) -> JobResult:
-        """The same as figures of a run."""
+        """Convert to a job result."""
         values: dict[str, StatValue] = {
             "owners": self.owners,
             "ownersFailed": self.failed,
@@ -68,10 +68,11 @@ class CompactionStats:
 
 
 def count_mismatch_message(stats: CompactionStats) -> str:
-    """The problem of streams that lack entries."""
-    return f"its streams have {stats.entries_in - stats.missing_entries} entries, and its record tells of {stats.entries_in}"
+    """Describe a mismatch between an owner's streams and its metadata."""
+    found = stats.entries_in - stats.missing_entries
+    return f"its streams hold {found} entries, but its metadata counts {stats.entries_in}"
 
 
 def failure_stats(owner: str, problem: object) -> CompactionStats:
-    """The tally of an owner that was left as it was."""
+    """Return the statistics of an owner that failed and was left unchanged."""
     return CompactionStats(failed=1, failures=(f"{owner}: {problem}",))

@@ -1,1 +1,1 @@
-"""The jobs, one file each; `python -m forebay_spark` lists them."""
+"""The Spark jobs, one module each. `python -m forebay_spark --help` lists them."""

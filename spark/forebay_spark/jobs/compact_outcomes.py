@@ -1,8 +1,7 @@
-"""Compact an outcome log: its files become Parquet by day and peer, sorted, without repeats.
+"""Convert an outcome log to sorted, deduplicated Parquet, partitioned by day and peer.
 
-The files that the service has closed are read, and removed once the driver has verified that every line was read and
-every row is in place. A killed run leaves each outcome in the files, in the Parquet or in both; the next run
-deduplicates them.
+Closed log files are deleted once the driver has verified that every line was read and every row is in place. If a run
+is killed, each outcome is in the log, in the Parquet files or in both; the next run removes the duplicates.
 """
 
 import argparse
@@ -22,29 +21,29 @@ from forebay_spark.runtime.arguments import local_path
 from forebay_spark.runtime.result import JobResult
 
 DAMAGED = ".damaged"
-"""Ends the names of files whose sound lines were taken, and which are kept for the others."""
+"""Suffix for log files that are kept because they contain invalid lines. Their valid lines were converted."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    """Add the arguments."""
-    parser.add_argument("--outcomes", type=local_path, required=True, metavar="DIR", help="folder of the outcome log")
+    """Add the job's options."""
+    parser.add_argument("--outcomes", type=local_path, required=True, metavar="DIR", help="outcome log directory")
     parser.add_argument(
-        "--to", type=local_path, required=True, metavar="DIR", help="folder of the Parquet; made when missing"
+        "--to", type=local_path, required=True, metavar="DIR", help="Parquet directory; created if missing"
     )
 
 
 def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
-    """Compact. Raises `OptionError`, `BusyError`, `UnsharedPathError` and `OSError`."""
+    """Run the job. Raises `OptionError`, `BusyError`, `UnsharedPathError` or `OSError`."""
     if not options.outcomes.is_dir():
         raise OptionError(
-            f"--outcomes {options.outcomes} is no folder: name the folder `outcomes` of an outfeed's data"
+            f"--outcomes {options.outcomes} is not a directory: specify `outcomes` in an outfeed's data directory"
         )
     store = OutcomeStore(options.to.absolute())
     with store.locked():
         lines = read_lines(spark, options.outcomes.absolute())
         inputs = [Path(unquote(urlsplit(uri).path)) for uri in lines.inputFiles()]
         size = sum(map(_size, inputs))
-        # The lines are read once: what the service deletes later is in all that follows, or in nothing of it.
+        # Read the lines only once, so that every step sees the same input even if the service deletes a file.
         lines.persist(StorageLevel.DISK_ONLY)
         try:
             return _compact(spark, store, lines, inputs, size)
@@ -99,7 +98,7 @@ def _check_read(inputs: Sequence[Path], read: Mapping[str, int]) -> None:
 
 def _remove(inputs: Sequence[Path], damaged: Collection[str]) -> None:
     for file in inputs:
-        with suppress(FileNotFoundError):  # the service keeps within its bounds
+        with suppress(FileNotFoundError):  # the service deletes old files to enforce its size limit
             if file.name in damaged:
                 file.rename(file.with_name(file.name + DAMAGED))
             else:

@@ -1,8 +1,8 @@
-"""Make spilled entries fewer: drop repeats and what is too old or too much, and write full streams in order.
+"""Compact spilled backlogs: drop duplicates and entries over the age or size limit, and rewrite the streams in order.
 
-The service of the entries goes on meanwhile. An owner of whom it sends just those entries is left as it was, and told;
-so is one that fails. Killed at any time, all entries of an owner are as before or as after it. What other services than
-an outfeed have there are no articles, but an announcer's jobs, or a router's messages: these are left alone.
+The service keeps running. An owner is left unchanged and reported if it fails, or if the service is draining the same
+entries. Each owner is replaced atomically, so the job can be killed at any time. Only outfeeds are compacted: the
+entries of other services, such as announcer jobs and router messages, are left alone.
 """
 
 import argparse
@@ -25,47 +25,48 @@ if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
 TASK_BYTES = 64_000_000
-"""Octets of entries of an owner that one task takes; its worker needs about five times as much memory."""
+"""Maximum size of an owner that a single task compacts. The worker needs about five times as much memory."""
 ROTATE_BYTES = 10_000_000
 ARTICLE_SERVICES = frozenset({"outfeed"})
-"""Services whose entries are articles. To sort others, or to look for repeats and old ones, would lose some."""
+"""Services whose entries are articles. Sorting or deduplicating other services' entries would lose data."""
 TASKS_PER_CORE = 4
-"""Tasks for each core, so that cores end at about the same time."""
+"""Enough tasks for all cores to finish at about the same time."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    """Add the arguments of the job."""
+    """Add the job's options."""
     add_places(parser)
     parser.add_argument(
         "--max-age",
         type=duration,
         metavar="DURATION",
-        help="drop articles that arrived earlier, as 10d (default: none)",
+        help="drop articles older than this, e.g. 10d (default: no limit)",
     )
     parser.add_argument(
         "--max-bytes",
         type=size,
         metavar="SIZE",
-        help="drop the oldest of what an owner has in backlog, and in deferred, beyond that, as 1GB (default: none)",
+        help="limit each owner's backlog and deferred entries to this size each, dropping the oldest, "
+        "e.g. 1GB (default: no limit)",
     )
     parser.add_argument(
         "--rotate-bytes",
         type=size,
         default=ROTATE_BYTES,
         metavar="SIZE",
-        help="size of the streams that are written (default: 10MB)",
+        help="target size of each output stream (default: 10MB)",
     )
     parser.add_argument(
         "--task-bytes",
         type=size,
         default=TASK_BYTES,
         metavar="SIZE",
-        help="owners with more are split among tasks; a worker needs five times as much memory (default: 64MB)",
+        help="split larger owners across tasks; a worker needs five times this much memory (default: 64MB)",
     )
 
 
 def run(options: argparse.Namespace, spark: "SparkSession") -> JobResult:
-    """Compact all owners of all places. Raises `SpillError`, and `OSError` for the file of the URL."""
+    """Compact all owners at all locations. Raises `SpillError`, or `OSError` if the URL file cannot be read."""
     limits = CompactionLimits(_oldest(options.max_age), options.max_bytes)
     tasks = [
         CompactionTask(location, limits, options.rotate_bytes)
@@ -87,7 +88,7 @@ def _oldest(age: timedelta | None) -> int | None:
 
 
 def _sizes(location: SpillPlace) -> dict[str, int]:
-    """Octets that each owner has to be compacted."""
+    """Return the bytes to compact for each owner."""
     with location.connect() as compactor:
         plans = map(compactor.plan, compactor.owners())
         return {plan.owner: sum(part.bytes for part in plan.inputs) for plan in plans if plan.inputs}
@@ -122,7 +123,7 @@ def _compact_large(spark: "SparkSession", owners: Sequence[str], task: Compactio
 
 
 def balance_groups(sizes: Mapping[str, int], number: int) -> list[list[str]]:
-    """Share names out into at most so many groups, whose sums of sizes are about the same."""
+    """Divide names into at most `number` groups of about equal total size."""
     groups: list[tuple[int, int, list[str]]] = [(0, index, []) for index in range(min(number, len(sizes)))]
     for name in sorted(sizes, key=sizes.__getitem__, reverse=True):
         total, index, names = groups[0]

@@ -1,6 +1,6 @@
-"""Make the report on a feed: one page of what became of articles, by peer, group, reason and hour.
+"""Generate an HTML report of article outcomes by peer, group, reason and hour.
 
-It is made of what `compact-outcomes` leaves behind. The page is one file that needs no network to be opened.
+The input is the Parquet output of `compact-outcomes`. The report is a single file that works offline.
 """
 
 import argparse
@@ -18,22 +18,28 @@ from forebay_spark.runtime.result import JobResult
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    """Add the arguments."""
+    """Add the job's options."""
     parser.add_argument(
-        "--outcomes", type=local_path, required=True, metavar="DIR", help="folder that compact-outcomes fills"
+        "--outcomes",
+        type=local_path,
+        required=True,
+        metavar="DIR",
+        help="Parquet directory written by compact-outcomes",
     )
     parser.add_argument(
-        "--to", type=local_path, required=True, metavar="FILE", help="where the page goes, replaced when there"
+        "--to", type=local_path, required=True, metavar="FILE", help="output file; replaced if it exists"
     )
-    parser.add_argument("--days", type=int, default=7, help="days told of, up to the newest there is (default: 7)")
+    parser.add_argument("--days", type=int, default=7, help="days to cover, up to the newest data (default: 7)")
 
 
 def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
-    """Make the page. Raises `OptionError` and `OSError`."""
+    """Run the job. Raises `OptionError` or `OSError`."""
     if not options.outcomes.is_dir():
-        raise OptionError(f"--outcomes {options.outcomes} is no folder: name the one that compact-outcomes fills")
+        raise OptionError(
+            f"--outcomes {options.outcomes} is not a directory: specify the output directory of compact-outcomes"
+        )
     if options.days < 1:
-        raise OptionError(f"--days {options.days}: at least 1")
+        raise OptionError(f"--days {options.days}: must be at least 1")
     store = OutcomeStore(options.outcomes.absolute())
     outcomes, backlogs = (store.read(spark, table) for table in (OUTCOMES, BACKLOGS))
     span = last_days(outcomes, options.days)
@@ -45,7 +51,7 @@ def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
 
 
 def _write(file: Path, page: str) -> None:
-    """Write a file whole, so that who opens it meanwhile sees the old page or the new one."""
+    """Replace a file atomically, so that readers see either the old page or the new one."""
     fresh = file.with_name(f".{file.name}.new")
     fresh.write_text(page)
     fresh.replace(file)

@@ -1,7 +1,7 @@
-"""Verify a message store: checksums, messages that nobody needs, references to what is not there, garbage by file.
+"""Verify a message store: check checksums and references, and report garbage per file.
 
-The folder is only read. That of a running service can be verified as well as a snapshot of its volume; whether the
-store keeps messages that nobody needs can be told after a clean stop alone.
+The data directory is only read. It may belong to a running service or be a volume snapshot. Orphaned messages and wrong
+reference counts can be detected only after a clean shutdown.
 """
 
 import argparse
@@ -19,14 +19,14 @@ from forebay_spark.verify.result import VerifyResult
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    """Add the arguments of the job."""
+    """Add the job's options."""
     parser.add_argument(
-        "--data", type=local_path, required=True, metavar="DIR", help="data folder of a service, or its copy"
+        "--data", type=local_path, required=True, metavar="DIR", help="a service's data directory, or a copy of it"
     )
 
 
 def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
-    """Verify and print the table. Raises `JobError`, `OptionError` and `OSError`."""
+    """Verify the store and print the results. Raises `JobError`, `OptionError` or `OSError`."""
     inspection = StoreInspection(spark, DataDirectory(options.data.absolute()))
     try:
         result = inspection.result()
@@ -48,4 +48,4 @@ def _job_result(result: VerifyResult) -> JobResult:
         "faults": dict(result.problems),
     }
     found = ", ".join(f"{count} {kind}" for kind, count in result.problems.items())
-    return JobResult(values, [f"the store is not sound: {found}"] if found else [])
+    return JobResult(values, [f"the store failed verification: {found}"] if found else [])

@@ -1,8 +1,8 @@
-"""The folder in which outcomes are kept as Parquet: `<table>/day=…/peer=…/rows.parquet`.
+"""The Parquet store of outcomes: `<table>/day=…/peer=…/rows.parquet`.
 
-A file is only ever replaced whole, by a rename, with one that holds its rows and more. So a reader sees every row once
-at any time, and rows that are merged again, because a run was killed before it removed its input, double nothing.
-Driver, executors and readers must see the same file system.
+A file is only replaced by an atomic rename, with a superset of its rows, so readers always see each row exactly once.
+Merging is idempotent: if a run is killed before it deletes its input, the next run adds no duplicates. The driver,
+executors and readers must share a file system.
 """
 
 import fcntl
@@ -23,54 +23,57 @@ from forebay_spark.runtime.paths import spark_path, spark_pattern
 
 FILE = "rows.parquet"
 STAGING = "_staging"
-"""Spark passes over names that begin so."""
+"""Spark's readers skip names that start with an underscore."""
 LOCK = "_lock"
 
 
 @dataclass(frozen=True)
 class StagedMerge:
-    """Rows that are ready to be put in place."""
+    """Merged files that are ready to be moved into place."""
 
     files: dict[Path, Path]
-    """Staged file by the place where it belongs."""
+    """The staged file for each destination path."""
     rows_before: int
-    """Of the files that are replaced."""
+    """Rows in the files that will be replaced."""
     rows_after: int
     size: int
-    """Of the staged files."""
+    """Total bytes of the staged files."""
 
 
 class OutcomeStore:
-    """One such folder."""
+    """A directory of outcome tables."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
 
     @contextmanager
     def locked(self) -> Iterator[None]:
-        """Keep other runs out, for two that merge at once would lose rows; and sweep what a killed one left.
+        """Lock the store, since concurrent merges would lose rows, and delete leftover staging files.
 
-        Raises `BusyError` while another one runs.
+        Raises `BusyError` if another run holds the lock.
         """
         self._directory.mkdir(parents=True, exist_ok=True)
         with (self._directory / LOCK).open("ab") as file:
             try:
                 fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError as error:
-                raise BusyError(f"another run writes to {self._directory}: wait until it has ended") from error
+                raise BusyError(f"another run is writing to {self._directory}: wait for it to finish") from error
             self._clear_staging()
             yield
             self._clear_staging()
 
     def read(self, session: SparkSession, table: ParquetTable) -> DataFrame:
-        """All rows of a table."""
+        """Return all rows of a table."""
         directory = self._directory / table.name
         if not directory.exists():
             return session.createDataFrame([], table.schema)
         return session.read.schema(table.schema).parquet(spark_pattern(directory))
 
     def merge(self, session: SparkSession, table: ParquetTable, rows: DataFrame) -> StagedMerge:
-        """Stage rows, gathered as by `deduplicate_and_sort`, together with those that are kept for the same days and peers."""
+        """Stage new rows together with the stored rows of the same days and peers.
+
+        `rows` must come from `deduplicate_and_sort`.
+        """
         fresh, merged = (self._directory / STAGING / step / table.name for step in ("fresh", "merged"))
         files = _write(rows, fresh)
         existing = [target for target in files if self._target(table, target).exists()]
@@ -84,7 +87,7 @@ class OutcomeStore:
         return StagedMerge(in_place, _count(before), _count(staged), sum(file.stat().st_size for file in staged))
 
     def put(self, merge: StagedMerge) -> None:
-        """Put staged rows in place, durably, a file at a time; a run killed in between is made good by the next one."""
+        """Move staged files into place durably, one at a time. If this is interrupted, the next run completes it."""
         for target, staged in merge.files.items():
             target.parent.mkdir(parents=True, exist_ok=True)
             _sync(staged)
@@ -106,7 +109,7 @@ class OutcomeStore:
 
 
 def _write(rows: DataFrame, directory: Path) -> dict[Path, Path]:
-    """Write rows that are gathered by day and peer; the file of each, by the partition's folder.
+    """Write rows partitioned by day and peer, and return each partition's file by relative directory.
 
     Raises `UnsharedPathError` unless the driver finds every row: Spark reports success when executors write elsewhere.
     """

@@ -1,9 +1,11 @@
-"""The lines of an outcome log as rows: what became of articles at peers, and samples of the peers' backlogs.
+"""Parse the outcome log into two tables: per-article outcomes and backlog samples.
+
+The log has two kinds of JSON line:
 
     {"time":…,"peer":…,"outcome":…,"reason":…,"message_id":…,"group":…,"size":…}
     {"time":…,"peer":…,"backlog":{"queued":…,"deferred":…,"in_flight":…}}
 
-Times are milliseconds since the epoch in the lines and instants in the rows; days are those of UTC.
+Times are milliseconds since the epoch in the log and timestamps in the tables. Days are in UTC.
 """
 
 from dataclasses import dataclass
@@ -15,10 +17,10 @@ from pyspark.sql import functions as sf
 from forebay_spark.runtime.paths import spark_pattern
 
 CLOSED_FILES = "*.jsonl"
-"""Names of files that the service is done with; the one it writes ends otherwise."""
+"""Matches closed log files. The file that the service is still writing has a different suffix."""
 DAY_MS = 86_400_000
 PARTITIONS_PER_CORE = 4
-"""Parts for each core, so that cores end at about the same time."""
+"""Enough partitions for all cores to finish at about the same time."""
 _LINE = """
     time long, peer string, outcome string, reason string, message_id string, `group` string, size long,
     backlog struct<queued: long, deferred: long, in_flight: long>
@@ -28,18 +30,18 @@ _KEY = ("day", "peer")
 
 @dataclass(frozen=True)
 class ParquetTable:
-    """Rows of one kind as Parquet, one file a day and peer."""
+    """A table stored as one Parquet file per day and peer."""
 
     name: str
-    """Its folder."""
+    """The table's directory name."""
     columns: tuple[str, ...]
-    """Name and type of each column of a file."""
+    """The name and type of each column stored in the files."""
     order: tuple[str, ...]
-    """Columns that a file is sorted by."""
+    """The columns by which each file is sorted."""
 
     @property
     def schema(self) -> str:
-        """The columns, with those that are in the names of the folders."""
+        """The DDL schema, including the partition columns."""
         return ", ".join((*self.columns, "day date", "peer string"))
 
 
@@ -48,16 +50,16 @@ OUTCOMES = ParquetTable(
     ("time timestamp", "outcome string", "reason string", "message_id string", "`group` string", "size long"),
     ("time", "message_id", "outcome", "reason"),
 )
-"""Each answer of a peer, or what stands for one; `size` in octets."""
+"""One row per peer reply or equivalent event. `size` is in bytes."""
 BACKLOGS = ParquetTable("backlogs", ("time timestamp", "queued long", "deferred long", "in_flight long"), ("time",))
-"""How many articles waited for a peer."""
+"""Samples of the number of articles waiting for each peer."""
 
 
 def read_lines(session: SparkSession, directory: Path) -> DataFrame:
-    """The lines of all whole files of a folder, parsed, each with the name of its file.
+    """Parse all closed log files in a directory, tagging each line with its file name.
 
-    Files that their service deletes meanwhile are skipped, and so are files that an executor cannot see:
-    compare the result with the files before deleting any.
+    Files that the service deletes meanwhile are skipped, and so are files that an executor cannot see. Compare the
+    result with the files before deleting any.
     """
     text = session.read.option("ignoreMissingFiles", "true").text(
         spark_pattern(directory), lineSep="\n", pathGlobFilter=CLOSED_FILES
@@ -66,13 +68,13 @@ def read_lines(session: SparkSession, directory: Path) -> DataFrame:
 
 
 def is_damaged() -> Column:
-    """Whether a line that was read is neither an outcome nor a sample."""
+    """Return a condition that matches lines that are neither an outcome nor a backlog sample."""
     incomplete = sf.col("line.message_id").isNull() | sf.col("line.outcome").isNull()
     return sf.col("line.time").isNull() | sf.col("line.peer").isNull() | (incomplete & sf.col("line.backlog").isNull())
 
 
 def table_rows(table: ParquetTable, lines: DataFrame) -> DataFrame:
-    """The rows of a table that are in lines, each once, gathered by day and peer and sorted."""
+    """Extract a table's rows from parsed lines, in the form that `deduplicate_and_sort` returns."""
     valid = lines.filter(~is_damaged())
     if table is BACKLOGS:
         rows = valid.filter("line.backlog is not null").select("line.time", "line.peer", "line.backlog.*")
@@ -83,6 +85,6 @@ def table_rows(table: ParquetTable, lines: DataFrame) -> DataFrame:
 
 
 def deduplicate_and_sort(table: ParquetTable, rows: DataFrame) -> DataFrame:
-    """Rows of a table, each once, gathered by day and peer and sorted."""
+    """Remove duplicate rows, partition by day and peer, and sort each partition."""
     parts = rows.sparkSession.sparkContext.defaultParallelism * PARTITIONS_PER_CORE
     return rows.repartition(parts, *_KEY).dropDuplicates().sortWithinPartitions(*_KEY, *table.order)

@@ -1,1 +1,1 @@
-"""The report on a feed: figures by Spark, plots by matplotlib, and the page that holds both."""
+"""The feed report: aggregation with Spark, plots with Matplotlib, and an HTML page from a Jinja2 template."""

@@ -1,4 +1,4 @@
-"""A matplotlib figure as SVG for a page: in the page's font and colours, with a text for those who can't see it."""
+"""Render Matplotlib figures as inline SVG that uses the page's font and colours and has alternative text."""
 
 import re
 from html import escape
@@ -13,17 +13,17 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
 WIDTH = 4.2
-"""Inches; narrow, so that letters can be read where the page is as wide as a phone."""
+"""In inches. Narrow, so that text stays legible on a phone."""
 SERIES = ("#3b6fb6", "#d9822b", "#3f9b5b", "#b8485a", "#7d5ba6", "#8c6d46", "#d06aa8", "#3d979c")
-"""What series are drawn in where the page says nothing else."""
+"""Fallback series colours, used when the page does not define the CSS variables."""
 REST = "#9aa0a6"
-"""For what has no colour of its own."""
+"""The colour shared by all remaining series."""
 VARIABLES = {**{colour: f"--series-{number}" for number, colour in enumerate(SERIES, 1)}, REST: "--rest"}
-"""The page's names of these."""
+"""The CSS variable for each colour."""
 INK = "#bb0001"
-"""Stands for the colour of the page's text."""
+"""Placeholder that is replaced with the page's text colour."""
 FAINT = "#bb0002"
-"""Stands for the colour of lines that only guide the eye."""
+"""Placeholder that is replaced with the page's grid line colour."""
 _COLOURS = {
     INK: "currentColor",
     FAINT: "var(--faint, #dfe3e8)",
@@ -47,21 +47,21 @@ _PROLOGUE = re.compile(r"^.*?(?=<svg)", re.DOTALL)
 _METADATA = re.compile(r"\s*<metadata>.*?</metadata>", re.DOTALL)
 _SIZE = re.compile(r' (?:width|height)="[\d.]+pt"')
 _FONT = re.compile(r"(font: [\d.]+px|font-family:) [^;\"]*")
-"""The one or the other, by matplotlib's version."""
+"""Matplotlib emits one form or the other, depending on its version."""
 
 
 class Drawing:
     """A figure with one pair of axes."""
 
     def __init__(self, name: str, height: float) -> None:
-        """name: unique in the page. height: in inches."""
+        """Create a figure. `name` must be unique in the page, and `height` is in inches."""
         self._name = name
         with rc_context(_SETTINGS):
             self._figure = Figure((WIDTH, height), layout=ConstrainedLayoutEngine(w_pad=0.01, h_pad=0.01))
             self.axes: Axes = self._figure.add_subplot()
 
     def svg(self, alternative: str) -> str:
-        """The drawing as an element of a page. alternative: the text for those who can't see it."""
+        """Return the figure as an inline SVG element, labelled with `alternative` for screen readers."""
         target = StringIO()
         with rc_context({**_SETTINGS, "svg.hashsalt": self._name}):
             self._figure.savefig(target, format="svg", transparent=True, metadata={"Date": None})

@@ -1,11 +1,11 @@
-"""Numbers as people read them."""
+"""Number formatting for the report."""
 
 _STEPS = ("", "k", "M", "G", "T")
 _LETTERS = "".join(_STEPS)
 
 
 def format_short(number: float) -> str:
-    """At most four characters of digits, and a letter for a power of thousand: 950, 1.2k, 38M."""
+    """Abbreviate a number with an SI suffix: 950, 1.2k, 38M."""
     step = 0
     while number >= 999.5 and step < len(_STEPS) - 1:
         number /= 1000
@@ -15,16 +15,16 @@ def format_short(number: float) -> str:
 
 
 def format_bytes(number: int) -> str:
-    """A number of octets."""
+    """Abbreviate a byte count: 950 B, 1.2 MB."""
     digits = format_short(number)
     return f"{digits.rstrip(_LETTERS)}\N{NO-BREAK SPACE}{digits[len(digits.rstrip(_LETTERS)) :]}B"
 
 
 def format_exact(number: int) -> str:
-    """All digits, in groups of three."""
+    """Format all digits, in groups of three."""
     return f"{number:,}".replace(",", "\N{NARROW NO-BREAK SPACE}")
 
 
 def format_percent(part: int, total: int) -> str:
-    """A part of a whole, in percent; a dash of nothing."""
+    """Format a ratio as a percentage, or as a dash if the total is zero."""
     return f"{100 * part / total:.1f}\N{NO-BREAK SPACE}%" if total else "–"

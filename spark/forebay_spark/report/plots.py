@@ -1,4 +1,4 @@
-"""The plots of a report."""
+"""The report's plots, each returned as inline SVG."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
@@ -14,33 +14,33 @@ from forebay_spark.report.summary import BacklogPeak, HourCount, ReportSummary
 
 OTHERS = "all others"
 HEIGHT = 2.5
-"""Of a plot over time, in inches."""
+"""Height of a time series plot, in inches."""
 BAR_HEIGHT = 0.35
-"""Of a bar with its name above it, in inches."""
+"""Height of one bar and its label, in inches."""
 MAX_NAME_LENGTH = 42
 HOUR = timedelta(hours=1)
 DAY = 86_400
 EPOCH = date(1970, 1, 1)
 FEW_DAYS = 2
-"""So many are told apart by quarters of a day."""
+"""Periods up to this many days get a tick every six hours."""
 Line = Mapping[datetime, int]
 
 
 class Bar(NamedTuple):
-    """A bar that lies, with its name above it."""
+    """A labelled horizontal bar."""
 
     name: str
     value: int
 
 
 def colours(summary: ReportSummary) -> dict[str, str]:
-    """A colour for each peer that has a line of its own, and one for all others together."""
+    """Return a colour for each named peer, plus one shared by all others."""
     found = dict(zip(summary.named, SERIES, strict=False))
     return found if len(summary.peers) == len(found) else {**found, OTHERS: REST}
 
 
 def lines(summary: ReportSummary, points: Iterable[HourCount | BacklogPeak]) -> dict[str, Line]:
-    """What `colours` has a colour for, over time."""
+    """Return a time series for each key of `colours`."""
     found: dict[str, defaultdict[datetime, int]] = {name: defaultdict(int) for name in colours(summary)}
     for time, peer, articles in points:
         found[peer if peer in found else OTHERS][time] += articles
@@ -48,7 +48,7 @@ def lines(summary: ReportSummary, points: Iterable[HourCount | BacklogPeak]) -> 
 
 
 def accepted(summary: ReportSummary) -> str:
-    """Articles accepted in each hour, the peers' parts upon one another."""
+    """Plot accepted articles per hour, stacked by peer."""
     drawing = Drawing("accepted", HEIGHT)
     total = Counter[datetime]()
     for count in summary.hours:
@@ -60,36 +60,32 @@ def accepted(summary: ReportSummary) -> str:
     _over_time(drawing.axes, summary)
     maximum = max(total, key=total.__getitem__, default=None)
     detail = (
-        f"the most, {format_exact(total[maximum])}, in the hour from {_format_time(maximum)}"
-        if maximum
-        else "there were none"
+        f"peak of {format_exact(total[maximum])} in the hour from {_format_time(maximum)}" if maximum else "no data"
     )
-    return drawing.svg(f"Stacked bars of the articles that peers accepted in each hour: {detail}.")
+    return drawing.svg(f"Stacked bar chart of accepted articles per hour and peer: {detail}.")
 
 
 def backlog(summary: ReportSummary) -> str:
-    """Articles that waited for each peer."""
+    """Plot each peer's backlog over time."""
     drawing = Drawing("backlog", HEIGHT)
     for name, line in lines(summary, summary.waiting).items():
         drawing.axes.plot(_days(line), list(line.values()), color=colours(summary)[name], linewidth=1.4)
     _over_time(drawing.axes, summary)
     peak = max(summary.waiting, key=lambda waiting: waiting.articles, default=None)
     detail = (
-        f"the most, {format_exact(peak.articles)}, for {peak.peer} at {_format_time(peak.time)}"
-        if peak
-        else "there is no sample"
+        f"peak of {format_exact(peak.articles)} for {peak.peer} at {_format_time(peak.time)}" if peak else "no data"
     )
-    return drawing.svg(f"Lines of the articles that waited for each peer: {detail}.")
+    return drawing.svg(f"Line chart of each peer's backlog: {detail}.")
 
 
 def refusals(summary: ReportSummary) -> str:
-    """The most frequent reasons for which articles were not accepted."""
+    """Plot the most frequent reasons why articles were not accepted."""
     bars = [Bar(f"{refusal.outcome}: {refusal.reason}", refusal.articles) for refusal in summary.refusals]
     return _bars("refusals", bars, SERIES[3], "the reasons for which articles were not accepted")
 
 
 def groups(summary: ReportSummary) -> str:
-    """The groups with the most accepted articles."""
+    """Plot the groups with the most accepted articles."""
     bars = [Bar(total.group, total.articles) for total in summary.groups]
     return _bars("groups", bars, SERIES[0], "the groups with the most accepted articles")
 
@@ -121,12 +117,12 @@ def _bars(name: str, bars: Sequence[Bar], colour: str, subject: str) -> str:
         axes.text(
             maximum, position - 0.22, format_short(bar.value), ha="right", va="bottom", color=INK, in_layout=False
         )
-    detail = "; ".join(f"{bar.name}: {format_exact(bar.value)}" for bar in bars[:3]) or "there are none"
-    return drawing.svg(f"Bars of {subject}: {detail}.")
+    detail = "; ".join(f"{bar.name}: {format_exact(bar.value)}" for bar in bars[:3]) or "no data"
+    return drawing.svg(f"Bar chart of {subject}: {detail}.")
 
 
 def _hours(counted: Iterable[datetime]) -> list[datetime]:
-    """All hours from the first that is counted to the last, and the end of that."""
+    """Return every hour from the first given to one hour past the last."""
     first, last = min(counted, default=None), max(counted, default=None)
     if first is None or last is None:
         return []

@@ -1,4 +1,4 @@
-"""The figures of a report. Spark counts; only what is counted comes to the driver."""
+"""Aggregate outcomes for the report. Spark does the counting, and only the totals reach the driver."""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -11,16 +11,16 @@ from pyspark.sql import functions as sf
 
 ACCEPTED = "accepted"
 FINAL_REPLIES = (ACCEPTED, "refused", "rejected")
-"""Outcomes by which a peer is done with an article."""
+"""Outcomes that are a peer's final reply to an article."""
 ORDER = (*FINAL_REPLIES, "deferred", "failed", "missing", "expired", "dropped", "dead-lettered")
 TOP = 12
-"""Reasons, and groups, that are told of by name."""
+"""Number of reasons, and of groups, that the report lists."""
 MAX_POINTS = 240
-"""Samples of a backlog that are left of all there are at most: the highest of each stretch."""
+"""Target number of points in a backlog series. Each point is the peak of its interval."""
 INTERVAL_MINUTES = (1, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1440)
-"""Minutes that a stretch may have: parts of a day."""
+"""The possible interval lengths. Each divides a day evenly."""
 MAX_NAMED_PEERS = 8
-"""Peers with a colour of their own in the plots."""
+"""Number of peers that get their own colour in the plots."""
 HOUR_MS = 3_600_000
 MINUTE_MS = 60_000
 
@@ -29,13 +29,13 @@ class HourCount(NamedTuple):
     """Articles that a peer accepted in an hour."""
 
     hour: datetime
-    """Its beginning."""
+    """The start of the hour."""
     peer: str
     articles: int
 
 
 class PeerTotal(NamedTuple):
-    """Outcomes of one kind at a peer."""
+    """Totals for one peer and outcome."""
 
     peer: str
     outcome: str
@@ -44,7 +44,7 @@ class PeerTotal(NamedTuple):
 
 
 class Refusal(NamedTuple):
-    """Articles that were not accepted, all for one reason."""
+    """Articles that were not accepted, for one outcome and reason."""
 
     outcome: str
     reason: str
@@ -53,7 +53,7 @@ class Refusal(NamedTuple):
 
 
 class BacklogPeak(NamedTuple):
-    """The most articles that waited for a peer in a stretch of time."""
+    """A peer's largest backlog within one interval."""
 
     time: datetime
     peer: str
@@ -61,7 +61,7 @@ class BacklogPeak(NamedTuple):
 
 
 class GroupTotal(NamedTuple):
-    """Articles of a group that peers accepted."""
+    """Totals of the accepted articles in one group."""
 
     group: str
     articles: int
@@ -70,38 +70,38 @@ class GroupTotal(NamedTuple):
 
 @dataclass(frozen=True)
 class ReportSummary:
-    """All that a report tells."""
+    """All data shown in a report."""
 
     first: date
     last: date
     hours: Sequence[HourCount]
     totals: Sequence[PeerTotal]
     refusals: Sequence[Refusal]
-    """The most frequent first."""
+    """Most frequent first."""
     waiting: Sequence[BacklogPeak]
     groups: Sequence[GroupTotal]
-    """The largest first."""
+    """Most articles first."""
 
     def count(self, outcome: str) -> int:
-        """Articles with an outcome, at all peers."""
+        """Return the number of articles with an outcome, across all peers."""
         return sum(total.articles for total in self.totals if total.outcome == outcome)
 
     @property
     def outcomes(self) -> list[str]:
-        """All there are, in the order in which they are told of."""
+        """The outcomes that occur, in display order."""
         found = {total.outcome for total in self.totals}
         return [outcome for outcome in ORDER if outcome in found] + sorted(found.difference(ORDER))
 
     @property
     def peers(self) -> list[str]:
-        """All there are, those that accepted most first."""
+        """All peers, by descending number of accepted articles."""
         counts = dict.fromkeys([total.peer for total in self.totals] + [waiting.peer for waiting in self.waiting], 0)
         counts.update((total.peer, total.articles) for total in self.totals if total.outcome == ACCEPTED)
         return sorted(counts, key=lambda peer: (-counts[peer], peer))
 
     @property
     def named(self) -> list[str]:
-        """The peers that plots show apart: they have large parts of what was accepted, or of what waited."""
+        """The peers that are plotted individually: those with the largest share of accepted articles or backlog."""
         shares: defaultdict[str, float] = defaultdict(float)
         for counts in (_accepted(self.totals), _peaks(self.waiting)):
             for peer, share in _shares(counts):
@@ -111,13 +111,13 @@ class ReportSummary:
 
 
 def last_days(outcomes: DataFrame, count: int) -> tuple[date, date] | None:
-    """The first and the last of so many days, up to the newest that there are outcomes of; None without any."""
+    """Return the first and last of the `count` days that end with the newest outcome, or None without outcomes."""
     row = outcomes.agg(sf.max("day").alias("last"), sf.date_sub(sf.max("day"), count - 1).alias("first")).first()
     return (row["first"], row["last"]) if row and row["last"] else None
 
 
 def summarise(outcomes: DataFrame, backlogs: DataFrame, first: date, last: date) -> ReportSummary:
-    """Count what happened from one day to another, both included."""
+    """Aggregate the outcomes and backlogs from `first` to `last`, inclusive."""
     span = sf.col("day").between(sf.lit(first), sf.lit(last))
     outcomes, backlogs = outcomes.filter(span), backlogs.filter(span)
     accepted = outcomes.filter(sf.col("outcome") == ACCEPTED)
@@ -164,7 +164,7 @@ def _groups(accepted: DataFrame) -> list[GroupTotal]:
 
 
 def _interval_start(milliseconds: int) -> Column:
-    """The beginning of the stretch of time that a row lies in, in milliseconds since the epoch."""
+    """Return the start of the interval that contains a row, in milliseconds since the epoch."""
     return sf.unix_millis("time") - sf.unix_millis("time") % milliseconds
 
 

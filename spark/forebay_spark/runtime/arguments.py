@@ -1,4 +1,4 @@
-"""Types of arguments: local paths, and durations and sizes as in resources."""
+"""Argparse types for local paths, and for durations and sizes in the syntax that resources use."""
 
 from argparse import ArgumentTypeError
 from datetime import timedelta
@@ -9,7 +9,7 @@ from forebay_spark.runtime.paths import parse_local_path
 
 
 def local_path(text: str) -> Path:
-    """A path that is not a URI. Raises `ArgumentTypeError`."""
+    """Parse a path. Raises `ArgumentTypeError` for a URI."""
     try:
         return parse_local_path(text)
     except ValueError as error:
@@ -17,7 +17,7 @@ def local_path(text: str) -> Path:
 
 
 def duration(text: str) -> timedelta:
-    """A duration such as `10d`. Raises `ArgumentTypeError`."""
+    """Parse a duration such as `10d`. Raises `ArgumentTypeError`."""
     try:
         return parse_duration(text)
     except ValueError as error:
@@ -25,11 +25,11 @@ def duration(text: str) -> timedelta:
 
 
 def size(text: str) -> int:
-    """Octets of a size such as `10MB`. Raises `ArgumentTypeError`."""
+    """Parse a size such as `10MB` into bytes. Raises `ArgumentTypeError`."""
     try:
         byte_count = parse_size(text)
     except ValueError as error:
         raise ArgumentTypeError(str(error)) from None
     if byte_count == 0:
-        raise ArgumentTypeError(f"{text!r} is nothing; give 1B or more")
+        raise ArgumentTypeError(f"invalid size {text!r}: must be at least 1B")
     return byte_count

@@ -1,4 +1,4 @@
-"""Paths that the driver opens itself and also hands to Spark, and which must mean the same to both."""
+"""Local path handling that makes the driver and Spark resolve a path to the same file."""
 
 import re
 from pathlib import Path
@@ -10,7 +10,7 @@ _GLOB_CHARACTER = re.compile(r"[\\*?\[\]{}]")
 
 
 def parse_local_path(text: str) -> Path:
-    """Raises `OptionError` for a URI, which would otherwise become a directory named after its scheme."""
+    """Parse a path. Raises `OptionError` for a URI, which would otherwise be treated as a relative directory."""
     if _URI.match(text):
         scheme = text.partition(":")[0]
         raise OptionError(f"{scheme}:// URIs are not supported: specify a path on a mounted file system")
@@ -23,5 +23,5 @@ def spark_path(path: Path) -> str:
 
 
 def spark_pattern(path: Path) -> str:
-    """Like `spark_path`, for readers, which expand globs."""
+    """Return `spark_path` with glob characters escaped, because Spark's readers expand them."""
     return _GLOB_CHARACTER.sub(r"\\\g<0>", spark_path(path))

@@ -1,4 +1,4 @@
-"""Progress of a job, told on standard error while it runs."""
+"""Report a job's progress on standard error."""
 
 import sys
 import threading
@@ -6,12 +6,12 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 POLL_INTERVAL = 1.0
-"""Seconds between two looks."""
+"""Seconds between progress checks."""
 
 
 @contextmanager
 def progress(unit: str, total: int, done: Callable[[], int]) -> Iterator[None]:
-    """Tell how many of `total` are done whenever that has changed, as long as the block runs, and once at its end."""
+    """Print "N of `total`" whenever `done()` changes while the block runs, and once when it ends."""
     finished = threading.Event()
 
     def report() -> None:

@@ -1,4 +1,4 @@
-"""The figures of a run: the last line that a job prints, and what an operator reads of it."""
+"""The result line: the JSON object that a job prints last and that the operator copies into the status."""
 
 import json
 import sys
@@ -7,25 +7,25 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 MAX_RESULT_BYTES = 4096
-"""Octets that Kubernetes keeps of a termination message."""
+"""Kubernetes' size limit for a termination message."""
 
 StatValue = int | float | Mapping[str, int]
 
 
 @dataclass(frozen=True)
 class JobResult:
-    """What a job did."""
+    """Statistics and failures of one run."""
 
     values: Mapping[str, StatValue]
-    """By names in camelCase: entries, bytes (octets), seconds; a mapping holds counts by reason."""
+    """Statistics by camelCase name. A nested mapping holds counts by reason."""
     failures: Sequence[str] = field(default=())
-    """What was not done and why, one line each; with any, the run has failed in part."""
+    """One message for each item that failed. Any entry makes the run exit with status 1."""
     failures_left: int = 0
-    """How many more of those there are."""
+    """Number of additional failures that are not listed."""
 
 
 def format_result(job: str, result: JobResult) -> str:
-    """The figures as a line of JSON, with as many failures as it has room for, and the number of those left out."""
+    """Encode a result as one line of JSON. Failures that exceed the size limit are counted instead of listed."""
     failures = list(result.failures)
     while len(text := _encode(job, result, failures)) > MAX_RESULT_BYTES and failures:
         failures.pop()
@@ -42,7 +42,7 @@ def _encode(job: str, result: JobResult, failures: Sequence[str]) -> str:
 
 
 def publish_result(text: str, file: Path | None) -> None:
-    """Print a line of figures, and leave it in a file too, if one is given. Raises `OSError`."""
+    """Print the result line, and also write it to `file` if given. Raises `OSError`."""
     sys.stdout.write(f"{text}\n")
     sys.stdout.flush()
     if file is not None:

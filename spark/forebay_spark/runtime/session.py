@@ -1,4 +1,4 @@
-"""The Spark session of a job: what spark-submit has set up, or a local one."""
+"""Create a job's Spark session, either under spark-submit or in local mode."""
 
 import os
 import sys
@@ -26,25 +26,23 @@ COMMON: Settings = {
     "spark.sql.files.ignoreCorruptFiles": "false",
 }
 LOCAL: Settings = {
-    # Nobody else is to reach what has no password.
+    # The driver's ports are unauthenticated, so bind them to loopback.
     "spark.driver.bindAddress": "127.0.0.1",
     "spark.driver.host": "127.0.0.1",
     "spark.ui.enabled": "false",
     "spark.ui.showConsoleProgress": "false",
 }
 JVM_OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
-"""Python does most of the work, on the same cores: what Java would spend on better code and on collecting garbage in
-many threads, it takes away from that."""
+"""Python does most of the work on the same cores, so the optimizing JIT and parallel GC would only slow it down."""
 SUBMIT_VARIABLE = "PYSPARK_GATEWAY_PORT"
-"""Set by spark-submit, whose Java already runs and whose settings count."""
+"""Set by spark-submit, which has already started the JVM with its own settings."""
 
 
 @contextmanager
 def spark_session(job: str, cores: int | None = None) -> Iterator["SparkSession"]:
-    """A session for the time of the block, where what Spark raises becomes `SparkFailedError`.
+    """Open a session for the duration of the block, and convert Spark's exceptions to `SparkFailedError`.
 
-    Without spark-submit everything runs in this process and its children, on `cores` cores (None: all there are).
-    Raises `JavaMissingError`.
+    Without spark-submit, Spark runs locally on `cores` cores (None: all). Raises `JavaMissingError`.
     """
     from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
 
@@ -77,5 +75,5 @@ def _prepare_environment() -> None:
     home = java_home(os.environ)
     if home:
         os.environ["JAVA_HOME"] = home
-    # Else workers are whatever `python3` is on the PATH.
+    # Otherwise workers use the first `python3` on the PATH.
     os.environ.setdefault("PYSPARK_PYTHON", sys.executable)

@@ -1,1 +1,1 @@
-"""Data sources by the Python Data Source API."""
+"""The Spark data sources `forebay.messages` and `forebay.spill`, built on the Python Data Source API."""

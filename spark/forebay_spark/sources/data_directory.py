@@ -1,4 +1,4 @@
-"""What there is in the data folder of a service, or in a copy of it, and where."""
+"""Read-only access to a service's data directory, and a check that executors see the same one as the driver."""
 
 import hashlib
 import os
@@ -13,62 +13,62 @@ from forebay_spark.errors import OptionError, UnsharedPathError
 from forebay_spark.sources.sequential_file import SequentialFile
 
 MESSAGES = ".messages"
-"""Ends the names of message files."""
+"""Suffix of message files."""
 
 
 @dataclass(frozen=True)
 class DataDirectory:
-    """A data folder, or the folder of a message store alone. Nothing in it is changed."""
+    """A service's data directory, or the directory of a message store alone."""
 
     path: Path
 
     @property
     def messages(self) -> Path:
-        """Where the message files are. Raises `OptionError`."""
+        """The directory of the message files. Raises `OptionError`."""
         for directory in (self.path / "messages" / "persistent", self.path / "persistent"):
             if directory.is_dir():
                 return directory
-        raise OptionError(f"{self.path} holds no messages: name the data folder of a service, or a copy of it")
+        raise OptionError(f"{self.path} has no message store: specify a service's data directory, or a copy of it")
 
     @property
     def snapshot(self) -> Path | None:
-        """The index as a clean stop leaves it; None while the service runs, and after it was killed."""
+        """The index snapshot of a clean shutdown, or None if the service is running or was killed."""
         file = self.messages / "index.snapshot"
         return file if file.exists() else None
 
     @property
     def feed(self) -> Path | None:
-        """The feed log of an outfeed."""
+        """The feed log directory, if this is an outfeed."""
         directory = self.path / "feed"
         return directory if directory.is_dir() else None
 
     @property
     def queues(self) -> list[Path]:
-        """The indexes of queues."""
+        """The directories of the queue indexes."""
         return sorted(directory for directory in self._directories() if any(map(_is_index, directory.iterdir())))
 
     @property
     def shutdown_id(self) -> tuple[int, int] | None:
-        """Tells one clean stop from another: while it is the same, nothing changes. None when there was none."""
+        """Identifies the last clean shutdown, or None. The data does not change while this value stays the same."""
         if self.snapshot is None or (self.feed is not None and not (self.feed / "clean").exists()):
             return None
         found = self.snapshot.stat()
         return found.st_ino, found.st_mtime_ns
 
     def open(self, file: Path) -> SequentialFile:
-        """Open a file; its name is relative to the folder. Raises `OSError`."""
+        """Open a file, naming it by its path relative to this directory. Raises `OSError`."""
         return SequentialFile(file, str(file.relative_to(self.path)))
 
     def message_file(self, number: int) -> Path:
-        """A message file."""
+        """Return the path of a message file."""
         return self.messages / f"{number:010d}{MESSAGES}"
 
     def sizes(self) -> dict[int, int]:
-        """Octets of the message files, by their numbers, which rise."""
+        """Return the size of each message file, in ascending order of file number."""
         found: dict[int, int] = {}
         with os.scandir(self.messages) as entries:
             for entry in entries:
-                with suppress(FileNotFoundError):  # a service is at work
+                with suppress(FileNotFoundError):  # deleted by the running service
                     if entry.name.endswith(MESSAGES):
                         found[int(entry.name.removesuffix(MESSAGES))] = entry.stat().st_size
         return dict(sorted(found.items()))
@@ -84,23 +84,26 @@ def _is_index(file: Path) -> bool:
     try:
         with file.open("rb") as opened:
             return opened.read(len(kind.magic)) == kind.magic
-    except FileNotFoundError:  # a service is at work
+    except FileNotFoundError:  # deleted by the running service
         return False
 
 
 @dataclass(frozen=True)
 class DriverView:
-    """A directory as the driver saw it."""
+    """A fingerprint of a directory, taken on the driver, that a task can check without writing.
+
+    Readers tolerate files that a running service deletes, so they would mistake a missing mount for an empty store.
+    """
 
     path: Path
     inodes: dict[str, int]
-    """Of its subdirectories. They identify it while files come and go."""
+    """Inode numbers of the subdirectories, which identify the directory even while its files change."""
     listing: bytes
     """Digest of all names and sizes, for file systems whose inode numbers differ between machines."""
 
     @classmethod
     def of(cls, path: Path) -> Self:
-        """Examine a directory, on the driver."""
+        """Fingerprint a directory. Call this on the driver."""
         return cls(path, _inodes(path), _listing(path))
 
     def check(self) -> None:

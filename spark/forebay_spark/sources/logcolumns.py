@@ -1,4 +1,4 @@
-"""The records of a segment of the feed log in columns: numpy takes apart all of them at once."""
+"""Vectorized parsing of a feed log segment into NumPy columns."""
 
 from collections.abc import Iterator
 from itertools import compress
@@ -15,31 +15,31 @@ Numbers = NDArray[np.int64]
 _BODY = np.dtype(
     [("seq", ">u8"), ("arrival", ">u8"), ("size", ">u4"), ("message_id", "u1"), ("group", "u1"), ("peers", "u1")]
 )
-"""How a record begins, as `logsegment` describes it: the last three are lengths of what follows."""
+"""The fixed part of a record (see `forebay.feedlog.logsegment`). The last three fields are lengths."""
 
 
 class LogColumns(NamedTuple):
-    """Records in order of their slots; all columns are as long."""
+    """The records of one segment as columns, in slot order."""
 
     data: bytes
-    """The segment."""
+    """The content of the segment file."""
     slots: NDArray[np.uint16]
     begins: Numbers
-    """Where in the data each message-id begins, with its angle brackets."""
+    """Offset in `data` of each message ID, including its angle brackets."""
     ends: Numbers
     bits: NDArray[np.uint8]
-    """Of each record the bitmap of its peers, little-endian."""
+    """Each record's peer bitmap, little-endian."""
 
     def message_ids(self, wanted: list[int]) -> Iterator[bytes]:
-        """The message-ids of the records for which there is something other than 0."""
+        """Yield the message IDs of the records whose value in `wanted` is nonzero."""
         offsets = zip(self.begins.tolist(), self.ends.tolist(), strict=True)
         return (self.data[begin:end] for begin, end in compress(offsets, wanted))
 
 
 def parse_columns(data: bytes, gaps: list[Gap], start: int) -> LogColumns:
-    """The sound records of a segment, from `start` on; what lies between them is added to `gaps`."""
+    """Parse the valid records from offset `start`, and append damaged ranges to `gaps`."""
     buffer = np.frombuffer(data, np.uint8)
-    # The last of a run is where it ends.
+    # A run's last element is its end offset, not a frame.
     runs = [np.array(run[:-1], np.int64) for run in valid_runs(data, gaps, start)]
     bodies = np.concatenate([np.empty(0, np.int64), *runs]) + BODY_OFFSET
     headers = _gather(buffer, bodies, _BODY.itemsize).view(_BODY).reshape(-1)
@@ -58,7 +58,7 @@ def _bitmaps(buffer: NDArray[np.uint8], offsets: Numbers, widths: NDArray[np.uin
 
 
 def _gather(buffer: NDArray[np.uint8], offsets: Numbers, count: int) -> NDArray[np.uint8]:
-    """So many octets from each place on."""
+    """Return `count` bytes from each offset."""
     if not len(offsets):
         return np.empty((0, count), np.uint8)
     gathered: NDArray[np.uint8] = sliding_window_view(buffer, count)[offsets]

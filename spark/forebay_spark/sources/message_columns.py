@@ -1,6 +1,6 @@
-"""What a table tells of messages, as columns of numpy.
+"""Table rows as NumPy columns, for verification tasks.
 
-Tasks that judge messages take these. Rows of Arrow cost them more, and make each of them load pandas.
+Arrow batches would be slower for these tasks and would make every worker import pandas.
 """
 
 from collections.abc import Mapping
@@ -12,15 +12,15 @@ from numpy.typing import NDArray
 
 
 class MessageColumns(NamedTuple):
-    """Something about each of some messages."""
+    """Message IDs with integer columns of the same length."""
 
     ids: NDArray[np.void]
     columns: Mapping[str, NDArray[np.int64]]
-    """By their names in the table; all are as long as `ids`."""
+    """Keyed by the table's column names."""
 
 
 def to_binary_array(values: NDArray[np.void]) -> pa.Array:
-    """Octets, the same number in each value, for Arrow."""
+    """Convert fixed-size byte values to an Arrow binary array."""
     size, count = values.dtype.itemsize, len(values)
     ends = np.arange(0, size * count + 1, size, dtype="<i4")
     return pa.Array.from_buffers(pa.binary(), count, [None, pa.py_buffer(ends), pa.py_buffer(values.tobytes())])

@@ -1,7 +1,7 @@
-"""The table `records`: what message files hold, every checksum verified.
+"""The `records` table: the contents of the message files, with every checksum verified.
 
-A row is a record or, where none is whole, a stretch of octets: its file, its place there, its octets with the head of
-the record, stamp and id.
+Each row is a record or a damaged range. The columns are `file`, `place` (the offset), `octets` (the size including the
+record header), `stamp`, `id` and `state`.
 """
 
 from collections import Counter
@@ -19,28 +19,28 @@ from forebay_spark.sources.recordcolumns import RecordColumns, read_records
 from forebay_spark.sources.sequential_file import SequentialFile
 
 INTACT = "whole"
-"""State of a record whose checksum is right."""
+"""State of a record with a valid checksum."""
 DAMAGED = "damaged"
-"""State of octets that are no whole record."""
+"""State of a byte range that holds no valid record."""
 TORN = "torn"
-"""State of such octets at the end of a file: most likely a write that is under way, or that a crash cut short."""
+"""State of such a range at the end of a file, usually a write in progress or one interrupted by a crash."""
 DELETED = "gone"
-"""State of a file that was deleted before it could be read: garbage collection has moved what was needed of it."""
+"""State of a file that garbage collection deleted, after moving its live records, before it could be read."""
 MAX_PART_BYTES = 512 << 20
-"""Octets of a partition at most, but for a single file that is longer."""
+"""Maximum size of a partition, unless it consists of a single larger file."""
 _COLUMNS = ["file", "place", "octets", "stamp", "id", "state"]
 
 
 @dataclass(frozen=True)
 class FileGroup:
-    """Message files that one task reads."""
+    """The message files that one task reads."""
 
     numbers: Sequence[int]
     marker: bytes
 
 
 class MessageFiles:
-    """The message files of a folder, from a number on."""
+    """Reads the message files numbered `first` and higher."""
 
     schema = "file bigint, place bigint, octets bigint, stamp bigint, id binary, state string"
 
@@ -49,19 +49,19 @@ class MessageFiles:
         self._first = first
 
     def parts(self, count: int) -> list[FileGroup]:
-        """Whole files in so many parts, or in more. Raises `FormatError` for those of a newer release."""
+        """Divide the files into about `count` parts or more. Raises `FormatError` for a newer format."""
         sizes = {number: size for number, size in self._directory.sizes().items() if number >= self._first}
         limit = min(MAX_PART_BYTES, sum(sizes.values()) // count)
         marker = self._marker(sizes)
         return [FileGroup(numbers, marker) for numbers in _groups(sizes, limit)]
 
     def read(self, files: FileGroup) -> Iterator[pa.RecordBatch]:
-        """The rows of a part."""
+        """Yield the rows of one part."""
         for batch in self.batches(files):
             yield _intact_rows(batch) if isinstance(batch, MessageColumns) else batch
 
     def batches(self, files: FileGroup) -> Iterator[MessageColumns | pa.RecordBatch]:
-        """The same, the whole records as facts."""
+        """Like `read`, but yield valid records as `MessageColumns`."""
         codec = Codec(files.marker)
         for number in files.numbers:
             try:
@@ -73,7 +73,7 @@ class MessageFiles:
                 yield from _read(file, number, codec)
 
     def _marker(self, numbers: Iterable[int]) -> bytes:
-        """What most files say that their records begin with."""
+        """Return the record marker that most of the files use."""
         known: Counter[bytes] = Counter()
         for number in numbers:
             try:

@@ -1,6 +1,6 @@
-"""The table `entries`: what waits in the queues of a data folder, from their indexes, and damage of those.
+"""The `entries` table: unacknowledged queue entries, and any damage found in the queue indexes.
 
-Messages that are not persistent are left out, for the next start forgets them.
+Transient messages are omitted, because a restart discards them.
 """
 
 from collections import defaultdict
@@ -32,7 +32,7 @@ _MESSAGE_KINDS = {PUBLISH, DELIVER, ACKNOWLEDGE}
 
 
 class IndexRecord(NamedTuple):
-    """A record about messages of a queue."""
+    """A publish, deliver or acknowledge record."""
 
     kind: int
     stamp: int
@@ -42,13 +42,13 @@ class IndexRecord(NamedTuple):
 
 @dataclass(frozen=True)
 class QueuePart:
-    """A queue that one task reads."""
+    """The queue that one task reads."""
 
     directory: Path
 
 
 class QueueEntries:
-    """The queues of a folder."""
+    """Reads the queue indexes in a data directory."""
 
     schema = (
         "queue string, seq bigint, id binary, size bigint, expiry bigint, embedded boolean, deliveries bigint,"
@@ -59,11 +59,11 @@ class QueueEntries:
         self._directory = directory
 
     def parts(self, count: int) -> list[QueuePart]:
-        """A part for each queue."""
+        """Return one part per queue."""
         return [QueuePart(directory) for directory in self._directory.queues]
 
     def read(self, part: QueuePart) -> Iterator[pa.RecordBatch]:
-        """The rows of a queue. Raises `FormatError` for an index of a newer release."""
+        """Yield the rows of one queue. Raises `FormatError` for a newer format."""
         index = _Index(self._directory, part.directory)
         name = str(part.directory.relative_to(self._directory.path))
         for entries in index.segments():
@@ -71,12 +71,12 @@ class QueueEntries:
         yield _damages(name, index.damage)
 
     def batches(self, part: QueuePart) -> Iterator[pa.RecordBatch]:
-        """The same; there are too few to be told of in another way."""
+        """Same as `read`. Queue entries are too few to need the NumPy path."""
         return self.read(part)
 
 
 class _Index:
-    """The index of a queue that is read once; `damage` tells what could not be."""
+    """Reads one queue index once, and collects descriptions of unreadable ranges in `damage`."""
 
     def __init__(self, directory: DataDirectory, queue: Path) -> None:
         self.damage: list[str] = []
@@ -84,7 +84,7 @@ class _Index:
         self._queue = queue
 
     def segments(self) -> Iterator[list[QueueEntry]]:
-        """What waits, a segment at a time."""
+        """Yield the pending entries of each segment."""
         journaled: defaultdict[int, list[IndexRecord]] = defaultdict(list)
         for file in sorted(self._queue.glob(f"*.{Kind.JOURNAL.value}")):
             for record in self._records(file, Kind.JOURNAL):
@@ -99,7 +99,7 @@ class _Index:
             yield segment.pending()
 
     def _records(self, path: Path, kind: Kind) -> list[IndexRecord]:
-        """The whole records of a file; none when it was deleted, as its records are in another one by now."""
+        """Return a file's valid records. A deleted file has none, because its records have moved to another file."""
         try:
             file = self._directory.open(path)
         except FileNotFoundError:
@@ -114,7 +114,7 @@ class _Index:
                 if found.kind in _MESSAGE_KINDS
             ]
             damages = [damage for damage in scanner.damages if not damage.torn]
-            self.damage += [f"{file.name}: {size} octets at {at} are damaged" for _, at, size, _, _ in damages]
+            self.damage += [f"{file.name}: {size} bytes at offset {at} are damaged" for _, at, size, _, _ in damages]
         return records
 
     def _marker(self, file: SequentialFile, kind: Kind) -> bytes:
@@ -122,12 +122,12 @@ class _Index:
         if head is not None:
             return head.marker
         if file.size() > FILE_HEAD_SIZE:
-            self.damage.append(f"{file.name}: {FILE_HEAD_SIZE} octets at 0 are damaged")
+            self.damage.append(f"{file.name}: {FILE_HEAD_SIZE} bytes at offset 0 are damaged")
         return guess_marker(file) or b""
 
 
 class _Segment:
-    """What waits in one segment, made of records in the order of events."""
+    """Replays records in order to find the pending entries of one segment."""
 
     def __init__(self, number: int) -> None:
         self._seqs = range(number * ENTRIES, (number + 1) * ENTRIES)
@@ -136,7 +136,7 @@ class _Segment:
         self._delivered: dict[int, int] = {}
 
     def add(self, records: Sequence[IndexRecord]) -> None:
-        """A message counts once, however many records publish it, and no more once it was acknowledged."""
+        """Apply records. Repeated publish records count once, and never revive an acknowledged entry."""
         for kind, stamp, id, body in records:
             if kind == PUBLISH:
                 self._publish(decode_publish(stamp, id, body))
@@ -148,7 +148,7 @@ class _Segment:
                     self._pending.pop(seq, None)
 
     def pending(self) -> list[QueueEntry]:
-        """All that was not acknowledged."""
+        """Return the unacknowledged entries."""
         delivered = self._delivered
         return [entry._replace(deliveries=delivered.get(seq, 0)) for seq, entry in sorted(self._pending.items())]
 

@@ -1,6 +1,6 @@
-"""The table `references`: the bodies that peers of an outfeed still need, each with by how many, and damage of its log.
+"""The `references` table: how many peers still need each article body, and any damage found in the feed log.
 
-While the service runs, articles that peers are done with meanwhile may be told of or not.
+If the service is running, articles that are released during the read may or may not be included.
 """
 
 from array import array
@@ -21,21 +21,21 @@ from forebay_spark.sources.logcolumns import LogColumns, parse_columns
 from forebay_spark.sources.message_columns import MessageColumns, to_binary_array
 
 MAX_PART_SEGMENTS = 32
-"""Segments of a partition at most; each has up to 16,384 articles."""
+"""Each segment has up to 16,384 articles."""
 _COLUMNS = ["id", "owners", "damage"]
 
 
 @dataclass(frozen=True)
 class SegmentGroup:
-    """Segments of the feed log that one task reads."""
+    """The feed log segments that one task reads."""
 
     numbers: Sequence[int]
     is_first: bool
-    """Also to tell of damage of the journal."""
+    """This task also reports damage in the ownership journal."""
 
 
 class FeedReferences:
-    """The feed log of a folder; without one the table is empty."""
+    """Reads the feed log in a data directory. The table is empty if there is no feed log."""
 
     schema = "id binary, owners bigint, damage string"
 
@@ -44,7 +44,7 @@ class FeedReferences:
         self._is_closed = directory.shutdown_id is not None
 
     def parts(self, count: int) -> list[SegmentGroup]:
-        """Segments in so many parts, or in more."""
+        """Divide the segments into about `count` parts or more."""
         if self._feed is None:
             return []
         numbers = _numbers(self._feed / logsegment.FOLDER, logsegment.segment_number)
@@ -52,17 +52,17 @@ class FeedReferences:
         return [SegmentGroup(numbers[first : first + group], first == 0) for first in range(0, len(numbers), group)]
 
     def read(self, part: SegmentGroup) -> Iterator[pa.RecordBatch]:
-        """The rows of a part. Raises `FormatError` for a log of a newer release."""
+        """Yield the rows of one part. Raises `FormatError` for a newer format."""
         for batch in self.batches(part):
             yield _batch(batch) if isinstance(batch, MessageColumns) else batch
 
     def batches(self, part: SegmentGroup) -> Iterator[MessageColumns | pa.RecordBatch]:
-        """The same, what there is about bodies as facts."""
+        """Like `read`, but yield references as `MessageColumns`."""
         if self._feed is None:
             return
         log = _LogReader(self._feed, self._is_closed)
         segments = [segment for number in part.numbers if (segment := log.segment(number))]
-        # The journal comes last, for it tells of releases of all that is in the segments by now, however it grows.
+        # Read the journal last, so that it covers all releases up to the time when the segments were read.
         journal_damage = log.replay({segment.bits.number: segment.bits for segment in segments})
         for segment in segments:
             yield _to_columns(segment)
@@ -76,7 +76,7 @@ class _Segment(NamedTuple):
 
 
 class _LogReader:
-    """A feed log that is read once; `damage` tells what could not be."""
+    """Reads a feed log once, and collects descriptions of unreadable ranges in `damage`."""
 
     def __init__(self, feed: Path, is_closed: bool) -> None:
         self.damage: list[str] = []
@@ -84,7 +84,7 @@ class _LogReader:
         self._is_closed = is_closed
 
     def segment(self, number: int) -> _Segment | None:
-        """A segment as it was accepted; None when the service has deleted it."""
+        """Read a segment with its original peer bitmaps. Return None if the service has deleted it."""
         name = logsegment.segment_name(number)
         try:
             data = (self._feed / name).read_bytes()
@@ -100,7 +100,7 @@ class _LogReader:
         return _Segment(articles, bits)
 
     def replay(self, segments: dict[int, SegmentBits]) -> list[str]:
-        """Clear the bits that peers have released; returns what of the journal is damaged."""
+        """Clear the bits that peers have released, and return descriptions of journal damage."""
         name, data = self._journal()
         gaps: list[Gap] = []
         for begin, end in scan(data, gaps, content_start(data, releases.KIND, name)):
@@ -113,11 +113,11 @@ class _LogReader:
             try:
                 return name, (self._feed / name).read_bytes()
             except FileNotFoundError:
-                continue  # a shorter one has taken its place
+                continue  # replaced by a compacted journal
         return "", b""
 
     def _describe(self, name: str, data: bytes, gaps: list[Gap]) -> list[str]:
-        """Damage in words. Until it was closed, a log may end in a write that is under way, or was cut short."""
+        """Describe gaps. A torn tail is not damage unless the log was closed cleanly."""
         if not self._is_closed and torn_tail(data, gaps) is not None:
             gaps = gaps[:-1]
         return [gap.describe(f"{self._feed.name}/{name}", 0) for gap in gaps]
@@ -130,7 +130,7 @@ def _numbers(directory: Path, number: Callable[[str], int | None]) -> list[int]:
 
 def _to_columns(segment: _Segment) -> MessageColumns:
     counts = [count for _, count in segment.bits.counts()]
-    # Of most articles nobody needs the body any more: theirs are not looked for.
+    # Most articles are fully released, so hash only the message IDs that are still referenced.
     ids = b"".join(map(message_key, segment.articles.message_ids(counts)))
     return MessageColumns(np.frombuffer(ids, "V16"), {"owners": np.array(list(filter(None, counts)), np.int64)})
 

@@ -1,8 +1,8 @@
-"""The data source `forebay.messages`: what is in the data folder of a service, or in a copy of it, as rows.
+"""The `forebay.messages` data source: read-only tables over a service's data directory.
 
     spark.read.format("forebay.messages").option("path", "/var/lib/forebay").option("table", "records").load()
 
-The option `table` is one of `TABLES`, and `parts` says into how many partitions it is cut at least. Nothing is written.
+The `table` option is a key of `TABLES`. The `parts` option sets the minimum number of partitions.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -36,32 +36,32 @@ TABLES: Mapping[str, type[MessageFiles | MessageSnapshot | FeedReferences | Queu
 
 
 class MessageTable(Protocol):
-    """A kind of rows."""
+    """The interface of one table of this data source."""
 
     def parts(self, count: int) -> Sequence[Any]:
-        """What tasks are to read, in so many parts or more."""
+        """Divide the table into about `count` parts or more, one per task."""
 
     def read(self, part: Any) -> Iterator[pa.RecordBatch]:
-        """The rows of a part."""
+        """Yield the rows of one part."""
 
     def batches(self, part: Any) -> Iterator[MessageColumns | pa.RecordBatch]:
-        """The same, where that is quicker as facts."""
+        """Like `read`, but yield `MessageColumns` where that is faster."""
 
 
 class MessagesSource(DataSource):
-    """Registered by `spark.dataSource.register`."""
+    """The `forebay.messages` data source. Register it with `spark.dataSource.register`."""
 
     @classmethod
     def name(cls) -> str:
-        """The name of the format."""
+        """Return the format name."""
         return FORMAT
 
     def schema(self) -> str:
-        """All columns of the table. Raises `OptionError`."""
+        """Return the schema of the selected table. Raises `OptionError`."""
         return self._table().schema
 
     def reader(self, schema: StructType) -> DataSourceReader:
-        """Raises `OptionError`."""
+        """Return a reader for the selected table. Raises `OptionError`."""
         directory = DataDirectory(parse_local_path(self._option("path")).absolute())
         return MessagesReader(
             self._table()(directory), int(self.options.get("parts", "1")), DriverView.of(directory.path)
@@ -70,18 +70,18 @@ class MessagesSource(DataSource):
     def _table(self) -> type[MessageFiles | MessageSnapshot | FeedReferences | QueueEntries]:
         name = self.options.get("table", RECORDS)
         if name not in TABLES:
-            raise OptionError(f"table: {name}: there are {', '.join(TABLES)}")
+            raise OptionError(f"unknown table {name!r}: must be one of {', '.join(TABLES)}")
         return TABLES[name]
 
     def _option(self, name: str) -> str:
         if name not in self.options:
-            raise OptionError(f"{name}: not given, but it says what is read")
+            raise OptionError(f"the option {name!r} is required")
         return self.options[name]
 
 
 @dataclass(frozen=True)
 class TablePartition(InputPartition):
-    """What one task reads."""
+    """The part of a table that one task reads."""
 
     content: Any
 
@@ -95,11 +95,11 @@ class MessagesReader(DataSourceReader):
         self._count = count
 
     def partitions(self) -> Sequence[InputPartition]:
-        """The parts."""
+        """Return the table's partitions."""
         return [TablePartition(content) for content in self._table.parts(self._count)]
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
-        """The rows of a part; of a table without parts Spark asks for one of its own making."""
+        """Yield the rows of a partition. For a table without partitions, Spark passes a placeholder."""
         if self._view:
             self._view.check()
         if isinstance(partition, TablePartition):

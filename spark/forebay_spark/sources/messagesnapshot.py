@@ -1,4 +1,4 @@
-"""The table `index`: the messages of a store as a clean stop leaves its index, with the references that it counts."""
+"""The `index` table: message locations and reference counts from the index snapshot of a clean shutdown."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -12,22 +12,22 @@ from forebay_spark.sources.data_directory import DataDirectory
 from forebay_spark.sources.message_columns import MessageColumns, to_binary_array
 
 MAX_PART_CHUNKS = 64
-"""Chunks of a partition at most; each has 4096 messages."""
+"""Each chunk has up to 4,096 messages."""
 _ENTRY = np.dtype([("id", "V16"), ("place", ">u8"), ("size", ">u4"), ("references", ">u4")])
-"""As `snapshot` describes them; numpy unpacks them all at once."""
+"""An index entry, as defined in `forebay.msgstore.snapshot`."""
 _COLUMNS = ["id", "file", "place", "size", "counted"]
 
 
 @dataclass(frozen=True)
 class ChunkRange:
-    """Chunks of the snapshot that one task reads."""
+    """The snapshot chunks that one task reads."""
 
     first: int
     stop: int
 
 
 class MessageSnapshot:
-    """The snapshot of a folder; without one the table is empty."""
+    """Reads the index snapshot in a data directory. The table is empty if there is no snapshot."""
 
     schema = "id binary, file bigint, place bigint, size bigint, counted bigint"
 
@@ -36,7 +36,10 @@ class MessageSnapshot:
         self._path = directory.snapshot
 
     def parts(self, count: int) -> list[ChunkRange]:
-        """Chunks in so many parts, or in more. Raises `SnapshotError` when any is damaged, for all are useless then."""
+        """Divide the chunks into about `count` parts or more.
+
+        Raises `SnapshotError` if any chunk is damaged, because that invalidates the whole snapshot.
+        """
         if self._path is None:
             return []
         with self._directory.open(self._path) as file:
@@ -48,12 +51,12 @@ class MessageSnapshot:
         return [ChunkRange(first, min(first + group, chunks)) for first in range(0, chunks, group)]
 
     def read(self, part: ChunkRange) -> Iterator[pa.RecordBatch]:
-        """The rows of a part. Raises `SnapshotError`."""
+        """Yield the rows of one part. Raises `SnapshotError`."""
         for ids, columns in self.batches(part):
             yield pa.record_batch([to_binary_array(ids), *map(pa.array, columns.values())], _COLUMNS)
 
     def batches(self, part: ChunkRange) -> Iterator[MessageColumns]:
-        """The same as facts."""
+        """Like `read`, but yield `MessageColumns`."""
         if self._path is None:
             return
         with self._directory.open(self._path) as file:

@@ -1,6 +1,6 @@
-"""The records of a message file in columns: numpy takes apart thousands of heads at once.
+"""Vectorized parsing of a message file's record headers into NumPy columns.
 
-That is for what is sound. At the first thing that is not, the rest is left to `Scanner`, which tells what is wrong.
+This fast path handles valid records only. At the first invalid one, `Scanner` takes over and reports the damage.
 """
 
 from collections.abc import Iterator
@@ -27,27 +27,27 @@ HEAD = np.dtype(
         ("id", "V16"),
     ]
 )
-"""How a record begins, as `forebay.msgstore.record` describes it."""
+"""A record header, as defined in `forebay.msgstore.record`."""
 _START = Struct(">8sIBxxxI")
-"""Of that what tells whether it is sound: marker, checksum, version, length of the body."""
+"""The header fields needed for validation: marker, checksum, version and body length."""
 ROWS = 8192
-"""Records that are told of at once, about."""
+"""Approximate number of records per batch."""
 
 
 class RecordColumns(NamedTuple):
-    """Whole records of a file; all columns are as long."""
+    """Valid records of one file, as columns of equal length."""
 
     offsets: NDArray[np.int64]
     lengths: NDArray[np.int64]
-    """Octets of the bodies."""
+    """Body sizes in bytes."""
     stamps: NDArray[np.int64]
     ids: NDArray[np.void]
 
 
 def read_records(file: SequentialFile, codec: Codec, damages: list[Damage]) -> Iterator[RecordColumns]:
-    """The records of a file; what holds none is added to `damages`.
+    """Yield a file's valid records in batches, and append damaged ranges to `damages`.
 
-    Raises `FormatError` for a record of a newer version.
+    Raises `FormatError` for a record in a newer format.
     """
     reader = _FastReader(file, codec)
     while reader.read_block():
@@ -60,18 +60,18 @@ def read_records(file: SequentialFile, codec: Codec, damages: list[Damage]) -> I
 
 
 class _FastReader:
-    """Goes through a file for as long as all is sound."""
+    """Reads consecutive records up to the first invalid one."""
 
     def __init__(self, file: SequentialFile, codec: Codec) -> None:
         self.at = FILE_HEAD_SIZE
-        """Up to where all was read."""
+        """The offset up to which the file has been read."""
         self.headers: list[bytes] = []
-        """Of the records that were not taken yet, which follow each other up to there."""
+        """Headers of the consecutive records that end at `at` and have not been taken yet."""
         self._file = file
         self._codec = codec
 
     def read_block(self) -> bool:
-        """Read on; whether there was anything sound."""
+        """Read the next block, and return whether it had any valid record."""
         try:
             data = self._file.pread(BLOCK, self.at)
         except OSError:
@@ -81,7 +81,7 @@ class _FastReader:
         return read > 0
 
     def take(self) -> RecordColumns:
-        """The records, which nobody has taken yet."""
+        """Return the buffered records and clear the buffer."""
         headers = np.frombuffer(b"".join(self.headers), HEAD)
         self.headers = []
         lengths = headers["length"].astype(np.int64)
@@ -89,7 +89,7 @@ class _FastReader:
         return RecordColumns(offsets, lengths, headers["stamp"].astype(np.int64), headers["id"])
 
     def _walk(self, data: bytes) -> int:
-        """Find the records from the start of a block on; returns where the first that is not sound and whole begins."""
+        """Collect the headers in a block, and return the offset of the first invalid or incomplete record."""
         unpack, checksum, add = _START.unpack_from, extend, self.headers.append
         start, marker, head_size, summed_from = self._codec.start, self._codec.marker, HEAD_SIZE, SUMMED_FROM
         at, size = 0, len(data)
@@ -107,7 +107,7 @@ class _FastReader:
 
 
 def _scan_from(file: SequentialFile, codec: Codec, since: int, damages: list[Damage]) -> Iterator[RecordColumns]:
-    """What there is from a place on, where a record or something else begins."""
+    """Yield the records from offset `since` onward, using `Scanner`."""
     scanner = Scanner(file, codec)
     for block in scanner.blocks():
         if found := [record for record in block if record.offset >= since]:

@@ -1,4 +1,4 @@
-"""A file that is only read: it may lie on a volume that cannot be written."""
+"""Sequential file reads with read-ahead. Files are opened read-only, so the volume may be read-only too."""
 
 import os
 from pathlib import Path
@@ -7,14 +7,14 @@ from types import TracebackType
 from forebay.osfeatures import read_ahead
 
 READ_AHEAD_BYTES = 8 << 20
-"""Octets that the disk is asked for before they are read, so that it works while checksums are made."""
+"""Bytes to prefetch, so that disk reads overlap with checksum computation."""
 
 
 class SequentialFile:
-    """An open file, which is read from front to back."""
+    """An open file that is read from start to end."""
 
     def __init__(self, path: Path, name: str) -> None:
-        """name: what messages call it. Raises `OSError`."""
+        """Open a file. `name` is used in error messages. Raises `OSError`."""
         self.name = name
         self._descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
         self._size = os.fstat(self._descriptor).st_size
@@ -29,7 +29,7 @@ class SequentialFile:
         os.close(self._descriptor)
 
     def pread(self, size: int, offset: int) -> bytes:
-        """Up to `size` octets from `offset`; fewer only at the end of the file."""
+        """Read `size` bytes at `offset`, or fewer at the end of the file."""
         self._prefetch(offset + size)
         data = os.pread(self._descriptor, size, offset)
         while 0 < len(data) < size and (more := os.pread(self._descriptor, size - len(data), offset + len(data))):
@@ -43,5 +43,5 @@ class SequentialFile:
             self._prefetched += READ_AHEAD_BYTES
 
     def size(self) -> int:
-        """Octets there were in the file when it was opened."""
+        """Return the size that the file had when it was opened."""
         return self._size

@@ -1,9 +1,9 @@
-"""The data source `forebay.spill`: the closed backlog and deferred segments of a service's owners, as rows.
+"""The `forebay.spill` data source: the closed backlog and deferred segments of a service's spools.
 
     spark.read.format("forebay.spill").options(urlFile=…, service="outfeed", uid=…).load()
 
-The option `owner` leaves other owners out. Where a schema is given, only the columns that it names are made. Writing
-replaces what a plan has, which is an option too (see `forebay_spark.compaction.plans`); so it is done whole or not at all.
+The `owner` option restricts reading to one owner. If a schema is given, only its columns are built. Writing atomically
+replaces the input of the plan in the `plan` option (see `forebay_spark.compaction.plans`).
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -31,53 +31,56 @@ from forebay_spark.place import SpillPlace
 
 FORMAT = "forebay.spill"
 READ_BATCH = 10_000
-"""Entries of one batch."""
+"""Entries per batch."""
 PARTITION_ENTRIES = 250_000
-"""Entries of one partition, if they were appended at an even rate."""
+"""Target entries per partition, assuming a constant append rate."""
 MAX_ID_SEQUENCE = 2**64 - 1
-"""The highest second part of an id."""
+"""The largest sequence part of a Redis stream ID."""
 WRITE_SCHEMA = "kind:string,appended:bigint,entry:binary,reason:string"
-"""Schema of what is written, in the order of partitions and rows: entries that stay, without a reason, and entries that
-are dropped, with one. Of those, null ones need not be released. Rows of the same kind and reason follow each other."""
+"""The schema for writing. Rows are written in partition and row order.
+
+Kept entries have a null reason. Dropped entries have a reason, and a null `entry` if they need no release. Rows with
+the same kind and reason must be adjacent.
+"""
 
 Row = tuple[str, Reason | None, int, bytes | None]
-"""Kind, reason, time of the append, entry."""
+"""Kind, drop reason, append time and entry."""
 
 
 class SpillSource(DataSource):
-    """Registered by `spark.dataSource.register`."""
+    """The `forebay.spill` data source. Register it with `spark.dataSource.register`."""
 
     @classmethod
     def name(cls) -> str:
-        """The name of the format."""
+        """Return the format name."""
         return FORMAT
 
     def schema(self) -> str:
-        """All columns."""
+        """Return the default schema, which has all columns."""
         return schema_ddl(COLUMNS)
 
     def reader(self, schema: StructType) -> DataSourceReader:
-        """Raises `OptionError`."""
+        """Return a reader. Raises `OptionError`."""
         unknown = set(schema.names) - set(COLUMNS)
         if unknown:
-            raise OptionError(f"schema: {', '.join(sorted(unknown))}: there are only {', '.join(COLUMNS)}")
+            raise OptionError(f"schema: unknown columns {', '.join(sorted(unknown))}: choose from {', '.join(COLUMNS)}")
         location = SpillPlace.of(self.options)
         return SpillReader(location, schema.names, load_plans(location, self.options.get("owner")))
 
     def writer(self, schema: StructType, overwrite: bool) -> DataSourceArrowWriter:
-        """Raises `OptionError`."""
+        """Return a writer. Raises `OptionError`."""
         if schema.simpleString() != f"struct<{WRITE_SCHEMA}>":
-            raise OptionError(f"schema: give the columns {WRITE_SCHEMA}")
+            raise OptionError(f"schema: the columns must be {WRITE_SCHEMA}")
         missing = [name for name in ("plan", "rotateBytes") if name not in self.options]
         if missing:
-            raise OptionError(f"{', '.join(missing)}: not given, but says what is replaced, and how large streams are")
+            raise OptionError(f"missing options that are required for writing: {', '.join(missing)}")
         plan, rotate = parse_plan(self.options["plan"]), int(self.options["rotateBytes"])
         return SpillWriter(SpillPlace.of(self.options), plan, rotate)
 
 
 @dataclass(frozen=True)
 class SpillPartition(InputPartition):
-    """Entries of one stream, those behind one id and up to another."""
+    """The entries of one stream with IDs in the range (`after`, `until`]."""
 
     owner: str
     part: Input
@@ -86,7 +89,7 @@ class SpillPartition(InputPartition):
 
 
 class SpillReader(DataSourceReader):
-    """Reads what plans have; what has been drained or dropped since they were made is left out."""
+    """Reads the input of compaction plans. Entries drained or dropped since planning are omitted."""
 
     def __init__(self, location: SpillPlace, columns: Sequence[str], plans: Sequence[Plan]) -> None:
         self._location = location
@@ -94,7 +97,7 @@ class SpillReader(DataSourceReader):
         self._plans = plans
 
     def partitions(self) -> Sequence[InputPartition]:
-        """One or more for each segment, oldest first."""
+        """Return one or more partitions per segment, oldest first."""
         return [
             SpillPartition(plan.owner, part, after, until)
             for plan in self._plans
@@ -103,9 +106,9 @@ class SpillReader(DataSourceReader):
         ]
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
-        """Raises `SpillError`."""
+        """Yield the rows of a partition. Raises `SpillError`."""
         if not isinstance(partition, SpillPartition):
-            # Spark makes one of its own where there are none.
+            # Spark passes a placeholder when there are no partitions.
             return
         part = partition.part
         origin = SegmentOrigin(partition.owner, part.kind.value, part.segment)
@@ -115,13 +118,13 @@ class SpillReader(DataSourceReader):
 
 
 def load_plans(location: SpillPlace, owner: str | None) -> list[Plan]:
-    """Plans of one owner, or of all. Raises `SpillError`."""
+    """Return a plan for one owner, or for all if `owner` is None. Raises `SpillError`."""
     with location.connect() as compactor:
         return [compactor.plan(name) for name in (compactor.owners() if owner is None else [owner])]
 
 
 def id_ranges(part: Input, max_entries: int) -> list[tuple[bytes | None, bytes | None]]:
-    """Cut a stream by time into pieces of about `max_entries` entries: behind which id each begins, and with which it ends."""
+    """Split a stream by time into (after, until) ID ranges of about `max_entries` entries each."""
     count = max(1, -(-part.entries // max_entries))
     first, last = append_times([part.first, part.last]).tolist() if part.first else (0, 0)
     cuts = sorted({first + (last - first) * index // count for index in range(1, count)})
@@ -130,7 +133,7 @@ def id_ranges(part: Input, max_entries: int) -> list[tuple[bytes | None, bytes |
 
 
 class SpillWriter(DataSourceArrowWriter):
-    """Writes temporary streams, which take the place of what a plan has when all are there."""
+    """Writes temporary streams, and swaps them for the plan's input on commit."""
 
     def __init__(self, location: SpillPlace, plan: Plan, rotate_bytes: int) -> None:
         self._location = location
@@ -138,7 +141,7 @@ class SpillWriter(DataSourceArrowWriter):
         self._rotate_bytes = rotate_bytes
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> StagedStreams:
-        """Write the rows of a partition, which are as `WRITE_SCHEMA` says. Raises `SpillError`."""
+        """Stage the rows of one partition, which must match `WRITE_SCHEMA`. Raises `SpillError`."""
         staged = StagedStreams()
         with self._location.connect() as compactor:
             for (kind, reason), rows in groupby(_rows(iterator), lambda row: row[:2]):
@@ -153,7 +156,7 @@ class SpillWriter(DataSourceArrowWriter):
         return staged
 
     def commit(self, messages: Sequence[WriterCommitMessage | None]) -> None:
-        """Replace what the plan has. Raises `AbortedError`, and `SpillError`; nothing is changed by the former."""
+        """Replace the plan's input. Raises `AbortedError`, in which case nothing has changed, or `SpillError`."""
         outputs, dropped = _staged_outputs(messages)
         with self._location.connect() as compactor:
             commit = compactor.commit(self._plan, sorted(outputs, key=lambda output: output.kind), dropped)
@@ -162,7 +165,7 @@ class SpillWriter(DataSourceArrowWriter):
             raise AbortedError(commit.reason)
 
     def abort(self, messages: Sequence[WriterCommitMessage | None]) -> None:
-        """Delete what was written. Raises `SpillError`."""
+        """Delete the staged streams. Raises `SpillError`."""
         outputs, dropped = _staged_outputs(messages)
         with self._location.connect() as compactor:
             compactor.abandon([*outputs, *dropped])
@@ -175,7 +178,7 @@ def _rows(batches: Iterable[pa.RecordBatch]) -> Iterator[Row]:
 
 
 def _kept_entries(rows: Iterable[Row], staged: StagedStreams) -> Iterator[tuple[int, bytes]]:
-    """Rows that stay; those that are no tokens are counted."""
+    """Yield each row's append time and entry, and count the corrupt entries."""
     for *_, appended, entry in rows:
         if entry is not None:
             staged.corrupt += len(entry) <= HEADER.itemsize

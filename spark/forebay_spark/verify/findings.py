@@ -1,4 +1,4 @@
-"""What a verification finds, in parts that add up, and what follows from all of them."""
+"""Partial verification results, which tasks produce and the driver combines."""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping
@@ -11,67 +11,67 @@ from forebay_spark.verify.result import FileResult, Problem, VerifyResult
 T = TypeVar("T")
 
 ORPHAN = "orphan"
-"""Fault of a message that the index keeps and nobody needs: it would never be deleted."""
+"""Problem: the index holds a message that no owner references, so it would never be deleted."""
 LEAKED = "leaked"
-"""Fault of a message that somebody needs and that is not there."""
+"""Problem: an owner references a message that is not stored."""
 MISCOUNTED = "miscounted"
-"""Fault of a message for which the index counts other references than there are."""
+"""Problem: the index's reference count differs from the actual number of references."""
 MAX_REPORTED = 1000
-"""Faults of a kind that come to the driver one by one from each task; others are only counted."""
+"""Maximum problems of one kind that a task lists individually. The rest are only counted."""
 
 
 class MessageLocation(NamedTuple):
-    """A message, and where it is or, by the index, should be."""
+    """A message ID and, if known, its actual or indexed location."""
 
     id: bytes
     file: int | None
     offset: int | None
 
     def is_in(self, damaged_range: "DamagedRange") -> bool:
-        """Whether its place is in a stretch of its file."""
+        """Return whether the message's offset is inside a damaged range of its file."""
         return (
             self.offset is not None and damaged_range.offset <= self.offset < damaged_range.offset + damaged_range.size
         )
 
     def __str__(self) -> str:
         name = f"message {self.id.hex()}"
-        return name if self.file is None else f"{name} at {self.offset} of file {self.file}"
+        return name if self.file is None else f"{name} at offset {self.offset} of file {self.file}"
 
 
 class DamagedRange(NamedTuple):
-    """Octets of a message file that are no whole record."""
+    """A byte range of a message file that holds no valid record."""
 
     file: int
     offset: int
     size: int
     id: bytes
-    """Of the message, where that can be told, else empty."""
+    """The message ID if it is still readable, otherwise empty."""
     is_torn: bool
 
     def __str__(self) -> str:
-        name = f"message {self.id.hex()}" if self.id else "no whole record"
-        return f"{name}, {self.size} octets at {self.offset} of file {self.file}"
+        name = f"message {self.id.hex()}" if self.id else "no valid record"
+        return f"{name}, {self.size} bytes at offset {self.offset} of file {self.file}"
 
 
 @dataclass(frozen=True)
 class Findings:
-    """Findings of some tasks."""
+    """The findings of one or more tasks. Instances can be added together."""
 
     live: Mapping[int, int] = field(default_factory=dict)
-    """Octets of records that somebody needs, by file."""
+    """Bytes of referenced records, by file number."""
     messages: int = 0
-    """That somebody needs, and that are there."""
+    """Number of messages that are both referenced and stored."""
     problems: Mapping[str, int] = field(default_factory=dict)
-    """Faults of messages."""
+    """Number of messages with each kind of problem."""
     examples: Mapping[str, tuple[MessageLocation, ...]] = field(default_factory=dict)
-    """Some of the messages that have them."""
+    """Some of the affected messages, by kind of problem."""
     damaged: Mapping[int, int] = field(default_factory=dict)
-    """Stretches that are not torn, by file."""
+    """Number of damaged ranges by file number, excluding torn writes."""
     torn: int = 0
     ranges: tuple[DamagedRange, ...] = ()
-    """Some of both."""
+    """Some of the damaged ranges and torn writes."""
     damage: frozenset[str] = frozenset()
-    """Damage of other files than message files, in words."""
+    """Descriptions of damage outside the message files."""
     deleted_files: frozenset[int] = frozenset()
     """Files that were deleted before they could be read."""
 
@@ -90,9 +90,9 @@ class Findings:
         )
 
     def result(self, sizes: Mapping[int, int]) -> VerifyResult:
-        """What follows. sizes: octets by file."""
+        """Derive the final result. `sizes` is the size of each message file, by number."""
         lost = dict(self._lost())
-        # A write that was cut short is no fault; but who needs a message was told that it was whole once.
+        # A torn write is harmless, unless an owner references the message: then it was complete once.
         corrupted = {damaged_range for damaged_range in lost.values() if damaged_range.is_torn}
         problems = Counter(self.problems)
         problems[LEAKED] -= len(lost)
@@ -109,7 +109,7 @@ class Findings:
         )
 
     def _lost(self) -> Iterator[tuple[MessageLocation, DamagedRange]]:
-        """Messages that are not there because their record is damaged."""
+        """Yield the messages that are missing because their record is damaged."""
         by_id = {damaged_range.id: damaged_range for damaged_range in self.ranges if damaged_range.id}
         by_file: defaultdict[int | None, list[DamagedRange]] = defaultdict(list)
         for damaged_range in self.ranges:

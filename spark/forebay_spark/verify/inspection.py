@@ -1,6 +1,6 @@
-"""Reading a data folder with Spark, and judging what is in it.
+"""Verify a data directory with Spark.
 
-Tasks read files and share out by message what they find; others put together what is known of each message.
+The first stage reads the files and shuffles the rows by message ID. The second checks each message.
 """
 
 from collections.abc import Iterable, Iterator
@@ -37,27 +37,27 @@ from forebay_spark.verify.rows import (
 )
 
 MAX_RESCANS = 10
-"""Times that files are read which were made while others were read."""
+"""Maximum passes over the message files while garbage collection keeps moving records to new ones."""
 PARTS_PER_CORE = 2
-"""Parts of a table, and buckets of messages, for each core: enough for cores to end at about the same time."""
+"""Table parts and message buckets per core; enough for all cores to finish at about the same time."""
 FLUSH_ROWS = 1 << 20
-"""Rows that a task holds, about, before it shares them out."""
+"""Approximate number of rows that a task buffers before it emits them."""
 MAX_BUCKET_BYTES = 1 << 30
-"""Octets of message files, at most, for each bucket; what is known of their messages fits a worker's memory."""
+"""Bytes of message files per bucket, so that a bucket's rows fit in a worker's memory."""
 BucketedRows = RDD[tuple[int, PackedRows | Findings]]
-"""What tasks found, by bucket of messages; what is found in no message is in the first."""
+"""Task output by bucket number. Findings that concern no particular message go to bucket 0."""
 
 
 @dataclass(frozen=True)
 class ReadTask:
-    """What one task reads."""
+    """One part of a table for a task to read."""
 
     kind: RowKind
     table: MessageTable
     part: object
 
     def run(self, buckets: int) -> Iterator[tuple[int, PackedRows | Findings]]:
-        """Read it."""
+        """Read the part and yield its rows and findings by bucket."""
         rows: list[Rows] = [np.empty(0, ROW)]
         with collection_paused():
             for batch in self.table.batches(self.part):
@@ -71,7 +71,7 @@ class ReadTask:
 
 
 class StoreInspection:
-    """One look at a folder."""
+    """One verification run over a data directory."""
 
     def __init__(self, spark: SparkSession, directory: DataDirectory) -> None:
         self._context = spark.sparkContext
@@ -83,13 +83,13 @@ class StoreInspection:
         self._persisted: list[BucketedRows] = []
 
     def result(self) -> VerifyResult:
-        """Read everything and judge.
+        """Read and check the whole store.
 
-        Raises `OptionError` when there is nothing to be read, `JobError` and, of the store, `FormatError`.
+        Raises `OptionError` if there is nothing to verify, `JobError`, or `FormatError` for a newer format.
         """
         if self._directory.feed is None and not self._directory.queues:
             raise OptionError(
-                f"{self._directory.path} has neither a feed log nor queues: name the data folder of a service"
+                f"{self._directory.path} has no feed log and no queues: specify a service's data directory"
             )
         shutdown_id = self._directory.shutdown_id
         try:
@@ -102,12 +102,12 @@ class StoreInspection:
         return findings.result(self._sizes)
 
     def close(self) -> None:
-        """Let go of what executors keep."""
+        """Release the data that the executors have cached."""
         for bucketed in self._persisted:
             bucketed.unpersist()
 
     def _inspect_stopped(self) -> Findings:
-        """Nothing changes, so that everything can be read at once, and the index is as true as the files."""
+        """Check a cleanly stopped store. Nothing changes, so all tables, including the index, are read in parallel."""
         work = [
             *self._owners(RowKind.OWNERS),
             *self._records(0),
@@ -118,7 +118,10 @@ class StoreInspection:
             return self._check(ReferenceChecker(owners_read_twice=False, has_index=True), bucketed)
 
     def _inspect_running(self) -> Findings:
-        """Owners are asked before the files are read and afterwards: who needs a message all the time finds it."""
+        """Check a store that may be changing.
+
+        References are read before and after the message files. A message referenced both times must be in the files.
+        """
         bucketed, _ = self._read(self._owners(RowKind.OWNERS))
         records = list(self._all_records())
         later, _ = self._read(self._owners(RowKind.LATER))
@@ -127,7 +130,7 @@ class StoreInspection:
         )
 
     def _all_records(self) -> Iterator[BucketedRows]:
-        """Read files until none was deleted before it was read: its records are in files of higher numbers by then."""
+        """Read the message files, then any newer ones that garbage collection has moved records to meanwhile."""
         first = 0
         for _ in range(MAX_RESCANS):
             sizes = {number: size for number, size in self._directory.sizes().items() if number >= first}
@@ -138,7 +141,8 @@ class StoreInspection:
                 return
             first = max(sizes) + 1
         raise JobError(
-            f"{self._directory.path}: messages are moved faster than they can be read: verify a snapshot of the volume"
+            f"{self._directory.path}: garbage collection moves messages faster than they can be read: "
+            "verify a snapshot of the volume instead"
         )
 
     def _owners(self, kind: RowKind) -> list[ReadTask]:
@@ -151,14 +155,14 @@ class StoreInspection:
         return [ReadTask(kind, table, part) for part in table.parts(self._parts)]
 
     def _read(self, work: list[ReadTask]) -> tuple[BucketedRows, Findings]:
-        """Read now, and never again; also returns what is found in no message."""
+        """Read and cache the rows now, and also return the findings that concern no particular message."""
         bucketed, done = self._distribute(work)
         self._persisted.append(bucketed.persist(StorageLevel.DISK_ONLY))
         with progress("parts", len(work), lambda: done.value):
             return bucketed, reduce(add, bucketed.values().filter(_is_findings).collect(), Findings())
 
     def _distribute(self, work: list[ReadTask]) -> tuple[BucketedRows, Accumulator[int]]:
-        """What tasks will find, and how many of them are done."""
+        """Return the lazy output of the tasks, and a counter of finished tasks."""
         done = self._context.accumulator(0)
         task = partial(_run_task, self._view, self._buckets, done)
         return self._context.parallelize(work, len(work) or 1).flatMap(task), done

@@ -1,4 +1,4 @@
-"""What is wrong with messages, found by putting together all that is known of each."""
+"""Find leaked, orphaned and miscounted messages by joining records, references and index entries."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -14,14 +14,14 @@ Mask = NDArray[np.bool_]
 
 @dataclass(frozen=True)
 class ReferenceChecker:
-    """Judges messages by rows of all kinds that there are."""
+    """Checks each message's references against its records and its index entry."""
 
     owners_read_twice: bool
-    """Owners were asked a second time; who needs a message is told by both answers."""
+    """The references were read twice, and a message counts as referenced only if both reads found it."""
     has_index: bool
 
     def check(self, batches: Iterable[Rows]) -> Findings:
-        """Findings about messages; all rows of each must be there."""
+        """Check a set of messages. `batches` must contain every row of each message."""
         groups = _MessageGroups(np.concatenate(list(batches)))
         owners, counted = groups.total(RowKind.OWNERS), groups.total(RowKind.COUNTED)
         is_owned = owners > 0
@@ -42,7 +42,7 @@ class ReferenceChecker:
 
 
 class _MessageGroups:
-    """Rows sorted so that those of one message are together."""
+    """Rows grouped by message ID."""
 
     def __init__(self, rows: Rows) -> None:
         rows = rows[_by_message(rows)]
@@ -50,7 +50,7 @@ class _MessageGroups:
         self._rows = rows
         self._firsts = np.concatenate(([0], ends))
         self.newest = rows[self._newest()]
-        """Of each message the row of the highest stamp: of a record, if there is one."""
+        """The row with the highest stamp for each message. This is a record if the message has one."""
 
     def _newest(self) -> NDArray[np.int64]:
         stamps = self._rows["stamp"]
@@ -60,13 +60,13 @@ class _MessageGroups:
         return indexes
 
     def total(self, kind: RowKind) -> NDArray[np.int64]:
-        """Sums of references of one kind, by message."""
+        """Return each message's sum of references of one kind."""
         values = np.where(self._rows["kind"] == kind, self._rows["value"], 0)
         sums: NDArray[np.int64] = np.add.reduceat(values, self._firsts)
         return sums
 
     def messages(self, mask: Mask) -> Iterator[MessageLocation]:
-        """Some of the messages that a mask has."""
+        """Yield up to `MAX_REPORTED` of the messages that a mask selects."""
         for row in self.newest[mask][:MAX_REPORTED]:
             id = int(row["high"]).to_bytes(8, "big") + int(row["low"]).to_bytes(8, "big")
             has_location = row["kind"] in (RowKind.RECORD, RowKind.COUNTED)
@@ -78,7 +78,7 @@ class _MessageGroups:
 
 
 def _by_message(rows: Rows) -> NDArray[np.int64]:
-    """Order of rows by message. Half of an id is nearly always enough, and sorting by one number is much faster."""
+    """Return the order that groups rows by ID. Sorting by half of the ID is much faster and nearly always enough."""
     order = np.argsort(rows["low"])
     if np.any(_differs(rows["high"][order]) & ~_differs(rows["low"][order])):
         return np.lexsort((rows["low"], rows["high"]))
@@ -86,7 +86,7 @@ def _by_message(rows: Rows) -> NDArray[np.int64]:
 
 
 def _differs(values: NDArray[np.uint64]) -> Mask:
-    """Which values differ from those behind them."""
+    """Return whether each value differs from the next."""
     mask: Mask = values[1:] != values[:-1]
     return mask
 

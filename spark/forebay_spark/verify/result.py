@@ -1,4 +1,4 @@
-"""What a verification of a message store has found, in figures and for people."""
+"""The final result of verifying a message store, and its text output."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -7,50 +7,49 @@ from typing import NamedTuple
 from forebay.msgstore.record import FILE_HEAD_SIZE
 
 MAX_LINES = 40
-"""Files, and faults, that the table names."""
+"""Maximum number of files, and of problems, that the output lists."""
 
 
 class FileResult(NamedTuple):
-    """A message file."""
+    """The result for one message file."""
 
     number: int
     size: int
     live: int
-    """Octets of records that somebody needs."""
+    """Bytes of referenced records."""
     damaged: int
-    """Stretches without a whole record."""
+    """Number of damaged ranges."""
 
     @property
     def garbage(self) -> int:
-        """Octets that nobody needs."""
+        """Bytes that are no longer referenced."""
         return max(self.size - FILE_HEAD_SIZE - self.live, 0)
 
 
 class Problem(NamedTuple):
-    """Something wrong."""
+    """One problem found in the store."""
 
     kind: str
     description: str
-    """What and where."""
 
 
 @dataclass(frozen=True)
 class VerifyResult:
-    """The state of a store."""
+    """The result for a whole store."""
 
     files: Sequence[FileResult]
     messages: int
-    """That somebody needs, and that are there."""
+    """Number of messages that are both referenced and stored."""
     torn: int
-    """Files that end in an unfinished write."""
+    """Number of files that end in an incomplete write."""
     problems: Mapping[str, int]
-    """How many there are of each kind."""
+    """Number of problems of each kind."""
     listed: Sequence[Problem]
-    """Some of them."""
+    """The problems that are reported individually."""
 
     def lines(self) -> Iterator[str]:
-        """A table of the files, those with damage and most garbage first, and the faults."""
-        yield f"{'file':>10}  {'octets':>15}  {'garbage':>15}  {'damaged':>7}"
+        """Yield a table of the files, ordered by damage and then garbage, followed by the problems."""
+        yield f"{'file':>10}  {'bytes':>15}  {'garbage':>15}  {'damaged':>7}"
         for file in sorted(self.files, key=lambda file: (-file.damaged, -file.garbage, file.number))[:MAX_LINES]:
             yield f"{file.number:>10}  {file.size:>15,}  {file.garbage:>15,}  {file.damaged:>7,}"
         if len(self.files) > MAX_LINES:
@@ -58,4 +57,4 @@ class VerifyResult:
         for problem in self.listed[:MAX_LINES]:
             yield f"{problem.kind}: {problem.description}"
         if (others := sum(self.problems.values()) - len(self.listed[:MAX_LINES])) > 0:
-            yield f"and {others:,} more faults"
+            yield f"and {others:,} more problems"

@@ -1,4 +1,4 @@
-"""What is known of messages, as rows of numpy: where records are, who needs them, what the index counts."""
+"""A common NumPy row format for records, references and index entries, packed for the shuffle."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -28,7 +28,7 @@ ROW = np.dtype(
         ("kind", "u1"),
     ]
 )
-"""One thing known of a message. `high` and `low` are the halves of its id, `value` is a number of references."""
+"""One fact about a message. `high` and `low` are the halves of its ID, and `value` is a reference count."""
 _HALVES = np.dtype([("high", "<u8"), ("low", "<u8")])
 _NUMBERS = ("stamp", "file", "place", "octets", "value", "kind")
 _ID = np.dtype([("high", ">u8"), ("low", ">u8")])
@@ -36,43 +36,43 @@ _FIELDS = {
     **{name: name for name in ("stamp", "file", "place", "octets")},
     **dict.fromkeys(("owners", "counted"), "value"),
 }
-"""Fields by the columns that they are filled from."""
+"""Maps table column names to `ROW` fields."""
 
 
 class RowKind(IntEnum):
-    """What is known."""
+    """The source of a row."""
 
     OWNERS = 0
-    """So many need it."""
+    """References found in the feed log or a queue."""
     LATER = 1
-    """So many needed it when they were asked once more."""
+    """References found by the second read."""
     COUNTED = 2
-    """The index has it at this place, with so many references."""
+    """The location and reference count in the index."""
     RECORD = 3
-    """A whole record of it is at this place."""
+    """The location of a valid record."""
 
 
 class PackedColumn(NamedTuple):
-    """Numbers in as few octets as they need."""
+    """An integer column, stored in the smallest type that holds its range."""
 
     minimum: int
     deltas: NDArray[Any] | None
-    """What each is more than the least; None when all are the same."""
+    """Each value minus the minimum, or None if all values are equal."""
 
 
 class PackedRows(NamedTuple):
-    """Rows as they go from task to task."""
+    """Rows in the compact form that is shuffled between tasks."""
 
     ids: NDArray[np.void]
     numbers: tuple[PackedColumn, ...]
 
 
 def to_rows(batch: MessageColumns | pa.RecordBatch, kind: RowKind) -> Rows:
-    """The rows that a piece of a table of `forebay.messages` makes; of records the whole ones."""
+    """Convert a batch of a `forebay.messages` table to rows, skipping damaged records."""
     message_columns = batch if isinstance(batch, MessageColumns) else _to_columns(batch, kind)
     rows = np.zeros(len(message_columns.ids), ROW)
     rows["kind"] = kind
-    # Below that of any record: sorted by stamp, the newest record of a message comes last, and else the index.
+    # Lower than any record's stamp, so the highest stamp selects the newest record, or else the index entry.
     rows["stamp"] = -1 if kind is RowKind.COUNTED else -2
     halves = message_columns.ids.view(_ID)
     rows["high"], rows["low"] = halves["high"], halves["low"]
@@ -96,7 +96,7 @@ def _to_columns(batch: pa.RecordBatch, kind: RowKind) -> MessageColumns:
 
 
 def damage_findings(batch: MessageColumns | pa.RecordBatch) -> Findings:
-    """What a piece tells of damage."""
+    """Return the damage that a batch reports."""
     if isinstance(batch, MessageColumns):
         return Findings()
     names = batch.schema.names
@@ -119,8 +119,8 @@ def _findings(batch: pa.RecordBatch) -> Findings:
 
 
 def partition_rows(rows: Rows, buckets: int) -> Iterator[tuple[int, PackedRows]]:
-    """Share rows out; all of one message go to one bucket."""
-    # Numbers of 16 bits are sorted in a time that does not grow faster than their number does.
+    """Split rows into buckets by message ID."""
+    # NumPy sorts 16-bit integers in linear time.
     row_buckets = (rows["low"] % np.uint64(buckets)).astype(np.uint16 if buckets <= 1 << 16 else np.uint64)
     order = np.argsort(row_buckets, kind="stable")
     bounds = np.searchsorted(row_buckets[order], np.arange(buckets + 1))
@@ -130,14 +130,14 @@ def partition_rows(rows: Rows, buckets: int) -> Iterator[tuple[int, PackedRows]]
 
 
 def pack_rows(rows: Rows) -> PackedRows:
-    """Rows for the way to another task."""
+    """Pack rows for the shuffle."""
     return PackedRows(
         rows[["high", "low"]].astype(_HALVES), tuple(_pack_column(rows[name].astype(np.int64)) for name in _NUMBERS)
     )
 
 
 def unpack_rows(batch: PackedRows) -> Rows:
-    """The rows again."""
+    """Reverse `pack_rows`."""
     rows = np.empty(len(batch.ids), ROW)
     rows["high"], rows["low"] = batch.ids["high"], batch.ids["low"]
     for name, (minimum, deltas) in zip(_NUMBERS, batch.numbers, strict=True):

@@ -50,12 +50,12 @@ def test_columns_can_be_chosen(load, directory):
 
 
 def test_unknown_table_is_told(load, directory):
-    with pytest.raises(PySparkException, match="there are records"):
+    with pytest.raises(PySparkException, match="must be one of records"):
         load(directory, "bodies")
 
 
 def test_folder_without_messages_is_told(load, tmp_path):
-    with pytest.raises(PySparkException, match="data folder"):
+    with pytest.raises(PySparkException, match="data directory"):
         load(tmp_path, "records").count()
 
 

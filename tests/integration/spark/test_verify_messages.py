@@ -48,7 +48,7 @@ def test_sound_store_has_no_fault(verify, directory):
 def test_garbage_is_told_by_file(verify, directory, capsys):
     octets = verify(directory).values["garbageBytes"]
     lines = [line.split() for line in capsys.readouterr().out.splitlines()]
-    assert lines[0] == ["file", "octets", "garbage", "damaged"]
+    assert lines[0] == ["file", "bytes", "garbage", "damaged"]
     assert sum(int(line[2].replace(",", "")) for line in lines[1:]) == octets > 0
 
 
@@ -191,7 +191,7 @@ def test_folder_that_is_never_written_to_is_left_as_it_is(verify, directory):
 
 
 def test_folder_without_messages_is_refused(verify, tmp_path):
-    with pytest.raises(OptionError, match="data folder"):
+    with pytest.raises(OptionError, match="data directory"):
         verify(tmp_path)
 
 

@@ -19,7 +19,7 @@ def test_java_home_counts(tmp_path) -> None:
 
 
 def test_a_java_home_without_a_java_is_told_by_its_place(tmp_path) -> None:
-    with pytest.raises(JavaMissingError, match=f"{tmp_path}/bin/java is no program.*unset it"):
+    with pytest.raises(JavaMissingError, match=f"{tmp_path}/bin/java is not executable.*unset it"):
         java.java_home({"JAVA_HOME": str(tmp_path), "PATH": program(tmp_path)})
 
 

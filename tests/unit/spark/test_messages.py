@@ -145,7 +145,7 @@ async def test_unfinished_write_to_the_log_of_a_running_service_is_no_damage(tmp
 
 
 def test_folder_without_messages_is_refused(tmp_path):
-    with pytest.raises(OptionError, match="data folder"):
+    with pytest.raises(OptionError, match="data directory"):
         DataDirectory(tmp_path).sizes()
 
 

@@ -87,7 +87,7 @@ def test_an_owner_that_always_aborts_is_told_with_the_reason() -> None:
 def test_an_owner_whose_streams_lack_entries_is_left_alone() -> None:
     compactor = MemoryCompactor(backlog([SECOND, FIRST]), lost=1)
     stats = compact_owner(compactor, "peer", WORK)
-    assert stats.failures == ("peer: its streams have 2 entries, and its record tells of 3",)
+    assert stats.failures == ("peer: its streams hold 2 entries, but its metadata counts 3",)
     assert compactor.commits == 0
 
 

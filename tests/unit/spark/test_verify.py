@@ -169,4 +169,4 @@ def test_table_has_the_worst_first_and_is_bounded():
     lines = list(VerifyResult([FileResult(999, 1000, 999, 1), *files], 0, 0, {"leaked": 5000}, faults).lines())
     assert lines[1].split()[0] == "999"
     assert len(lines) == 2 * MAX_LINES + 3
-    assert lines[-1] == f"and {5000 - MAX_LINES:,} more faults"
+    assert lines[-1] == f"and {5000 - MAX_LINES:,} more problems"

@@ -1,1 +1,1 @@
-"""`forebay spark`."""
+"""The `forebay spark` commands."""

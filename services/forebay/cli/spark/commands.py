@@ -1,4 +1,4 @@
-"""`forebay spark`: the Spark jobs, on this machine."""
+"""`forebay spark`: run the Spark jobs locally."""
 
 from pathlib import Path
 from typing import Annotated
@@ -9,16 +9,16 @@ from forebay.cli.options import AnyFilesOption, DataOption, Output, OutputOption
 
 group = typer.Typer(no_args_is_help=True)
 CoresOption = Annotated[
-    int | None, typer.Option("--cores", metavar="NUMBER", min=1, help="How many cores to use. Left out: all there are.")
+    int | None, typer.Option("--cores", metavar="NUMBER", min=1, help="Number of cores to use. Default: all.")
 ]
 
 
 @group.callback()
 def spark() -> None:
-    """Run Spark jobs on this machine: compaction of backlogs and logs, reports and checks.
+    """Run Spark jobs locally: compaction, reports and store verification.
 
-    They need the spark extra, and a Java of version 17 or later, which that brings if the machine has none. In a
-    cluster the same jobs run as Compactions.
+    Requires the spark extra and Java 17 or later. The extra bundles a Java runtime, which is used if none is installed.
+    In a cluster, the same jobs run as Compaction resources.
     """
 
 
@@ -26,39 +26,37 @@ def spark() -> None:
 def compact(
     files: AnyFilesOption = None,
     name: Annotated[
-        str, typer.Option("--name", help="Whose backlogs, if the files have several Outfeeds with peers.")
+        str, typer.Option("--name", help="The Outfeed to compact, if the files define several with peers.")
     ] = "",
     data: DataOption = Path(".forebay"),
     redis: RedisOption = "",
-    uid: Annotated[
-        str, typer.Option("--uid", help="Without files: identity of the Outfeed, as `kubectl get -o yaml` tells it.")
-    ] = "",
+    uid: Annotated[str, typer.Option("--uid", help="The Outfeed's metadata.uid. Use instead of --file.")] = "",
     url: Annotated[
         str,
-        typer.Option("--url", metavar="URL", help="With --uid: of the Redis. One with a password goes into a file."),
+        typer.Option("--url", metavar="URL", help="With --uid: the Redis URL. Use --url-file if it has a password."),
     ] = "",
     url_file: Annotated[
         Path | None,
-        typer.Option("--url-file", metavar="FILE", help="With --uid: a file that holds the URL of the Redis."),
+        typer.Option("--url-file", metavar="FILE", help="With --uid: a file that contains the Redis URL."),
     ] = None,
     max_age: Annotated[
-        str, typer.Option("--max-age", metavar="DURATION", help="Drop articles that arrived earlier, as 10d.")
+        str, typer.Option("--max-age", metavar="DURATION", help="Drop articles older than this, e.g. 10d.")
     ] = "",
     max_bytes: Annotated[
         str,
         typer.Option(
             "--max-bytes",
             metavar="SIZE",
-            help="Drop the oldest of what a peer has in its backlog, and in what is deferred, beyond that, as 1GB.",
+            help="Limit each peer's backlog and deferred articles to this size each, dropping the oldest, e.g. 1GB.",
         ),
     ] = "",
     cores: CoresOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Make the backlogs on Redis smaller: drop repeats, and what is too old or too much; write full streams in order.
+    """Compact backlogs in Redis: drop duplicates and entries over the limits, and rewrite the streams in order.
 
-    The service goes on meanwhile: it may run, and be drained, at the same time. Streams that it still appends to, or
-    sends from, are left alone. Exit status 1 if a peer's backlog was left as it was.
+    The service can keep running and draining. Streams that it is appending to or sending from are skipped. Exits with
+    status 1 if any peer's backlog could not be compacted.
     """
     from forebay.cli.spark.launcher import format_options, run_job
     from forebay.cli.spill.location import given_place, place_of
@@ -73,15 +71,15 @@ def compact(
 def outcomes(
     outcomes: Annotated[
         Path,
-        typer.Option("--outcomes", metavar="FOLDER", help="The outcome log: `outcomes` in an Outfeed's data folder."),
+        typer.Option("--outcomes", metavar="DIR", help="The outcome log: `outcomes` in an Outfeed's data directory."),
     ],
     to: Annotated[
-        Path, typer.Option("--to", metavar="FOLDER", help="Where the Parquet is kept; what is there is added to.")
+        Path, typer.Option("--to", metavar="DIR", help="Parquet directory. New rows are merged into existing data.")
     ],
     cores: CoresOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Turn an outcome log into Parquet by day and peer, sorted and without repeats; then remove what was turned."""
+    """Convert an outcome log to sorted, deduplicated Parquet by day and peer, then delete the converted files."""
     from forebay.cli.spark.launcher import format_options, run_job
 
     options = format_options({"--outcomes": outcomes, "--to": to, "--cores": cores})
@@ -91,16 +89,18 @@ def outcomes(
 @group.command(epilog="Example: `forebay spark report --outcomes parquet --to report.html`")
 def report(
     outcomes: Annotated[
-        Path, typer.Option("--outcomes", metavar="FOLDER", help="The Parquet that `forebay spark outcomes` keeps.")
+        Path, typer.Option("--outcomes", metavar="DIR", help="Parquet directory written by `forebay spark outcomes`.")
     ],
-    to: Annotated[Path, typer.Option("--to", metavar="FILE", help="Where the page goes.")],
-    days: Annotated[int, typer.Option("--days", metavar="NUMBER", min=1, help="Up to the newest day there is.")] = 7,
+    to: Annotated[Path, typer.Option("--to", metavar="FILE", help="The HTML file to write.")],
+    days: Annotated[
+        int, typer.Option("--days", metavar="NUMBER", min=1, help="Days to cover, up to the newest data.")
+    ] = 7,
     cores: CoresOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Make one page of what became of articles, with plots, by peer, group, reason and hour.
+    """Generate an HTML report of article outcomes by peer, group, reason and hour.
 
-    It is a single file that is read without a network, on a phone too.
+    The report is a single file with plots. It works offline and on a phone.
     """
     from forebay.cli.spark.launcher import format_options, run_job
 
@@ -112,14 +112,14 @@ def report(
 def verify(
     data: Annotated[
         Path,
-        typer.Option("--data", metavar="FOLDER", help="Data folder of a service, or a copy of it. It is only read."),
+        typer.Option("--data", metavar="DIR", help="A service's data directory, or a copy. It is not modified."),
     ],
     cores: CoresOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Check a message store: checksums, messages that nobody needs, references to what is not there, garbage by file.
+    """Verify a message store: check checksums and references, and report garbage per file.
 
-    Exit status 1 if there is a fault.
+    Exits with status 1 if a problem is found.
     """
     from forebay.cli.spark.launcher import format_options, run_job
 

@@ -1,4 +1,4 @@
-"""Running a Spark job in a process of its own."""
+"""Run a Spark job in a child process and read its result line."""
 
 import asyncio
 import json
@@ -20,21 +20,24 @@ PROGRAM = "forebay_spark"
 
 
 class Outcome(NamedTuple):
-    """How a job ended."""
+    """The result of a job run."""
 
     figures: Mapping[str, Any]
-    """What it did, by names in camelCase; empty if it did not get so far."""
+    """Statistics by camelCase name; empty if the job failed before reporting any."""
     problem: str
-    """What it did not do and why; empty when all was done."""
+    """The error message; empty on success."""
 
 
 def format_options(options: Mapping[str, object]) -> list[str]:
-    """Options and their values as a command line has them; those without a value are left out."""
+    """Convert options to command-line arguments, omitting those without a value."""
     return [text for option, value in options.items() if value not in (None, "") for text in (option, str(value))]
 
 
 def run_job(arguments: Sequence[str], output: Output) -> None:
-    """Run a job, print its figures, and end as it ended. Raises `InputError` when Spark is not installed."""
+    """Run a job and print its statistics. If it fails, exit with its status.
+
+    Raises `InputError` if Spark is not installed.
+    """
     check_installed()
     result: dict[str, Any] = {}
     with _spawn([sys.executable, "-m", PROGRAM, *arguments]) as process:
@@ -47,15 +50,15 @@ def run_job(arguments: Sequence[str], output: Output) -> None:
     if output is Output.JSON:
         print_json({**figures, **result})
     elif figures:
-        print_table("", ("figure", ">value"), table_rows(figures))
+        print_table("", ("statistic", ">value"), table_rows(figures))
     if process.returncode:
         sys.exit(process.returncode)
 
 
 async def outcome_of(arguments: Sequence[str]) -> Outcome:
-    """Run a job without a word, beside the event loop; it is ended when this is cancelled.
+    """Run a job asynchronously with its output captured. Cancellation terminates the job.
 
-    Raises `InputError` when Spark is not installed.
+    Raises `InputError` if Spark is not installed.
     """
     check_installed()
     pipe = asyncio.subprocess.PIPE
@@ -72,25 +75,27 @@ async def outcome_of(arguments: Sequence[str]) -> Outcome:
 
 
 def last_error_line(text: str) -> str:
-    """What a job that failed said last on standard error."""
-    result = next((line for line in reversed(text.splitlines()) if line.strip()), "the job said nothing")
+    """Return the last non-empty line of a job's standard error, without its prefix."""
+    result = next(
+        (line for line in reversed(text.splitlines()) if line.strip()), "the job failed without an error message"
+    )
     return result.strip().removeprefix("Error: ").removeprefix("Failed: ")
 
 
 def check_installed() -> None:
-    """Raises `InputError` when Spark is not installed."""
+    """Raise `InputError` if Spark is not installed."""
     if find_spec("pyspark") is None:
         raise InputError("Spark is not installed", install_hint("spark"))
 
 
 def parse_result_line(line: str) -> dict[str, Any]:
-    """The figures, and any failures, of a line in which a job tells them; nothing in any other line."""
+    """Return the statistics and failures in a result line, or an empty dict for any other line."""
     result: dict[str, Any] = json.loads(line) if line.startswith('{"job":') else {}
     return {name: value for name, value in result.items() if name != "job"}
 
 
 def table_rows(figures: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
-    """Figures by their names; those by reason are a row each."""
+    """Yield one row per statistic, and one per reason for nested counts."""
     for name, value in figures.items():
         if isinstance(value, Mapping):
             yield from ((f"{name}: {reason}", count) for reason, count in value.items())
@@ -100,7 +105,7 @@ def table_rows(figures: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
 
 @contextmanager
 def _spawn(command: Sequence[str]) -> Iterator["subprocess.Popen[str]"]:
-    """A process that is asked to end when this one is."""
+    """Start a child process and forward SIGTERM to it."""
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
 
         def forward(number: int, frame: FrameType | None) -> None:

@@ -58,5 +58,5 @@ def test_writing_needs_the_plan_that_is_carried_out() -> None:
 
 
 def test_writing_needs_its_columns() -> None:
-    with pytest.raises(OptionError, match="give the columns"):
+    with pytest.raises(OptionError, match="the columns must be"):
         source(plan="{}", rotateBytes="1").writer(StructType().add("entry", BinaryType()), overwrite=False)
