@@ -5,8 +5,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from forebay.spill.address import with_options
 from forebay.spill.compaction import Compactor
-from forebay.spill.urloptions import with_options
 from forebay_spark.errors import OptionError
 
 

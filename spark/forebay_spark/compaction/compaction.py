@@ -11,7 +11,7 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from forebay.spill.compactionplan import Reason
+from forebay.spill.compaction import Reason
 from forebay_spark.compaction.tokens import HEADER, clamp_to_int64, message_id, parse_headers, with_tries
 
 Numbers = NDArray[np.int64]

@@ -8,7 +8,7 @@ import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 from pyspark import TaskContext
 
-from forebay.spill.compactionplan import Reason
+from forebay.spill.compaction import Reason
 from forebay_spark.compaction.compaction import CompactionLimits, CompactionResult, compact, oldest_excess
 from forebay_spark.compaction.tokens import HEADER, clamp_to_int64, parse_headers
 

@@ -6,8 +6,7 @@ from dataclasses import dataclass, replace
 
 from forebay.runtime.garbage_collection import collection_paused
 from forebay.spill import Kind, SpillError
-from forebay.spill.compaction import Compactor
-from forebay.spill.compactionplan import Input, Output, Plan
+from forebay.spill.compaction import Compactor, Input, Output, Plan
 from forebay_spark.compaction.compaction import CompactionLimits, CompactionResult, compact
 from forebay_spark.compaction.stats import CompactionStats, count_mismatch_message, failure_stats
 from forebay_spark.compaction.tokens import append_times

@@ -4,7 +4,7 @@ import json
 from dataclasses import asdict
 
 from forebay.spill import Kind
-from forebay.spill.compactionplan import Input, Plan
+from forebay.spill.compaction import Input, Plan
 
 
 def serialize_plan(plan: Plan) -> str:

@@ -18,7 +18,7 @@ from pyspark.sql import SparkSession
 from pyspark.sql.datasource import InputPartition
 
 from forebay.runtime.garbage_collection import collection_paused
-from forebay.spill.compactionplan import Plan
+from forebay.spill.compaction import Plan
 from forebay_spark.compaction.compaction import CompactionLimits
 from forebay_spark.compaction.dedup import BATCH_ROWS, INPUT_COLUMNS, Budgets, apply_byte_budgets, deduplicate
 from forebay_spark.compaction.owners import KINDS, MAX_ATTEMPTS, CompactionTask, input_stats

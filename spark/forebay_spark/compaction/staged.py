@@ -8,7 +8,7 @@ from typing import Any
 from pyspark.sql.datasource import WriterCommitMessage
 
 from forebay.spill import Kind
-from forebay.spill.compactionplan import Output
+from forebay.spill.compaction import Output
 from forebay_spark.compaction.stats import CompactionStats
 
 

@@ -21,7 +21,7 @@ from pyspark.sql.datasource import (
 from pyspark.sql.types import StructType
 
 from forebay.spill import Kind
-from forebay.spill.compactionplan import Input, Output, Plan, Reason
+from forebay.spill.compaction import Input, Output, Plan, Reason
 from forebay_spark.compaction.columns import COLUMNS, EntryColumns, SegmentOrigin, schema_ddl
 from forebay_spark.compaction.plans import parse_plan
 from forebay_spark.compaction.staged import StagedStreams

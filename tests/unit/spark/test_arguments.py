@@ -12,8 +12,10 @@ def test_durations_and_sizes_are_written_as_in_resources() -> None:
 
 
 @pytest.mark.parametrize(
-    ("read", "text"), [(duration, "5"), (size, "5"), (size, "0B")], ids=["bare", "unit", "nothing"]
+    ("read", "text", "remedy"),
+    [(duration, "5", "5s"), (size, "5", "5B"), (size, "0B", "1B")],
+    ids=["bare", "unit", "nothing"],
 )
-def test_what_is_none_is_refused_with_a_remedy(read, text: str) -> None:
-    with pytest.raises(ArgumentTypeError, match="give"):
+def test_what_is_none_is_refused_with_a_remedy(read, text: str, remedy: str) -> None:
+    with pytest.raises(ArgumentTypeError, match=remedy):
         read(text)

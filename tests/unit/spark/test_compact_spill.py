@@ -37,4 +37,4 @@ def test_limits_are_written_as_in_resources(capsys) -> None:
     assert parser.parse_args(["--uid", "u", "--max-age", "10d"]).max_age == timedelta(days=10)
     with pytest.raises(SystemExit):
         parser.parse_args(["--uid", "u", "--max-bytes", "10"])
-    assert "give 10B" in capsys.readouterr().err
+    assert " 10B" in capsys.readouterr().err

@@ -1,4 +1,4 @@
-from forebay.spill.compactionplan import Input, Plan
+from forebay.spill.compaction import Input, Plan
 from forebay.spill.keys import Kind
 from forebay_spark.compaction.plans import parse_plan, serialize_plan
 

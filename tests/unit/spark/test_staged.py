@@ -1,6 +1,6 @@
 from collections import Counter
 
-from forebay.spill.compactionplan import Output
+from forebay.spill.compaction import Output
 from forebay.spill.keys import Kind
 from forebay_spark.compaction.staged import StagedStreams
 

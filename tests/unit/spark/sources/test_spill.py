@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 from pyspark.sql.datasource import CaseInsensitiveDict
 from pyspark.sql.types import BinaryType, LongType, StringType, StructType
 
-from forebay.spill.compactionplan import Input
+from forebay.spill.compaction import Input
 from forebay.spill.keys import Kind
 from forebay_spark.errors import OptionError
 from forebay_spark.sources.spill import MAX_ID_SEQUENCE, SpillSource, id_ranges
