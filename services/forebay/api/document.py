@@ -15,7 +15,7 @@ Loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 LONGEST = 4 * 1024**2
 DEEPEST = 50
-YAML_REMEDY = "indent by spaces, and put text with special characters between quotes"
+YAML_REMEDY = "indent with spaces and quote strings that contain special characters"
 
 _TAG = "tag:yaml.org,2002:"
 _CONSTRUCTOR = SafeConstructor()
@@ -68,11 +68,11 @@ def documents(file: str, text: str) -> Iterator[Document]:
     # Causes are left out: they quote the text, which may hold secrets.
     except yaml.MarkedYAMLError as error:
         line = f":{error.problem_mark.line + 1}" if error.problem_mark else ""
-        raise ManifestError([f"{file}{line}: is no YAML: {error.problem}; {YAML_REMEDY}"]) from None
+        raise ManifestError([f"{file}{line}: invalid YAML: {error.problem}; {YAML_REMEDY}"]) from None
     except yaml.YAMLError as error:
-        raise ManifestError([f"{file}: is no YAML: {str(error).splitlines()[0]}; {YAML_REMEDY}"]) from None
+        raise ManifestError([f"{file}: invalid YAML: {str(error).splitlines()[0]}; {YAML_REMEDY}"]) from None
     except RecursionError:
-        raise ManifestError([f"{file}: is nested too deeply; give at most {DEEPEST} levels"]) from None
+        raise ManifestError([f"{file}: is nested too deeply; use at most {DEEPEST} levels"]) from None
 
 
 class _Reader:
@@ -85,11 +85,11 @@ class _Reader:
     def read(self, node: yaml.Node, path: Path) -> Any:
         # An alias shows as the same node again. Aliases of aliases make a page of text into gigabytes.
         if id(node) in self._seen:
-            raise self._error(path, "is an alias; write the value out")
+            raise self._error(path, "YAML aliases are not supported; repeat the value instead")
         self._seen.add(id(node))
         self._document.lines[path] = node.start_mark.line + 1
         if len(path) > DEEPEST:
-            raise self._error(path, f"is nested too deeply; give at most {DEEPEST} levels")
+            raise self._error(path, f"is nested too deeply; use at most {DEEPEST} levels")
         if isinstance(node, yaml.MappingNode) and node.tag == f"{_TAG}map":
             return self._mapping(node, path)
         if isinstance(node, yaml.SequenceNode) and node.tag == f"{_TAG}seq":
@@ -101,11 +101,11 @@ class _Reader:
         for key_node, value_node in node.value:
             line = key_node.start_mark.line + 1
             if not isinstance(key_node, yaml.ScalarNode) or key_node.tag != f"{_TAG}str":
-                raise self._error(path, f"has a key in line {line} that is no text; put it between quotes")
+                raise self._error(path, f"the key on line {line} is not a string; quote it")
             here = (*path, key_node.value)
             self._document.lines[here] = line
             if key_node.value in values:
-                raise self._error(here, "is given twice; remove one")
+                raise self._error(here, "is a duplicate key; remove one occurrence")
             values[key_node.value] = self.read(value_node, here)
             self._document.lines[here] = line
         return values
@@ -113,11 +113,11 @@ class _Reader:
     def _scalar(self, node: yaml.Node, path: Path) -> Any:
         construct = _SCALARS.get(node.tag) if isinstance(node, yaml.ScalarNode) else None
         if construct is None:
-            raise self._error(path, f"has the tag {node.tag}; give plain text, numbers, lists and mappings")
+            raise self._error(path, f"has the unsupported tag {node.tag}; use strings, numbers, lists and mappings")
         try:
             return construct(node)  # type: ignore[arg-type]
         except (ValueError, KeyError):
-            raise self._error(path, "does not fit its tag; give plain text, numbers or true and false") from None
+            raise self._error(path, "is not valid for its YAML tag; use a string, a number, true or false") from None
 
     def _error(self, path: Path, problem: str) -> ManifestError:
         return ManifestError([f"{self._document.place(path)}: {Violation(path, problem)}"])

@@ -68,10 +68,12 @@ def unknown_names(field: str, listed: Sequence[str], patterns: Mapping[str, Sequ
         sign, name = found.groups()
         path = "spec", field, position
         if name not in patterns:
-            remedy = suggestion(name, list(patterns)) if patterns else "add it to patterns there"
-            yield Violation(path, f"the Outfeed has no patterns {name}; {remedy}")
+            remedy = suggestion(name, list(patterns)) if patterns else "add it to spec.patterns of the Outfeed"
+            yield Violation(path, f"the Outfeed has no pattern list named {name}; {remedy}")
         elif sign and any(pattern.startswith(_SIGNS) for pattern in patterns[name]):
-            yield Violation(path, f"the patterns {name} have signs of their own; name those without")
+            yield Violation(
+                path, f"pattern list {name} already contains ! or @ patterns; remove the prefix from ${name}"
+            )
 
 
 def with_named(listed: Sequence[str], patterns: Mapping[str, Sequence[str]]) -> Iterator[str]:

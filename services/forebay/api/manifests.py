@@ -124,7 +124,9 @@ def read_objects(values: Sequence[object]) -> list[Reading]:
 def read_object(value: object, *, lenient: bool = False) -> Reading:
     """Read one manifest by itself; `lenient` turns unknown fields into warnings."""
     if not isinstance(value, dict):
-        return Reading(violations=[Violation((), "is no mapping; give apiVersion, kind, metadata and spec")])
+        return Reading(
+            violations=[Violation((), "is not a mapping; a manifest needs apiVersion, kind, metadata and spec")]
+        )
     reading = identify(value)
     if fault := _unknown_type(value):
         reading.violations.append(fault)
@@ -146,7 +148,7 @@ def check_together(readings: Sequence[Reading], *, partial: bool = False) -> Non
     seen: set[tuple[str, str, str]] = set()
     for reading in readings:
         if reading.name and reading.identity in seen:
-            reading.violations.append(Violation(("metadata", "name"), "is given twice; remove or rename one"))
+            reading.violations.append(Violation(("metadata", "name"), "is a duplicate; remove or rename one resource"))
         seen.add(reading.identity)
     for reading in () if partial else readings:
         reading.violations += _dangling(reading, seen)
@@ -168,8 +170,8 @@ def _dangling(reading: Reading, known: set[tuple[str, str, str]]) -> Iterator[Vi
         wanted = kind, reading.namespace
         if (*wanted, name) not in known:
             names = sorted(other for kind, namespace, other in known if (kind, namespace) == wanted)
-            remedy = suggestion(name, names) if names else "add it"
-            problem = f"there is no {wanted[0]} {name} in namespace {wanted[1]}; {remedy}"
+            remedy = suggestion(name, names) if names else "add it to the manifests"
+            problem = f"{wanted[0]} {name} not found in namespace {wanted[1]}; {remedy}"
             yield Violation(("spec", parent_field, "name"), problem)
 
 
@@ -219,9 +221,9 @@ def _number(value: object) -> int:
 def _unknown_type(value: Mapping[str, Any]) -> Violation | None:
     version, kind = value.get("apiVersion"), value.get("kind")
     if version != API_VERSION:
-        return Violation(("apiVersion",), f"{version!s:.60} is not known; give {API_VERSION}")
+        return Violation(("apiVersion",), f"{version!s:.60} is not supported; use {API_VERSION}")
     if kind not in KINDS:
-        return Violation(("kind",), f"{kind!s:.60} is not known; {suggestion(str(kind), list(KINDS))}")
+        return Violation(("kind",), f"{kind!s:.60} is not a known kind; {suggestion(str(kind), list(KINDS))}")
     return None
 
 
@@ -229,7 +231,7 @@ def _read_without(unknown: Iterable[FieldPath], value: dict[str, Any]) -> Readin
     for path in unknown:
         value = _pruned(value, path)
     again = read_object(value, lenient=True)
-    again.warnings += [f"{Violation(path, 'is unknown to this version and was left aside')}" for path in unknown]
+    again.warnings += [f"{Violation(path, 'is unknown to this version and was ignored')}" for path in unknown]
     return again
 
 
@@ -253,9 +255,9 @@ def _all_documents(paths: Iterable[Path], problems: list[str]) -> Iterator[Docum
             except ManifestError as error:
                 problems += error.problems
             except UnicodeDecodeError as error:
-                problems.append(f"{file}: is no UTF-8 at octet {error.start}; save it as UTF-8")
+                problems.append(f"{file}: invalid UTF-8 at byte {error.start}; save the file as UTF-8")
             except OSError as error:
-                problems.append(f"{file}: can't be read: {error.strerror}; name another")
+                problems.append(f"{file}: cannot be read: {error.strerror}; check the path and its permissions")
 
 
 def _files(path: Path, problems: list[str]) -> list[Path]:
@@ -264,5 +266,5 @@ def _files(path: Path, problems: list[str]) -> list[Path]:
         return [path]
     files = sorted(file for file in path.iterdir() if file.suffix in SUFFIXES and file.is_file())
     if not files:
-        problems.append(f"{path}: holds no file that ends in {' or '.join(SUFFIXES)}; name another folder")
+        problems.append(f"{path}: contains no {' or '.join(SUFFIXES)} files; specify another directory")
     return files

@@ -26,11 +26,11 @@ def parse_duration(text: str) -> timedelta:
     match = _DURATION.fullmatch(text)
     if not match or not text:
         remedy = (
-            f"give {text}s if seconds are meant"
+            f"write {text}s if you mean seconds"
             if text.isdecimal()
-            else "give a number with its unit, as 30s, 5m or 10d"
+            else "use a number with a unit, e.g. 30s, 5m or 10d"
         )
-        raise ValueError(f"{text!r} is no duration; {remedy}")
+        raise ValueError(f"{text!r} is not a duration; {remedy}")
     amounts = (int(part.rstrip("dhms")) if part else 0 for part in match.groups())
     return timedelta(milliseconds=sum(a * u for a, u in zip(amounts, _DURATION_UNITS.values(), strict=True)))
 
@@ -54,7 +54,7 @@ def parse_size(text: str) -> int:
     """
     match = _SIZE.fullmatch(text)
     if not match:
-        raise ValueError(f"{text!r} is no size; {_size_remedy(text)}")
+        raise ValueError(f"{text!r} is not a size; {_size_remedy(text)}")
     return int(match[1]) * _SIZE_UNITS[match[2]]
 
 
@@ -67,6 +67,6 @@ def format_size(octets: int) -> str:
 def _size_remedy(text: str) -> str:
     match = _LOOSE_SIZE.fullmatch(text.strip())
     if not match:
-        return "give a number with its unit, as 10MB or 16MiB"
+        return "use a number with a unit, e.g. 10MB or 16MiB"
     prefix = match[2].upper()
-    return f"give {match[1]}{prefix}{'i' if prefix and match[3] else ''}B"
+    return f"write {match[1]}{prefix}{'i' if prefix and match[3] else ''}B"

@@ -47,7 +47,7 @@ class ExactlyOne:
     @property
     def text(self) -> str:
         """The rule in words."""
-        return f"Exactly one of {listed(self.fields, 'and')} is given."
+        return f"Exactly one of {listed(self.fields, 'and')} must be set."
 
     def problems(self, value: Any) -> Iterator[Problem]:
         """None of them, or too many."""
@@ -60,11 +60,11 @@ class ExactlyOne:
     @property
     def missing(self) -> Problem:
         """What to say when none is given."""
-        return self.fields[0], f"is missing; give {listed(self.fields, 'or')}"
+        return self.fields[0], f"is required; set one of {listed(self.fields, 'or')}"
 
     def excess(self, extra: str, first: str) -> Problem:
         """What to say of a field that is given beside another."""
-        return extra, f"excludes {first}; remove one of them"
+        return extra, f"cannot be set together with {first}; remove one of them"
 
 
 @dataclass(frozen=True)
@@ -77,7 +77,7 @@ class NotAbove:
     @property
     def text(self) -> str:
         """The rule in words."""
-        return f"{listed((self.low,))} is at most {listed((self.high,))}."
+        return f"{listed((self.low,))} must not exceed {listed((self.high,))}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
         """The lower is above the higher."""
@@ -88,7 +88,7 @@ class NotAbove:
     @property
     def fault(self) -> Problem:
         """What to say when the lower is above the higher."""
-        return self.low, f"is above {self.high}; lower it, or raise {self.high}"
+        return self.low, f"must not exceed {self.high}; lower it or raise {self.high}"
 
 
 @dataclass(frozen=True)
@@ -101,7 +101,7 @@ class Differ:
     @property
     def text(self) -> str:
         """The rule in words."""
-        return f"{listed((self.field,))} differs from {listed((self.other,))}."
+        return f"{listed((self.field,))} must differ from {listed((self.other,))}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
         """They name the same."""
@@ -112,7 +112,7 @@ class Differ:
     @property
     def fault(self) -> Problem:
         """What to say when they name the same."""
-        return self.field, f"is the same as {self.other}; name another"
+        return self.field, f"must differ from {self.other}; change one of them"
 
 
 @dataclass(frozen=True)
@@ -124,7 +124,7 @@ class SomePositive:
     @property
     def text(self) -> str:
         """The rule in words."""
-        return f"{listed((self.field,))} has at least one pattern without `!` or `@` before it."
+        return f"{listed((self.field,))} must contain at least one pattern without a `!` or `@` prefix."
 
     def problems(self, value: Any) -> Iterator[Problem]:
         """All patterns exclude."""
@@ -135,7 +135,7 @@ class SomePositive:
     @property
     def fault(self) -> Problem:
         """What to say when all patterns exclude."""
-        return self.field, "only excludes and so matches nothing; begin it with '*', or with what is wanted"
+        return self.field, "has only exclusions and matches nothing; start with '*' or another positive pattern"
 
 
 @dataclass(frozen=True)
@@ -148,15 +148,15 @@ class Distinct:
     @property
     def text(self) -> str:
         """The rule in words."""
-        items = f"no two items with the same `{self.key}`" if self.key else "no item twice"
-        return f"{listed((self.field,))} holds {items}."
+        items = f"two items with the same `{self.key}`" if self.key else "duplicates"
+        return f"{listed((self.field,))} must not contain {items}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
         """Items that are there again."""
         items = get(value, self.field) or ()
         counts = Counter(get(item, self.key) if self.key else item for item in items)
         for named in (name for name, count in counts.items() if count > 1):
-            yield self.field, f"holds {named!r} twice; remove one"
+            yield self.field, f"contains {named!r} more than once; remove the duplicate"
 
 
 @dataclass(frozen=True)
@@ -172,7 +172,7 @@ class Paired:
     def text(self) -> str:
         """The rule in words."""
         cases = ", ".join(f"`{wanted}` for `{value}`" for value, wanted in self.pairs)
-        return f"{listed((self.field,))} is decided by {listed((self.other,))}: {cases}."
+        return f"{listed((self.field,))} is determined by {listed((self.other,))}: {cases}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
         """It is something else."""
@@ -182,7 +182,7 @@ class Paired:
 
     def fault(self, value: str, wanted: str) -> Problem:
         """What to say where the field is not what is wanted by the other's value."""
-        return self.field, f"does not go with {self.other} {value}; give {wanted}, or another {self.other}"
+        return self.field, f"must be {wanted} when {self.other} is {value}; change one of them"
 
 
 @dataclass(frozen=True)
@@ -196,7 +196,7 @@ class OnlyFor:
     @property
     def text(self) -> str:
         """The rule in words."""
-        return f"{listed((self.field,))} is given only where {listed((self.other,))} is {listed(self.values, 'or')}."
+        return f"{listed((self.field,))} is only allowed when {listed((self.other,))} is {listed(self.values, 'or')}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
         """It is given where it means nothing."""
@@ -206,7 +206,7 @@ class OnlyFor:
     @property
     def fault(self) -> Problem:
         """What to say where it means nothing."""
-        return self.field, f"means nothing here; remove it, or give {self.other} {listed(self.values, 'or')}"
+        return self.field, f"is only allowed when {self.other} is {listed(self.values, 'or')}; remove it"
 
 
 @dataclass(frozen=True)
@@ -250,7 +250,7 @@ class GivenFor:
     @property
     def text(self) -> str:
         """The rule in words."""
-        return f"{listed((self.field,))} is given where {listed((self.other,))} is {listed(self.values, 'or')}."
+        return f"{listed((self.field,))} is required when {listed((self.other,))} is {listed(self.values, 'or')}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
         """It is missing where it is needed."""
@@ -262,7 +262,7 @@ class GivenFor:
         """What to say where it is missing."""
         return (
             self.field,
-            f"is missing for {self.other} {listed(self.values, 'or')}; add it, or give another {self.other}",
+            f"is required when {self.other} is {listed(self.values, 'or')}; set it or change {self.other}",
         )
 
 
@@ -277,12 +277,12 @@ class Immutable:
     @property
     def text(self) -> str:
         """The rule in words."""
-        return f"{listed((self.field,))} can't be changed, since {self.reason}."
+        return f"{listed((self.field,))} is immutable because {self.reason}."
 
     @property
     def fault(self) -> Problem:
         """What to say of a change."""
-        return self.field, f"can't be changed, since {self.reason}; keep it, or create another resource with it"
+        return self.field, f"is immutable because {self.reason}; revert it or create a new resource"
 
 
 @dataclass(frozen=True)
@@ -296,13 +296,13 @@ class Kept:
     @property
     def text(self) -> str:
         """The rule in words."""
-        return f"{listed((self.field,))} can be added later, but not changed or removed, since {self.reason}."
+        return f"{listed((self.field,))} can be added later, but not changed or removed, because {self.reason}."
 
     @property
     def fault(self) -> Problem:
         """What to say of a change."""
-        problem = f"can't be changed or removed once it is given, since {self.reason}"
-        return self.field, f"{problem}; keep it, or create another resource"
+        problem = f"cannot be changed or removed once set, because {self.reason}"
+        return self.field, f"{problem}; revert it or create a new resource"
 
 
 @dataclass(frozen=True)
@@ -316,12 +316,12 @@ class Settled:
     @property
     def text(self) -> str:
         """The rule in words."""
-        return f"{listed((self.field,))} can't be added or removed, since {self.reason}."
+        return f"{listed((self.field,))} cannot be added or removed because {self.reason}."
 
     @property
     def fault(self) -> Problem:
         """What to say of a change."""
-        problem = f"can't be added or removed, since {self.reason}; leave it, or create another resource"
+        problem = f"cannot be added or removed because {self.reason}; revert it or create a new resource"
         return self.field, problem
 
 
@@ -336,12 +336,12 @@ class StaysPositive:
     @property
     def text(self) -> str:
         """The rule in words."""
-        return f"{listed((self.field,))} can't go back to 0, since {self.reason}."
+        return f"{listed((self.field,))} cannot be reduced to 0 because {self.reason}."
 
     @property
     def fault(self) -> Problem:
         """What to say of 0."""
-        return self.field, f"can't go back to 0, since {self.reason}; give 1 or more, or create another resource"
+        return self.field, f"cannot be reduced to 0 because {self.reason}; use 1 or more, or create a new resource"
 
 
 def get(value: Any, field: str) -> Any:

@@ -28,9 +28,11 @@ def read_secret(value: Mapping[str, Any]) -> tuple[str, dict[str, str]]:
     if not isinstance(name, str):
         raise SecretError("Secret: metadata.name is required; add it")
     if not isinstance(namespace, str):
-        raise SecretError(f"Secret/{name}: metadata.namespace is no text; put it between quotes")
+        raise SecretError(f"Secret/{name}: metadata.namespace is not a string; quote it")
     if unknown := sorted(value.keys() - FIELDS):
-        raise SecretError(f"Secret/{name}: {unknown[0]} is unknown; known are {', '.join(sorted(FIELDS))}")
+        raise SecretError(
+            f"Secret/{name}: {unknown[0]} is an unknown field; expected one of {', '.join(sorted(FIELDS))}"
+        )
     values = {key: decoded(name, key, text) for key, text in texts(name, value, "data").items()}
     return f"{namespace}/{name}", values | texts(name, value, "stringData")
 
@@ -42,7 +44,7 @@ def add_secret(secrets: dict[str, dict[str, str]], value: Mapping[str, Any]) -> 
     """
     title, values = read_secret(value)
     if title in secrets:
-        raise SecretError(f"Secret/{title.partition('/')[2]}: is given twice; remove or rename one")
+        raise SecretError(f"Secret/{title.partition('/')[2]}: is a duplicate; remove or rename one Secret")
     secrets[title] = values
 
 
@@ -53,9 +55,9 @@ def secret_value(secrets: Secrets, title: str, key: str) -> str:
     """
     data = secrets.get(title)
     if data is None:
-        raise SecretError(f"there is no Secret {title}; add it to the manifests")
+        raise SecretError(f"Secret {title} not found; add it to the manifests")
     if key not in data:
-        raise SecretError(f"the Secret {title} has no key {key}; add it")
+        raise SecretError(f"Secret {title} has no key {key}; add it")
     return data[key]
 
 
@@ -65,7 +67,7 @@ def texts(name: str, value: Mapping[str, Any], field: str) -> dict[str, str]:
     if data is None:
         return {}
     if not isinstance(data, dict) or not all(isinstance(text, str) for text in data.values()):
-        raise SecretError(f"Secret/{name}: {field} does not map keys to texts; put the values between quotes")
+        raise SecretError(f"Secret/{name}: {field} is not a map of strings; quote each value")
     return data
 
 
@@ -75,4 +77,6 @@ def decoded(name: str, key: str, text: str) -> str:
         return b64decode(text, validate=True).decode()
     except ValueError:
         # The error is not chained: its text would show what it could not decode.
-        raise SecretError(f"Secret/{name}: data.{key} is no UTF-8 in base64; give it in stringData as it is") from None
+        raise SecretError(
+            f"Secret/{name}: data.{key} is not base64-encoded UTF-8; put plain text in stringData"
+        ) from None

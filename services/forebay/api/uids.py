@@ -59,7 +59,7 @@ def read_uids(path: Path) -> dict[str, str]:
 
 def broken(path: Path) -> str:
     """What to say about a file that is not what was written."""
-    return f"{path}: is no JSON object of texts; restore it, or remove it: resources then get new UIDs"
+    return f"{path}: is not a JSON object of strings; restore the file, or delete it to assign new UIDs"
 
 
 def write_uids(path: Path, uids: dict[str, str]) -> None:

@@ -33,7 +33,7 @@ MAX_MAP_ENTRIES = 64
 _LABEL_NAME = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?"
 LABEL_KEY = f"^([a-z0-9]([-a-z0-9.]{{0,251}}[a-z0-9])?/)?{_LABEL_NAME}$"
 LABEL_VALUE = f"^({_LABEL_NAME})?$"
-LABEL_FORM = "up to 63 letters, digits, '-', '_' and '.', with a letter or digit at both ends"
+LABEL_FORM = "up to 63 letters, digits, '-', '_' and '.', starting and ending with a letter or digit"
 
 
 def fault(problem: str) -> PydanticCustomError:
@@ -82,15 +82,15 @@ def within(value: Comparable, low: Comparable, high: Comparable, text: Callable[
     """The value, if it lies within the bounds, both included."""
     if low <= value <= high:
         return value
-    side, bound = ("below", low) if value < low else ("above", high)
-    raise fault(f"{text(value)} is {side} {text(bound)}; give {text(low)} to {text(high)}")
+    problem = "too small" if value < low else "too large"
+    raise fault(f"{text(value)} is {problem}; expected {text(low)} to {text(high)}")
 
 
 @dataclass(frozen=True)
 class Whole(Value):
     """A whole number."""
 
-    kind = "whole number"
+    kind = "integer"
     minimum: int
     maximum: int
     unit: str
@@ -103,7 +103,7 @@ class Whole(Value):
     def read(self, value: object) -> int:
         """The checked number."""
         if isinstance(value, bool) or not isinstance(value, int):
-            raise fault(f"{show(value)} is no whole number; give {self.minimum} to {self.maximum}")
+            raise fault(f"{show(value)} is not an integer; expected {self.minimum} to {self.maximum}")
         return within(value, self.minimum, self.maximum, str)
 
     def schema(self) -> dict[str, Any]:
@@ -128,7 +128,7 @@ class Number(Value):
     def read(self, value: object) -> float:
         """The checked number."""
         if isinstance(value, bool) or not isinstance(value, int | float) or not math.isfinite(value):
-            raise fault(f"{show(value)} is no number; give {self.bounds}")
+            raise fault(f"{show(value)} is not a number; expected {self.bounds}")
         return within(float(value), self.minimum, self.maximum, "{:g}".format)
 
     def schema(self) -> dict[str, Any]:
@@ -154,7 +154,7 @@ class Span(Value):
         if isinstance(value, str):
             value = parsed(parse_duration, value)
         if not isinstance(value, timedelta):
-            raise fault(f"{show(value)} is no duration; give a number with its unit between quotes, {self.bounds}")
+            raise fault(f"{show(value)} is not a duration; expected {self.bounds}, as a string with a unit")
         return within(value, parse_duration(self.minimum), parse_duration(self.maximum), format_duration)
 
     def write(self, value: timedelta) -> str:
@@ -184,7 +184,7 @@ class Size(Value):
         if isinstance(value, str):
             value = parsed(parse_size, value)
         if isinstance(value, bool) or not isinstance(value, int):
-            raise fault(f"{show(value)} is no size; give {self.bounds}")
+            raise fault(f"{show(value)} is not a size; expected {self.bounds}")
         return within(value, parse_size(self.minimum), parse_size(self.maximum), format_size)
 
     def write(self, value: int) -> str:
@@ -204,7 +204,7 @@ class Size(Value):
 class Text(Value):
     """Text of a given form; `form` says it in words, as a remedy."""
 
-    kind = "text"
+    kind = "string"
     pattern: str
     form: str
     longest: int = 253
@@ -220,11 +220,11 @@ class Text(Value):
         """The checked text."""
         shown = "the value" if self.secret else show(value)
         if not isinstance(value, str):
-            raise fault(f"{shown} is no text; give {self.form}, between quotes if need be")
+            raise fault(f"{shown} is not a string (quote it if necessary); expected {self.form}")
         if len(value) > self.longest:
-            raise fault(f"{len(value)} characters are too many; give at most {self.longest}")
+            raise fault(f"is too long ({len(value)} characters); use at most {self.longest}")
         if not re.fullmatch(self.pattern, value):
-            raise fault(f"{shown} does not fit; give {self.form}")
+            raise fault(f"{shown} is invalid; expected {self.form}")
         return value
 
     def schema(self) -> dict[str, Any]:
@@ -245,7 +245,7 @@ class ParsedText(Text):
         try:
             self.parse(text)
         except ValueError:
-            raise fault(f"{show(text)} is none; give {self.form}") from None
+            raise fault(f"{show(text)} is invalid; expected {self.form}") from None
         return text
 
 
@@ -253,7 +253,7 @@ class ParsedText(Text):
 class Texts(Value):
     """Texts by keys that begin alike."""
 
-    kind = "map of texts"
+    kind = "map of strings"
     prefix: str
     """What each key begins with."""
     denied: tuple[str, ...]
@@ -266,21 +266,21 @@ class Texts(Value):
     @property
     def bounds(self) -> str:
         """What is allowed, in words."""
-        return f"keys that begin with {self.prefix}; not {', '.join(self.denied)}"
+        return f"keys that start with {self.prefix}, except {', '.join(self.denied)}"
 
     @property
     def form(self) -> str:
         """What to give, as a remedy."""
-        return f"keys that begin with {self.prefix} and that the operator does not set itself"
+        return f"keys that start with {self.prefix} and are not reserved for the operator"
 
     def read(self, value: object) -> dict[str, str]:
         """The checked texts."""
         if not isinstance(value, dict) or not all(isinstance(text, str) for pair in value.items() for text in pair):
-            raise fault("is no map of texts; give each value between quotes")
+            raise fault("is not a map of strings; quote each value")
         if wrong := next((key for key in value if not key.startswith(self.prefix) or key in self.denied), None):
-            raise fault(f"{show(wrong)} does not fit; give {self.form}")
+            raise fault(f"{show(wrong)} is invalid; expected {self.form}")
         if len(value) > self.most or any(len(text) > self.longest for text in value.values()):
-            raise fault(f"is too large; give at most {self.most} texts of {self.longest} characters")
+            raise fault(f"is too large; use at most {self.most} entries of up to {self.longest} characters")
         return dict(value)
 
     def schema(self) -> dict[str, Any]:
@@ -293,7 +293,7 @@ class Texts(Value):
 class PlainText(Value):
     """Any string up to a length. Unlike `Text` it needs no CEL rule, whose cost is too high in nested lists."""
 
-    kind = "text"
+    kind = "string"
     longest: int
 
     @property
@@ -316,7 +316,7 @@ class PlainText(Value):
 class StringMap(Value):
     """Kubernetes labels, or annotations if `labels` is false."""
 
-    kind = "map of texts"
+    kind = "map of strings"
     reserved: tuple[str, ...] = ()
     """Keys that are not allowed. One that ends in a slash is a prefix."""
     labels: bool = True
@@ -368,7 +368,7 @@ class Facts(Value):
     def read(self, value: object) -> dict[str, Any]:
         """The object."""
         if not isinstance(value, dict):
-            raise fault(f"{show(value)} is no object")
+            raise fault(f"{show(value)} is not an object")
         return value
 
     def schema(self) -> dict[str, Any]:

@@ -48,7 +48,7 @@ def unknown_fields(error: ValidationError) -> list[Path]:
 def suggestion(word: str, known: Sequence[str]) -> str:
     """A remedy for an unknown word: the known one that it resembles, or all of them."""
     close = get_close_matches(word, known, n=1)
-    return f"did you mean {close[0]}?" if close else f"known are {', '.join(known)}"
+    return f"did you mean {close[0]}?" if close else f"expected one of {', '.join(known)}"
 
 
 def _expand(detail: ErrorDetails, model: type[Model]) -> Iterator[Violation]:
@@ -58,7 +58,7 @@ def _expand(detail: ErrorDetails, model: type[Model]) -> Iterator[Violation]:
             yield Violation((*path, *field.split(".")), problem)
     elif detail["type"] == "extra_forbidden":
         known = [field.alias or name for name, field in _model_at(model, path[:-1]).model_fields.items()]
-        yield Violation(path, f"is unknown; {suggestion(str(path[-1]), known)}")
+        yield Violation(path, f"is an unknown field; {suggestion(str(path[-1]), known)}")
     else:
         wording = _WORDINGS.get(detail["type"])
         yield Violation(path, wording(detail["input"], detail.get("ctx", {})) if wording else detail["msg"])
@@ -83,13 +83,13 @@ def _models_in(annotation: Any) -> Iterator[type[BaseModel]]:
 
 _WORDINGS: dict[str, Callable[[Any, Mapping[str, Any]], str]] = {
     "missing": lambda value, context: "is required; add it",
-    "string_type": lambda value, context: f"{show(value)} is no text; put it between quotes",
-    "bool_type": lambda value, context: f"{show(value)} is neither true nor false; give one of them, without quotes",
-    "literal_error": lambda value, context: f"{show(value)} is not known; give {context['expected']}",
-    "enum": lambda value, context: f"{show(value)} is not known; give {context['expected']}",
-    "model_type": lambda value, context: f"{show(value)} is no mapping; give fields with their values",
-    "dict_type": lambda value, context: f"{show(value)} is no mapping; give names with their values",
-    "tuple_type": lambda value, context: f"{show(value)} is no list; give a list, even for one item",
-    "too_short": lambda value, context: f"has {context['actual_length']} items; give at least {context['min_length']}",
-    "too_long": lambda value, context: f"has {context['actual_length']} items; give at most {context['max_length']}",
+    "string_type": lambda value, context: f"{show(value)} is not a string; quote it",
+    "bool_type": lambda value, context: f"{show(value)} is not a boolean; use true or false, without quotes",
+    "literal_error": lambda value, context: f"{show(value)} is not supported; expected {context['expected']}",
+    "enum": lambda value, context: f"{show(value)} is not supported; expected {context['expected']}",
+    "model_type": lambda value, context: f"{show(value)} is not a mapping; expected fields with values",
+    "dict_type": lambda value, context: f"{show(value)} is not a mapping; expected keys with values",
+    "tuple_type": lambda value, context: f"{show(value)} is not a list; use a list, even for one item",
+    "too_short": lambda value, context: f"has {context['actual_length']} items; use at least {context['min_length']}",
+    "too_long": lambda value, context: f"has {context['actual_length']} items; use at most {context['max_length']}",
 }

@@ -30,25 +30,25 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
     - name: Torrents
       type: integer
-      description: Torrents that have clients
+      description: Number of torrents with at least one peer
       jsonPath: .status.torrents
     - name: Peers
       type: integer
-      description: Clients that announce, of all torrents
+      description: Number of peers across all torrents
       jsonPath: .status.peers
     - name: Forwarders
       type: string
-      description: Forwarders that get announces, of all
+      description: Enabled Forwarders / total Forwarders
       jsonPath: .status.forwarders
       priority: 1
     - name: Queued
       type: integer
-      description: Jobs that wait for a worker
+      description: Number of jobs waiting for a worker
       jsonPath: .status.queued
       priority: 1
     - name: Fill
       type: integer
-      description: How full the job queue is, in per cent
+      description: Job queue utilization in percent
       jsonPath: .status.fill
       priority: 1
     - name: Age
@@ -56,7 +56,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: A service that answers BitTorrent announces and passes them on to other trackers.
+        description: A BitTorrent tracker that answers announces and forwards them to upstream trackers.
         type: object
         required:
         - spec
@@ -71,7 +71,7 @@ spec:
               name:
                 type: string
           spec:
-            description: An announcer service.
+            description: Desired state of an Announcer.
             type: object
             properties:
               pod:
@@ -123,11 +123,11 @@ spec:
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Nodes that the pod must run on.
+                            description: Selector of the nodes that the pod must run on.
                             type: object
                             properties:
                               nodeSelectorTerms:
-                                description: The alternatives.
+                                description: Node selector terms, of which at least one must match.
                                 type: array
                                 items:
                                   type: object
@@ -139,11 +139,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -172,11 +172,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -203,18 +203,18 @@ spec:
                             required:
                             - nodeSelectorTerms
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Nodes that it should run on.
+                            description: Nodes that the scheduler prefers for the pod.
                             type: array
                             items:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 preference:
-                                  description: The nodes.
+                                  description: Selector of the preferred nodes.
                                   type: object
                                   properties:
                                     matchExpressions:
@@ -224,11 +224,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -257,11 +257,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -303,7 +303,7 @@ spec:
                                   type: string
                                   maxLength: 317
                                 labelSelector:
-                                  description: The pods.
+                                  description: Selector of the pods that this term refers to.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -321,11 +321,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -346,7 +346,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                 namespaces:
-                                  description: Their namespaces, by name.
+                                  description: Names of the namespaces in which pods are selected.
                                   type: array
                                   items:
                                     type: string
@@ -354,7 +354,7 @@ spec:
                                   maxItems: 1000
                                   x-kubernetes-list-type: atomic
                                 namespaceSelector:
-                                  description: Their namespaces, by label.
+                                  description: Selector of the namespaces in which pods are selected.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -372,11 +372,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -423,12 +423,12 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 podAffinityTerm:
-                                  description: The pods and their domains.
+                                  description: Pods and topology domain that this preference refers to.
                                   type: object
                                   properties:
                                     topologyKey:
@@ -436,7 +436,7 @@ spec:
                                       type: string
                                       maxLength: 317
                                     labelSelector:
-                                      description: The pods.
+                                      description: Selector of the pods that this term refers to.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -454,11 +454,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -479,7 +479,7 @@ spec:
                                           maxItems: 1000
                                           x-kubernetes-list-type: atomic
                                     namespaces:
-                                      description: Their namespaces, by name.
+                                      description: Names of the namespaces in which pods are selected.
                                       type: array
                                       items:
                                         type: string
@@ -487,7 +487,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                     namespaceSelector:
-                                      description: Their namespaces, by label.
+                                      description: Selector of the namespaces in which pods are selected.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -505,11 +505,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -567,7 +567,7 @@ spec:
                                   type: string
                                   maxLength: 317
                                 labelSelector:
-                                  description: The pods.
+                                  description: Selector of the pods that this term refers to.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -585,11 +585,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -610,7 +610,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                 namespaces:
-                                  description: Their namespaces, by name.
+                                  description: Names of the namespaces in which pods are selected.
                                   type: array
                                   items:
                                     type: string
@@ -618,7 +618,7 @@ spec:
                                   maxItems: 1000
                                   x-kubernetes-list-type: atomic
                                 namespaceSelector:
-                                  description: Their namespaces, by label.
+                                  description: Selector of the namespaces in which pods are selected.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -636,11 +636,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -687,12 +687,12 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 podAffinityTerm:
-                                  description: The pods and their domains.
+                                  description: Pods and topology domain that this preference refers to.
                                   type: object
                                   properties:
                                     topologyKey:
@@ -700,7 +700,7 @@ spec:
                                       type: string
                                       maxLength: 317
                                     labelSelector:
-                                      description: The pods.
+                                      description: Selector of the pods that this term refers to.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -718,11 +718,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -743,7 +743,7 @@ spec:
                                           maxItems: 1000
                                           x-kubernetes-list-type: atomic
                                     namespaces:
-                                      description: Their namespaces, by name.
+                                      description: Names of the namespaces in which pods are selected.
                                       type: array
                                       items:
                                         type: string
@@ -751,7 +751,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                     namespaceSelector:
-                                      description: Their namespaces, by label.
+                                      description: Selector of the namespaces in which pods are selected.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -769,11 +769,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -827,7 +827,7 @@ spec:
                           type: string
                           maxLength: 317
                         operator:
-                          description: 'The comparison. Default: `Equal`.'
+                          description: 'Relationship between the taint''s value and `value`. Default: `Equal`.'
                           type: string
                           enum:
                           - Equal
@@ -845,7 +845,7 @@ spec:
                           - PreferNoSchedule
                           - NoExecute
                         tolerationSeconds:
-                          description: 'How long the pod stays on a node with a `NoExecute` taint. Default: forever.'
+                          description: 'Time for which the pod stays on a node with a `NoExecute` taint. Default: forever.'
                           type: integer
                           minimum: 0
                           maximum: 2147483647
@@ -867,7 +867,7 @@ spec:
                           type: string
                           maxLength: 317
                         whenUnsatisfiable:
-                          description: What happens to a pod that would exceed the skew.
+                          description: Action when scheduling a pod would exceed `maxSkew`.
                           type: string
                           enum:
                           - DoNotSchedule
@@ -891,11 +891,11 @@ spec:
                                 type: object
                                 properties:
                                   key:
-                                    description: The label.
+                                    description: Label key.
                                     type: string
                                     maxLength: 317
                                   operator:
-                                    description: The comparison.
+                                    description: Relationship between the label and `values`.
                                     type: string
                                     enum:
                                     - In
@@ -947,13 +947,12 @@ spec:
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   priorityClassName:
-                    description: The PriorityClass.
+                    description: Name of the pods' PriorityClass.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   securityContext:
                     description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
                       requires.
@@ -984,11 +983,11 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
               service:
-                description: The Kubernetes Service with the gRPC and health ports.
+                description: Settings of the Kubernetes Service that exposes the gRPC and health ports.
                 type: object
                 properties:
                   type:
-                    description: 'Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`.'
+                    description: 'Type of the Service. Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`.'
                     type: string
                     enum:
                     - ClusterIP
@@ -1006,27 +1005,27 @@ spec:
                         && !key.startsWith("forebay.dev/"))
                       message: has an invalid or reserved key; use Kubernetes annotations other than forebay.dev/*
               listeners:
-                description: Where it listens.
+                description: Network listeners.
                 type: object
                 properties:
                   http:
-                    description: 'Where clients announce over HTTP: `/announce`, `/scrape`, and `/stats` for people.'
+                    description: HTTP tracker listener. Serves `/announce`, `/scrape` and the `/stats` page.
                     type: object
                     properties:
                       enabled:
-                        description: Whether clients can announce by this protocol.
+                        description: Whether clients can announce over this protocol.
                         type: boolean
                         default: true
                       address:
-                        description: 'Address to listen on; `::` takes IPv4 too. Left out: 127.0.0.1; in a cluster every address.'
+                        description: Address to listen on; `::` also accepts IPv4. Defaults to 127.0.0.1, or to all addresses
+                          in Kubernetes.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give an IP address or a host name, as 127.0.0.1 or ::; the port has a field
-                            of its own
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
-                        description: Port to listen on. UDP and HTTP may have the same.
+                        description: Port to listen on. The HTTP and UDP listeners may use the same port.
                         type: integer
                         minimum: 1
                         maximum: 65535
@@ -1035,23 +1034,23 @@ spec:
                       enabled: true
                       port: 6969
                   udp:
-                    description: Where clients announce over UDP.
+                    description: UDP tracker listener.
                     type: object
                     properties:
                       enabled:
-                        description: Whether clients can announce by this protocol.
+                        description: Whether clients can announce over this protocol.
                         type: boolean
                         default: true
                       address:
-                        description: 'Address to listen on; `::` takes IPv4 too. Left out: 127.0.0.1; in a cluster every address.'
+                        description: Address to listen on; `::` also accepts IPv4. Defaults to 127.0.0.1, or to all addresses
+                          in Kubernetes.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give an IP address or a host name, as 127.0.0.1 or ::; the port has a field
-                            of its own
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
-                        description: Port to listen on. UDP and HTTP may have the same.
+                        description: Port to listen on. The HTTP and UDP listeners may use the same port.
                         type: integer
                         minimum: 1
                         maximum: 65535
@@ -1060,17 +1059,16 @@ spec:
                       enabled: true
                       port: 6969
                   grpc:
-                    description: Where gRPC is served.
+                    description: gRPC API listener.
                     type: object
                     properties:
                       address:
-                        description: 'Address to listen on. Left out: 127.0.0.1 without TLS, every address with it.'
+                        description: Address to listen on. Defaults to 127.0.0.1 without TLS, and to all addresses with TLS.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give an IP address or a host name, as 127.0.0.1 or ::; the port has a field
-                            of its own
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
                         description: Port to listen on.
                         type: integer
@@ -1080,17 +1078,16 @@ spec:
                     default:
                       port: 7969
                   health:
-                    description: Where health and metrics are shown, in plain HTTP.
+                    description: Plain HTTP listener for health checks and metrics.
                     type: object
                     properties:
                       address:
-                        description: 'Address to listen on. Left out: 127.0.0.1 without TLS, every address with it.'
+                        description: Address to listen on. Defaults to 127.0.0.1 without TLS, and to all addresses with TLS.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give an IP address or a host name, as 127.0.0.1 or ::; the port has a field
-                            of its own
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
                         description: Port to listen on.
                         type: integer
@@ -1102,15 +1099,15 @@ spec:
                 x-kubernetes-validations:
                 - rule: '!(has(self.health) && has(self.health.port) && has(self.grpc) && has(self.grpc.port)) || self.health.port
                     != self.grpc.port'
-                  message: is the same as grpc.port; name another
+                  message: must differ from grpc.port; change one of them
                   fieldPath: .health.port
                 - rule: '!(has(self.http) && has(self.http.port) && has(self.grpc) && has(self.grpc.port)) || self.http.port
                     != self.grpc.port'
-                  message: is the same as grpc.port; name another
+                  message: must differ from grpc.port; change one of them
                   fieldPath: .http.port
                 - rule: '!(has(self.http) && has(self.http.port) && has(self.health) && has(self.health.port)) || self.http.port
                     != self.health.port'
-                  message: is the same as health.port; name another
+                  message: must differ from health.port; change one of them
                   fieldPath: .http.port
                 default:
                   http:
@@ -1124,11 +1121,11 @@ spec:
                   health:
                     port: 9969
               externalService:
-                description: The Kubernetes Service `NAME-announce`, for BitTorrent clients.
+                description: Settings of the Kubernetes Service `NAME-announce`, which BitTorrent clients connect to.
                 type: object
                 properties:
                   type:
-                    description: 'Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`.'
+                    description: 'Type of the Service. Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`.'
                     type: string
                     enum:
                     - ClusterIP
@@ -1146,13 +1143,13 @@ spec:
                         && !key.startsWith("forebay.dev/"))
                       message: has an invalid or reserved key; use Kubernetes annotations other than forebay.dev/*
               tls:
-                description: 'The certificate that gRPC is served with, and whose clients are let in beside ours. Left out:
-                  the operator issues one; without a cluster the command line names the files.'
+                description: Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of
+                  the operator's CA. If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead.
                 type: object
                 properties:
                   secretRef:
-                    description: A Secret as cert-manager makes it, with the keys `tls.crt`, `tls.key` and `ca.crt`. Used
-                      in a cluster alone.
+                    description: Secret with the keys `tls.crt`, `tls.key` and `ca.crt`, as created by cert-manager. Only
+                      used in Kubernetes.
                     type: object
                     properties:
                       name:
@@ -1161,29 +1158,28 @@ spec:
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                          message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                            ends
+                          message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
+                            digit
                     required:
                     - name
                 required:
                 - secretRef
               spillRef:
-                description: 'The Spill that keeps scheduled and pending jobs over a restart. Left out: a restart forgets
-                  them, and clients'' next announces bring them back.'
+                description: Spill that persists scheduled and pending jobs across restarts. If omitted, a restart discards
+                  them and clients' next announces recreate them.
                 type: object
                 properties:
                   name:
-                    description: Its name.
+                    description: Name of the referenced resource.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                 required:
                 - name
               storage:
-                description: Space on disk, for snapshots of the swarms.
+                description: Disk storage for swarm snapshots.
                 type: object
                 properties:
                   storageClassName:
@@ -1193,10 +1189,9 @@ spec:
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   size:
-                    description: Size of the volume in a cluster. A snapshot takes about 100 octets a peer.
+                    description: Size of the volume in Kubernetes. A snapshot uses about 100 bytes per peer.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1206,12 +1201,12 @@ spec:
                     - rule: 'type(self) == int ? self >= 1073741824 && self <= 1099511627776 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1073741824''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
-                      message: does not fit; give 1GiB to 1TiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 1GiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1GiB
                 default:
                   size: 1GiB
               memory:
-                description: Memory that the container may take in a cluster.
+                description: Memory limit of the container in Kubernetes.
                 anyOf:
                 - type: integer
                 - type: string
@@ -1221,14 +1216,14 @@ spec:
                 - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                     && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
                     && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
-                  message: does not fit; give 128MiB to 1TiB, as a number with its unit, such as 10MB or 16MiB
+                  message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                 default: 1GiB
               announces:
-                description: What clients are told, and how many are served.
+                description: Values returned to BitTorrent clients, and limits on them.
                 type: object
                 properties:
                   interval:
-                    description: Time from one announce of a client to the next.
+                    description: Announce interval returned to clients.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1237,10 +1232,10 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 10000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 86400000
-                      message: does not fit; give 10s to 24h, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 10s to 24h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 30m
                   minInterval:
-                    description: Time that a client has to let pass between announces. Told over HTTP only.
+                    description: Minimum announce interval returned to clients. HTTP only.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1249,45 +1244,44 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 86400000
-                      message: does not fit; give 0s to 24h, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 0s to 24h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 15m
                   numwant:
-                    description: Peers that a client gets which does not say how many it wants.
+                    description: Number of peers returned to a client that does not request a number.
                     type: integer
                     minimum: 0
                     maximum: 1000
                     default: 50
                   maxNumwant:
-                    description: Most peers that a client gets at once. Over UDP no answer is above 1400 octets, whatever
-                      this says.
+                    description: Maximum number of peers in one response. UDP responses are also limited to 1400 bytes.
                     type: integer
                     minimum: 1
                     maximum: 1000
                     default: 200
                   trackerId:
-                    description: 'What clients send back with their next announces. Empty: nothing. Told over HTTP only.'
+                    description: Tracker ID that clients send back in later announces. Not sent if empty. HTTP only.
                     type: string
                     maxLength: 64
                     x-kubernetes-validations:
                     - rule: self.matches("^[!-~]*$")
-                      message: does not fit; give printable ASCII without blanks
+                      message: expected printable ASCII without spaces
                     default: ''
                   maxConnections:
-                    description: Connections of HTTP at a time; more are closed as they come.
+                    description: Maximum number of concurrent HTTP connections. Further connections are closed immediately.
                     type: integer
                     minimum: 1
                     maximum: 1000000
                     default: 20000
                   trustedProxies:
-                    description: 'Networks of proxies whose `X-Forwarded-For` tells the address of the client. Empty: nobody''s
-                      does.'
+                    description: Networks of proxies whose `X-Forwarded-For` header is trusted for the client address. If
+                      empty, the header is ignored.
                     type: array
                     items:
                       type: string
                       maxLength: 49
                       x-kubernetes-validations:
                       - rule: self.matches("^([0-9]{1,3}(\\.[0-9]{1,3}){3}(/[0-9]{1,2})?|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*(/[0-9]{1,3})?)$")
-                        message: does not fit; give an address or a network, as 10.0.0.0/8 or fd00::/8
+                        message: expected an address or a network, e.g. 10.0.0.0/8 or fd00::/8
                     maxItems: 100
                     x-kubernetes-list-type: atomic
                 x-kubernetes-validations:
@@ -1296,10 +1290,10 @@ spec:
                     || (int(''0'' + self.minInterval.find(''^[0-9]+d'').replace(''d'', '''')) * 86400000 + duration(self.minInterval.find(''([0-9]+[hms]+)*$'')
                     + ''0s'').getMilliseconds()) <= (int(''0'' + self.interval.find(''^[0-9]+d'').replace(''d'', '''')) *
                     86400000 + duration(self.interval.find(''([0-9]+[hms]+)*$'') + ''0s'').getMilliseconds())'
-                  message: is above interval; lower it, or raise interval
+                  message: must not exceed interval; lower it or raise interval
                   fieldPath: .minInterval
                 - rule: '!(has(self.numwant) && has(self.maxNumwant)) || self.numwant <= self.maxNumwant'
-                  message: is above maxNumwant; lower it, or raise maxNumwant
+                  message: must not exceed maxNumwant; lower it or raise maxNumwant
                   fieldPath: .numwant
                 default:
                   interval: 30m
@@ -1309,11 +1303,11 @@ spec:
                   trackerId: ''
                   maxConnections: 20000
               swarms:
-                description: What is remembered of who has what.
+                description: Retention and size limits of the swarm table, which lists the peers of each torrent.
                 type: object
                 properties:
                   peerAge:
-                    description: Time after which a client that has not announced again is forgotten.
+                    description: Time after its last announce at which a peer is removed.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1322,23 +1316,23 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 60000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 604800000
-                      message: does not fit; give 1m to 7d, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 1m to 7d, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 3h
                   maxPeers:
-                    description: Most peers of all torrents, about 300 octets of memory each. New clients beyond it are told
-                      to come back.
+                    description: Maximum number of peers across all torrents, at about 300 bytes of memory each. At the limit,
+                      new clients are asked to retry later.
                     type: integer
                     minimum: 1000
                     maximum: 100000000
                     default: 1000000
                   maxSwarms:
-                    description: Most torrents, about 1500 octets of memory each.
+                    description: Maximum number of torrents, at about 1500 bytes of memory each.
                     type: integer
                     minimum: 100
                     maximum: 10000000
                     default: 250000
                   snapshotInterval:
-                    description: How often all of it is written to disk, so that it is there after a restart.
+                    description: Interval between snapshots of the swarms to disk. The latest snapshot is loaded after a restart.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1347,7 +1341,7 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 10000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 86400000
-                      message: does not fit; give 10s to 24h, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 10s to 24h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 1m
                 default:
                   peerAge: 3h
@@ -1355,11 +1349,11 @@ spec:
                   maxSwarms: 250000
                   snapshotInterval: 1m
               torrents:
-                description: Which torrents are tracked.
+                description: Allow list or deny list of torrents.
                 type: object
                 properties:
                   mode:
-                    description: '`off`: all torrents are tracked. `allow`: only the listed ones. `deny`: all but the listed
+                    description: '`off` tracks all torrents, `allow` only the listed ones, and `deny` all except the listed
                       ones.'
                     type: string
                     enum:
@@ -1368,84 +1362,86 @@ spec:
                     - deny
                     default: 'off'
                   infoHashes:
-                    description: Info hashes, as 40 hexadecimal digits each.
+                    description: Info hashes of the listed torrents, each as 40 hexadecimal digits.
                     type: array
                     items:
                       type: string
                       maxLength: 40
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9A-Fa-f]{40}$")
-                        message: does not fit; give an info hash as 40 hexadecimal digits
+                        message: expected an info hash as 40 hexadecimal digits
                     maxItems: 1000
                     x-kubernetes-list-type: set
                 default:
                   mode: 'off'
               forwarding:
-                description: How announces are passed on.
+                description: Queue, worker, rate limit and retry settings for forwarding announces.
                 type: object
                 properties:
                   queueSize:
-                    description: Most jobs that wait in memory for a worker.
+                    description: Maximum number of forwarding jobs queued in memory.
                     type: integer
                     minimum: 10
                     maximum: 1000000
                     default: 10000
                   workers:
-                    description: Workers that always run. Each carries out one job at a time.
+                    description: Number of permanent workers. Each runs one job at a time.
                     type: integer
                     minimum: 1
                     maximum: 1000
                     default: 10
                   maxWorkers:
-                    description: 'Most workers while the queue is long. Left out: twice `workers`.'
+                    description: Maximum number of workers under load. Defaults to twice `workers`.
                     type: integer
                     minimum: 1
                     maximum: 2000
                   scaleThreshold:
-                    description: Fill of the queue at which another worker starts, one a second. Below 40 % one leaves.
+                    description: Queue utilization at which workers are added, one per second. Extra workers are removed below
+                      40%.
                     type: integer
                     minimum: 1
                     maximum: 100
                     default: 60
                   rateLimitThreshold:
-                    description: Fill of the queue at which first announces of clients are limited to a rate.
+                    description: Queue utilization at which clients' first announces are rate limited.
                     type: integer
                     minimum: 1
                     maximum: 100
                     default: 80
                   rateLimitPerSecond:
-                    description: First announces a second while they are limited.
+                    description: First announces accepted per second while rate limiting is active.
                     type: number
                     x-kubernetes-validations:
                     - rule: self >= 0.1 && self <= 100000.0
-                      message: does not fit; give 0.1 to 100000
+                      message: expected 0.1 to 100000
                     default: 100.0
                   rateLimitBurst:
-                    description: First announces that may come at once while they are limited.
+                    description: Burst of first announces accepted while rate limiting is active.
                     type: integer
                     minimum: 1
                     maximum: 1000000
                     default: 200
                   throttleThreshold:
-                    description: Fill of the queue at which an announce goes to `throttleTop` forwarders only.
+                    description: Queue utilization at which each announce is sent to at most `throttleTop` forwarders.
                     type: integer
                     minimum: 1
                     maximum: 100
                     default: 60
                   throttleTop:
-                    description: 'Forwarders, drawn at random, that get an announce while the queue is long. 0: no such limit.'
+                    description: Number of randomly chosen forwarders that receive an announce while throttling is active.
+                      0 disables throttling.
                     type: integer
                     minimum: 0
                     maximum: 10000
                     default: 20
                   maxForwarders:
-                    description: Forwarders, drawn at random, that get an announce at any time.
+                    description: Maximum number of forwarders that receive one announce, chosen at random.
                     type: integer
                     minimum: 1
                     maximum: 10000
                     default: 100
                   retryPeriod:
-                    description: When a client comes back whose first announce was refused. It is told in minutes.
+                    description: Retry time returned to a client whose first announce is refused. It is sent in whole minutes.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1454,10 +1450,11 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 60000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 86400000
-                      message: does not fit; give 1m to 24h, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 1m to 24h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 5m
                   suspension:
-                    description: How long a forwarder rests that answers 429, unless it says itself how long.
+                    description: Time for which a forwarder is suspended after an HTTP 429 response that specifies no retry
+                      time.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1466,16 +1463,16 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 86400000
-                      message: does not fit; give 1s to 24h, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 1s to 24h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 5m
                   attempts:
-                    description: How often a request is sent that fails for a reason which may pass.
+                    description: Maximum number of attempts for a request that fails with a transient error.
                     type: integer
                     minimum: 1
                     maximum: 20
                     default: 5
                   retryBase:
-                    description: The n-th repetition waits this long times 2 to the power of n.
+                    description: 'Base of the exponential backoff: retry n waits this long multiplied by 2^n.'
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1484,18 +1481,18 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 10 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 60000
-                      message: does not fit; give 10ms to 1m, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 10ms to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 500ms
                   failThreshold:
-                    description: 'Requests that failed in a row, all attempts of each, after which a forwarder is disabled.
-                      0: never.'
+                    description: Number of consecutive requests that fail all their attempts before a forwarder is disabled.
+                      0 means never.
                     type: integer
                     minimum: 0
                     maximum: 1000
                     default: 10
                   overflow:
-                    description: 'What happens to jobs for which the queue has no room. `drop`: a client''s first announce
-                      is refused with a time to retry, a later one is not passed on. `spill`: they wait in the Spill, in order.'
+                    description: Action when the job queue is full. `drop` refuses a client's first announce with a retry
+                      time and does not forward later ones. `spill` queues jobs in the Spill, in order.
                     type: string
                     enum:
                     - drop
@@ -1518,28 +1515,29 @@ spec:
                   failThreshold: 10
                   overflow: drop
               access:
-                description: 'Who may call what over TLS. Empty: whoever has a certificate of our authority may call everything.'
+                description: Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate
+                  can call every method except `Apply` and `Plan`, which only the operator can call.
                 type: array
                 items:
                   type: object
                   properties:
                     principal:
-                      description: Name in the caller's certificate (a DNS name or URI of its subject alternative names),
-                        or a glob of names.
+                      description: Name or glob matched against the DNS and URI subject alternative names of the caller's
+                        certificate.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
-                        message: does not fit; give a name or a glob of names, as *.feeds.example
+                        message: expected a name or glob, e.g. *.feeds.example
                     methods:
-                      description: 'Methods, or globs of methods: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.'
+                      description: 'Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.'
                       type: array
                       items:
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[A-Za-z0-9_.*?/]+$")
-                          message: does not fit; give a method or a glob of methods, as Offer or OutfeedService/*
+                          message: expected a method name or glob, e.g. Offer or OutfeedService/*
                       maxItems: 100
                       minItems: 1
                       x-kubernetes-list-type: atomic
@@ -1550,81 +1548,81 @@ spec:
                 maxItems: 100
                 x-kubernetes-list-type: atomic
               clients:
-                description: Names for which the operator issues client certificates, each into a Secret.
+                description: Client names. The operator issues a certificate for each and stores it in a Secret.
                 type: array
                 items:
                   type: string
                   maxLength: 63
                   x-kubernetes-validations:
                   - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
-                    message: does not fit; give lower-case letters, digits and '-', with a letter or digit at both ends
+                    message: expected lower-case letters, digits and '-', starting and ending with a letter or digit
                 maxItems: 1000
                 x-kubernetes-list-type: set
             x-kubernetes-validations:
             - rule: '!(self.forwarding.overflow in ["spill"]) || has(self.spillRef)'
-              message: is missing for forwarding.overflow spill; add it, or give another forwarding.overflow
+              message: is required when forwarding.overflow is spill; set it or change forwarding.overflow
               reason: FieldValueRequired
               fieldPath: .spillRef
             - rule: '!has(oldSelf.spillRef) || (has(self.spillRef) && self.spillRef == oldSelf.spillRef)'
-              message: can't be changed or removed once it is given, since the jobs that wait lie there; keep it, or create
-                another resource
+              message: cannot be changed or removed once set, because pending jobs are stored in that Spill; revert it or
+                create a new resource
               reason: FieldValueForbidden
               fieldPath: .spillRef
           status:
-            description: How an Announcer is.
+            description: Observed state of an Announcer.
             type: object
             properties:
               observedGeneration:
-                description: Generation of the resource that the rest is about.
+                description: Generation of the resource that this status is based on.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               conditions:
-                description: 'What is so and what is not: Ready, Paused, and others of the kind.'
+                description: 'Current conditions of the resource: Ready, Paused, and others specific to the kind.'
                 type: array
                 items:
                   type: object
                   properties:
                     type:
-                      description: What may be so.
+                      description: Type of the condition.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     status:
-                      description: Whether it is.
+                      description: 'Status of the condition: True, False or Unknown.'
                       type: string
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
-                      description: Generation of the resource that this was seen of.
+                      description: Generation of the resource that the condition is based on.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992
                     lastTransitionTime:
-                      description: Since when the status is so.
+                      description: Time at which the status last changed.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                        message: does not fit; give a time as 2026-01-31T12:00:00Z
+                        message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                     reason:
-                      description: Why, in a word.
+                      description: Machine-readable reason for the status, in CamelCase.
                       type: string
                       maxLength: 256
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z0-9]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     message:
-                      description: Why, and what to do.
+                      description: Human-readable explanation, with a remedy if there is one.
                       type: string
                       maxLength: 4096
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00]*$")
-                        message: does not fit; give text
+                        message: expected text
                   required:
                   - type
                   - status
@@ -1636,41 +1634,40 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               peers:
-                description: Clients that announce, of all torrents.
+                description: Number of peers across all torrents.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               torrents:
-                description: Torrents that have any.
+                description: Number of torrents with at least one peer.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               forwarders:
-                description: Forwarders that get announces, of all.
+                description: Enabled Forwarders and total Forwarders, e.g. 2/3.
                 type: string
                 maxLength: 32
                 x-kubernetes-validations:
                 - rule: self.matches("^[0-9]+/[0-9]+$")
-                  message: does not fit; give enabled and all, as 2/3
+                  message: expected enabled/total, e.g. 2/3
               queued:
-                description: Jobs that wait for a worker.
+                description: Number of jobs waiting for a worker.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               fill:
-                description: How full the job queue is.
+                description: Utilization of the job queue, in percent.
                 type: integer
                 minimum: 0
                 maximum: 100
               revision:
-                description: Revision of its configuration that was written last.
+                description: Revision of the most recently written service configuration.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
         x-kubernetes-validations:
         - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
-          message: does not fit; give lower-case letters, digits and '-', with a letter or digit at both ends, at most 40
-            of them
+          message: expected lower-case letters, digits and '-', starting and ending with a letter or digit, at most 40 characters
           fieldPath: .metadata.name
     selectableFields:
     - jsonPath: .spec.spillRef.name

@@ -30,18 +30,18 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
     - name: Last run
       type: string
-      description: How far the newest run is
+      description: State of the most recent run
       jsonPath: .status.lastRun.state
     - name: Next run
       type: string
-      description: When the next one starts
+      description: Start time of the next scheduled run
       jsonPath: .status.nextRun
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: A Spark job on a Spill or an Outfeed.
+        description: A Spark job that compacts a Spill, or compacts, reports on or verifies the data of an Outfeed.
         type: object
         required:
         - spec
@@ -56,12 +56,12 @@ spec:
               name:
                 type: string
           spec:
-            description: What is done to what, when, and by what.
+            description: Desired state of a Compaction.
             type: object
             properties:
               job:
-                description: 'What is done: `compact-spill`, `compact-outcomes`, `feed-report` (of what compact-outcomes has
-                  made) or `verify-messages`.'
+                description: 'Job to run: `compact-spill`, `compact-outcomes`, `feed-report` (reads the output of `compact-outcomes`)
+                  or `verify-messages`.'
                 type: string
                 enum:
                 - compact-spill
@@ -69,29 +69,28 @@ spec:
                 - feed-report
                 - verify-messages
               targetRef:
-                description: What it is done to.
+                description: Spill or Outfeed that the job operates on.
                 type: object
                 properties:
                   kind:
-                    description: Its kind.
+                    description: Kind of the target.
                     type: string
                     enum:
                     - Spill
                     - Outfeed
                   name:
-                    description: Its name.
+                    description: Name of the target.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                 required:
                 - kind
                 - name
               schedule:
-                description: 'When runs start, as cron has it. Left out: by `threshold`; without either, once for each change
-                  of this spec.'
+                description: Schedule in cron format. If omitted, runs are triggered by `threshold`. If both are omitted,
+                  the job runs once for each change of this spec.
                 type: string
                 maxLength: 200
                 x-kubernetes-validations:
@@ -100,34 +99,34 @@ spec:
                     +(\\*|(0?[1-9]|[12][0-9]|3[01])(-(0?[1-9]|[12][0-9]|3[01]))?)(/[1-9][0-9]?)?(,(\\*|(0?[1-9]|[12][0-9]|3[01])(-(0?[1-9]|[12][0-9]|3[01]))?)(/[1-9][0-9]?)?)*
                     +(\\*|(0?[1-9]|1[0-2]|(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec))(-(0?[1-9]|1[0-2]|(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)))?)(/[1-9][0-9]?)?(,(\\*|(0?[1-9]|1[0-2]|(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec))(-(0?[1-9]|1[0-2]|(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)))?)(/[1-9][0-9]?)?)*
                     +(\\*|([0-7]|(?i:sun|mon|tue|wed|thu|fri|sat))(-([0-7]|(?i:sun|mon|tue|wed|thu|fri|sat)))?)(/[1-9][0-9]?)?(,(\\*|([0-7]|(?i:sun|mon|tue|wed|thu|fri|sat))(-([0-7]|(?i:sun|mon|tue|wed|thu|fri|sat)))?)(/[1-9][0-9]?)?)*)$")
-                  message: does not fit; give minute, hour, day of the month, month and day of the week as cron has them,
-                    as 30 2 * * *, or @daily
+                  message: expected a cron schedule (minute, hour, day of month, month, day of week), e.g. 30 2 * * * or @daily
               timeZone:
-                description: The time zone of the schedule.
+                description: Time zone of the schedule.
                 type: string
                 maxLength: 64
                 x-kubernetes-validations:
                 - rule: self.matches("^[A-Za-z0-9_+-]+(/[A-Za-z0-9_+-]+){0,2}$")
-                  message: does not fit; give a name of IANA's, as Europe/Berlin
+                  message: expected an IANA time zone, e.g. Europe/Berlin
                 default: Etc/UTC
               suspend:
-                description: Start no runs. One that is active goes on, and what is due meanwhile is left out.
+                description: Whether to stop starting new runs. An active run continues, and runs that become due meanwhile
+                  are skipped.
                 type: boolean
                 default: false
               concurrency:
-                description: 'When a run is due while another is active: `Forbid` leaves it out, `Replace` ends the active
-                  one.'
+                description: Action when a run is due while another is active. `Forbid` skips the new run; `Replace` cancels
+                  the active one.
                 type: string
                 enum:
                 - Forbid
                 - Replace
                 default: Forbid
               threshold:
-                description: 'A size that starts a run, beside the schedule. For compact-spill alone. Left out: none does.'
+                description: Backlog size that triggers a run, in addition to the schedule. Only for `compact-spill`.
                 type: object
                 properties:
                   size:
-                    description: A run starts when what is spilled for one peer has this size. An entry has about 70 octets.
+                    description: Size of one peer's spilled entries at which a run starts. An entry uses about 70 bytes.
                     anyOf:
                     - type: integer
                     - type: string
@@ -137,10 +136,10 @@ spec:
                     - rule: 'type(self) == int ? self >= 1000000 && self <= 1000000000000 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000000''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1000000000000''))'
-                      message: does not fit; give 1MB to 1TB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 1MB to 1TB, as a number with a unit, e.g. 10MB or 16MiB
                   gap:
-                    description: 'Time between the start of any run and one by size, at least: what is still wanted stays,
-                      however large.'
+                    description: Minimum time from the start of any run to a size-triggered run. This prevents continuous
+                      runs, since entries that are still needed stay however large they are.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -149,16 +148,17 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 60000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 2592000000
-                      message: does not fit; give 1m to 30d, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 1m to 30d, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 15m
                 required:
                 - size
               limits:
-                description: 'What is dropped beside repeats. For compact-spill alone. Left out: nothing.'
+                description: Age and size limits to enforce. Only for `compact-spill`. If omitted, only duplicates are dropped.
                 type: object
                 properties:
                   maxAge:
-                    description: 'Entries of articles that arrived longer ago are dropped. Left out: none.'
+                    description: Maximum age of an entry, measured from the article's arrival. Older entries are dropped.
+                      Unlimited if omitted.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -167,9 +167,10 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 60000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 31536000000
-                      message: does not fit; give 1m to 365d, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 1m to 365d, as a number with a unit, e.g. 500ms, 5m or 10d
                   maxSize:
-                    description: 'Size of one peer''s entries beyond which the oldest are dropped. Left out: none.'
+                    description: Maximum size of one peer's entries. The oldest entries beyond it are dropped. Unlimited if
+                      omitted.
                     anyOf:
                     - type: integer
                     - type: string
@@ -179,40 +180,39 @@ spec:
                     - rule: 'type(self) == int ? self >= 4000 && self <= 1000000000000 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''4000''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1000000000000''))'
-                      message: does not fit; give 4KB to 1TB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 4KB to 1TB, as a number with a unit, e.g. 10MB or 16MiB
               output:
-                description: Folder of the Parquet and of the page that the jobs of an Outfeed write; by default on its own
-                  volume. It may lie on one of `volumes`.
+                description: Directory for the Parquet files and the report of jobs on an Outfeed. The default is on the Outfeed's
+                  volume; it can also be on one of `volumes`.
                 type: string
                 maxLength: 253
                 x-kubernetes-validations:
                 - rule: self.matches("^(/[0-9A-Za-z._-]+)+$")
-                  message: does not fit; give an absolute path, as /mnt/reports
+                  message: expected an absolute path, e.g. /mnt/reports
                 default: /var/lib/forebay/reports
               volumes:
-                description: PersistentVolumeClaims that driver and executors see beside that of the Outfeed, which is at
-                  `/var/lib/forebay`.
+                description: Additional PersistentVolumeClaims to mount in the driver and executors. The Outfeed's volume
+                  is mounted at `/var/lib/forebay`.
                 type: array
                 items:
                   type: object
                   properties:
                     claim:
-                      description: Its name.
+                      description: Name of the PersistentVolumeClaim.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                        message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                          ends
+                        message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                     path:
-                      description: Where they see it.
+                      description: Mount path.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^(/[0-9A-Za-z._-]+)+$")
-                        message: does not fit; give an absolute path, as /mnt/reports
+                        message: expected an absolute path, e.g. /mnt/reports
                     readOnly:
-                      description: Whether they may only read it.
+                      description: Whether the volume is mounted read-only.
                       type: boolean
                       default: false
                   required:
@@ -223,46 +223,47 @@ spec:
                 x-kubernetes-list-map-keys:
                 - path
               engine:
-                description: 'What runs it: `SparkApplication`, for a Spark operator, or `Job`, one pod of Kubernetes'' own.'
+                description: 'Resource that runs the job: `SparkApplication`, which requires a Spark operator, or `Job`, a
+                  single-pod Kubernetes Job.'
                 type: string
                 enum:
                 - SparkApplication
                 - Job
                 default: SparkApplication
               image:
-                description: 'Container image with Spark and Forebay''s jobs. Left out: that of the operator''s settings.'
+                description: Container image with Spark and Forebay's jobs. Defaults to the operator's setting.
                 type: string
                 maxLength: 512
                 x-kubernetes-validations:
                 - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
-                  message: does not fit; give the name of a container image
+                  message: expected a container image name
               sparkVersion:
-                description: 'Version of Spark in that image. Left out: that of the operator''s settings.'
+                description: Spark version of the image. Defaults to the operator's setting.
                 type: string
                 maxLength: 20
                 x-kubernetes-validations:
                 - rule: self.matches("^[0-9]+\\.[0-9]+\\.[0-9]+$")
-                  message: does not fit; give three numbers, as 4.3.0
+                  message: expected a three-part version, e.g. 4.3.0
               driver:
-                description: The pod that leads a run; with the engine Job, the one that does it all.
+                description: 'Resources of the Spark driver pod. With `engine: Job`, this pod does all the work.'
                 type: object
                 properties:
                   cores:
-                    description: Tasks at once where it does them itself, as with the engine Job.
+                    description: 'Number of concurrent tasks when the driver runs them itself, as with `engine: Job`.'
                     type: integer
                     minimum: 1
                     maximum: 64
                     default: 1
                   coreRequest:
-                    description: Processor time that is reserved for it.
+                    description: CPU request of the driver pod.
                     type: string
                     maxLength: 8
                     x-kubernetes-validations:
                     - rule: self.matches("^([1-9][0-9]{0,5}m|[1-9][0-9]{0,3}(\\.[0-9]{1,3})?)$")
-                      message: does not fit; give cores, as 100m or 1.5
+                      message: expected a CPU quantity, e.g. 100m or 1.5
                     default: 100m
                   memory:
-                    description: Its Java heap. The pod gets two fifths more, and 384 MiB at least, for Python.
+                    description: Java heap size of the driver. The pod gets 40% more, and at least 384 MiB more, for Python.
                     anyOf:
                     - type: integer
                     - type: string
@@ -272,38 +273,38 @@ spec:
                     - rule: 'type(self) == int ? self >= 536870912 && self <= 1099511627776 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''536870912''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
-                      message: does not fit; give 512MiB to 1TiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 512MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1GiB
                 default:
                   cores: 1
                   coreRequest: 100m
                   memory: 1GiB
               executor:
-                description: The pods that do the work of a run. The engine Job has none.
+                description: 'Resources of the Spark executor pods. Ignored with `engine: Job`.'
                 type: object
                 properties:
                   instances:
-                    description: How many there are.
+                    description: Number of executor pods.
                     type: integer
                     minimum: 1
                     maximum: 1000
                     default: 1
                   cores:
-                    description: Tasks at once in each.
+                    description: Number of concurrent tasks per executor.
                     type: integer
                     minimum: 1
                     maximum: 64
                     default: 1
                   coreRequest:
-                    description: Processor time that is reserved for each.
+                    description: CPU request of each executor pod.
                     type: string
                     maxLength: 8
                     x-kubernetes-validations:
                     - rule: self.matches("^([1-9][0-9]{0,5}m|[1-9][0-9]{0,3}(\\.[0-9]{1,3})?)$")
-                      message: does not fit; give cores, as 100m or 1.5
+                      message: expected a CPU quantity, e.g. 100m or 1.5
                     default: 100m
                   memory:
-                    description: Java heap of each. The pod gets two fifths more, and 384 MiB at least, for Python.
+                    description: Java heap size of each executor. The pod gets 40% more, and at least 384 MiB more, for Python.
                     anyOf:
                     - type: integer
                     - type: string
@@ -313,7 +314,7 @@ spec:
                     - rule: 'type(self) == int ? self >= 536870912 && self <= 1099511627776 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''536870912''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
-                      message: does not fit; give 512MiB to 1TiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 512MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1GiB
                 default:
                   instances: 1
@@ -370,11 +371,11 @@ spec:
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Nodes that the pod must run on.
+                            description: Selector of the nodes that the pod must run on.
                             type: object
                             properties:
                               nodeSelectorTerms:
-                                description: The alternatives.
+                                description: Node selector terms, of which at least one must match.
                                 type: array
                                 items:
                                   type: object
@@ -386,11 +387,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -419,11 +420,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -450,18 +451,18 @@ spec:
                             required:
                             - nodeSelectorTerms
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Nodes that it should run on.
+                            description: Nodes that the scheduler prefers for the pod.
                             type: array
                             items:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 preference:
-                                  description: The nodes.
+                                  description: Selector of the preferred nodes.
                                   type: object
                                   properties:
                                     matchExpressions:
@@ -471,11 +472,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -504,11 +505,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -550,7 +551,7 @@ spec:
                                   type: string
                                   maxLength: 317
                                 labelSelector:
-                                  description: The pods.
+                                  description: Selector of the pods that this term refers to.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -568,11 +569,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -593,7 +594,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                 namespaces:
-                                  description: Their namespaces, by name.
+                                  description: Names of the namespaces in which pods are selected.
                                   type: array
                                   items:
                                     type: string
@@ -601,7 +602,7 @@ spec:
                                   maxItems: 1000
                                   x-kubernetes-list-type: atomic
                                 namespaceSelector:
-                                  description: Their namespaces, by label.
+                                  description: Selector of the namespaces in which pods are selected.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -619,11 +620,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -670,12 +671,12 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 podAffinityTerm:
-                                  description: The pods and their domains.
+                                  description: Pods and topology domain that this preference refers to.
                                   type: object
                                   properties:
                                     topologyKey:
@@ -683,7 +684,7 @@ spec:
                                       type: string
                                       maxLength: 317
                                     labelSelector:
-                                      description: The pods.
+                                      description: Selector of the pods that this term refers to.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -701,11 +702,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -726,7 +727,7 @@ spec:
                                           maxItems: 1000
                                           x-kubernetes-list-type: atomic
                                     namespaces:
-                                      description: Their namespaces, by name.
+                                      description: Names of the namespaces in which pods are selected.
                                       type: array
                                       items:
                                         type: string
@@ -734,7 +735,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                     namespaceSelector:
-                                      description: Their namespaces, by label.
+                                      description: Selector of the namespaces in which pods are selected.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -752,11 +753,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -814,7 +815,7 @@ spec:
                                   type: string
                                   maxLength: 317
                                 labelSelector:
-                                  description: The pods.
+                                  description: Selector of the pods that this term refers to.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -832,11 +833,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -857,7 +858,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                 namespaces:
-                                  description: Their namespaces, by name.
+                                  description: Names of the namespaces in which pods are selected.
                                   type: array
                                   items:
                                     type: string
@@ -865,7 +866,7 @@ spec:
                                   maxItems: 1000
                                   x-kubernetes-list-type: atomic
                                 namespaceSelector:
-                                  description: Their namespaces, by label.
+                                  description: Selector of the namespaces in which pods are selected.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -883,11 +884,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -934,12 +935,12 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 podAffinityTerm:
-                                  description: The pods and their domains.
+                                  description: Pods and topology domain that this preference refers to.
                                   type: object
                                   properties:
                                     topologyKey:
@@ -947,7 +948,7 @@ spec:
                                       type: string
                                       maxLength: 317
                                     labelSelector:
-                                      description: The pods.
+                                      description: Selector of the pods that this term refers to.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -965,11 +966,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -990,7 +991,7 @@ spec:
                                           maxItems: 1000
                                           x-kubernetes-list-type: atomic
                                     namespaces:
-                                      description: Their namespaces, by name.
+                                      description: Names of the namespaces in which pods are selected.
                                       type: array
                                       items:
                                         type: string
@@ -998,7 +999,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                     namespaceSelector:
-                                      description: Their namespaces, by label.
+                                      description: Selector of the namespaces in which pods are selected.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -1016,11 +1017,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -1074,7 +1075,7 @@ spec:
                           type: string
                           maxLength: 317
                         operator:
-                          description: 'The comparison. Default: `Equal`.'
+                          description: 'Relationship between the taint''s value and `value`. Default: `Equal`.'
                           type: string
                           enum:
                           - Equal
@@ -1092,7 +1093,7 @@ spec:
                           - PreferNoSchedule
                           - NoExecute
                         tolerationSeconds:
-                          description: 'How long the pod stays on a node with a `NoExecute` taint. Default: forever.'
+                          description: 'Time for which the pod stays on a node with a `NoExecute` taint. Default: forever.'
                           type: integer
                           minimum: 0
                           maximum: 2147483647
@@ -1114,7 +1115,7 @@ spec:
                           type: string
                           maxLength: 317
                         whenUnsatisfiable:
-                          description: What happens to a pod that would exceed the skew.
+                          description: Action when scheduling a pod would exceed `maxSkew`.
                           type: string
                           enum:
                           - DoNotSchedule
@@ -1138,11 +1139,11 @@ spec:
                                 type: object
                                 properties:
                                   key:
-                                    description: The label.
+                                    description: Label key.
                                     type: string
                                     maxLength: 317
                                   operator:
-                                    description: The comparison.
+                                    description: Relationship between the label and `values`.
                                     type: string
                                     enum:
                                     - In
@@ -1194,13 +1195,12 @@ spec:
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   priorityClassName:
-                    description: The PriorityClass.
+                    description: Name of the pods' PriorityClass.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   securityContext:
                     description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
                       requires.
@@ -1231,7 +1231,7 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
               sparkConf:
-                description: Further configuration of Spark.
+                description: Additional Spark configuration properties.
                 type: object
                 additionalProperties:
                   type: string
@@ -1246,16 +1246,16 @@ spec:
                     "spark.kubernetes.authenticate.driver.oauthToken", "spark.kubernetes.authenticate.driver.oauthTokenFile",
                     "spark.kubernetes.authenticate.executor.serviceAccountName", "spark.kubernetes.authenticate.executor.oauthToken",
                     "spark.kubernetes.authenticate.executor.oauthTokenFile"].all(key, !(key in self))
-                  message: does not fit; give keys that begin with spark. and that the operator does not set itself
+                  message: expected keys that start with spark. and are not reserved for the operator
                 default: {}
               retries:
-                description: Further tries of a run that failed, with growing waits.
+                description: Number of times a failed run is retried, with increasing delays.
                 type: integer
                 minimum: 0
                 maximum: 20
                 default: 2
               deadline:
-                description: Time after which a run is given up, all its tries together.
+                description: Maximum duration of a run, including its retries.
                 type: string
                 minLength: 2
                 maxLength: 40
@@ -1264,26 +1264,26 @@ spec:
                     + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                     >= 60000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                     + '0s').getMilliseconds()) <= 604800000
-                  message: does not fit; give 1m to 7d, as a number with its unit, such as 500ms, 5m or 10d
+                  message: expected 1m to 7d, as a number with a unit, e.g. 500ms, 5m or 10d
                 default: 6h
               history:
-                description: Runs that stay to be looked at.
+                description: Retention of finished runs and their pods.
                 type: object
                 properties:
                   succeeded:
-                    description: How many of those that went well.
+                    description: Number of successful runs to retain.
                     type: integer
                     minimum: 0
                     maximum: 100
                     default: 3
                   failed:
-                    description: How many of those that did not.
+                    description: Number of failed runs to retain.
                     type: integer
                     minimum: 0
                     maximum: 100
                     default: 3
                   keep:
-                    description: How long they stay at most.
+                    description: Maximum time to retain a finished run.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1292,7 +1292,7 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 3600000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 31536000000
-                      message: does not fit; give 1h to 365d, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 1h to 365d, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 7d
                 default:
                   succeeded: 3
@@ -1303,80 +1303,80 @@ spec:
             - targetRef
             x-kubernetes-validations:
             - rule: self.job != "compact-spill" || self.targetRef.kind == "Spill"
-              message: does not go with job compact-spill; give Spill, or another job
+              message: must be Spill when job is compact-spill; change one of them
               fieldPath: .targetRef.kind
             - rule: self.job != "compact-outcomes" || self.targetRef.kind == "Outfeed"
-              message: does not go with job compact-outcomes; give Outfeed, or another job
+              message: must be Outfeed when job is compact-outcomes; change one of them
               fieldPath: .targetRef.kind
             - rule: self.job != "feed-report" || self.targetRef.kind == "Outfeed"
-              message: does not go with job feed-report; give Outfeed, or another job
+              message: must be Outfeed when job is feed-report; change one of them
               fieldPath: .targetRef.kind
             - rule: self.job != "verify-messages" || self.targetRef.kind == "Outfeed"
-              message: does not go with job verify-messages; give Outfeed, or another job
+              message: must be Outfeed when job is verify-messages; change one of them
               fieldPath: .targetRef.kind
             - rule: '!(has(self.threshold)) || self.job in ["compact-spill"]'
-              message: means nothing here; remove it, or give job compact-spill
+              message: is only allowed when job is compact-spill; remove it
               reason: FieldValueForbidden
               fieldPath: .threshold
             - rule: '!(has(self.limits)) || self.job in ["compact-spill"]'
-              message: means nothing here; remove it, or give job compact-spill
+              message: is only allowed when job is compact-spill; remove it
               reason: FieldValueForbidden
               fieldPath: .limits
           status:
-            description: How a Compaction is.
+            description: Observed state of a Compaction.
             type: object
             properties:
               observedGeneration:
-                description: Generation of the resource that the rest is about.
+                description: Generation of the resource that this status is based on.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               conditions:
-                description: 'What is so and what is not: Ready, Paused, and others of the kind.'
+                description: 'Current conditions of the resource: Ready, Paused, and others specific to the kind.'
                 type: array
                 items:
                   type: object
                   properties:
                     type:
-                      description: What may be so.
+                      description: Type of the condition.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     status:
-                      description: Whether it is.
+                      description: 'Status of the condition: True, False or Unknown.'
                       type: string
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
-                      description: Generation of the resource that this was seen of.
+                      description: Generation of the resource that the condition is based on.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992
                     lastTransitionTime:
-                      description: Since when the status is so.
+                      description: Time at which the status last changed.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                        message: does not fit; give a time as 2026-01-31T12:00:00Z
+                        message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                     reason:
-                      description: Why, in a word.
+                      description: Machine-readable reason for the status, in CamelCase.
                       type: string
                       maxLength: 256
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z0-9]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     message:
-                      description: Why, and what to do.
+                      description: Human-readable explanation, with a remedy if there is one.
                       type: string
                       maxLength: 4096
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00]*$")
-                        message: does not fit; give text
+                        message: expected text
                   required:
                   - type
                   - status
@@ -1388,98 +1388,97 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               lastRun:
-                description: The newest run.
+                description: Most recent run.
                 type: object
                 properties:
                   name:
-                    description: Name of its SparkApplication or Job.
+                    description: Name of the run's SparkApplication or Job.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   trigger:
-                    description: 'What started it: the schedule, a size, or a change of the spec.'
+                    description: 'Cause of the run: the schedule, the size threshold, or a change of the spec.'
                     type: string
                     enum:
                     - Schedule
                     - Threshold
                     - Change
                   generation:
-                    description: Generation of the spec that it was started by.
+                    description: Generation of the spec that started the run.
                     type: integer
                     minimum: 0
                     maximum: 9007199254740992
                   due:
-                    description: The time of the schedule that it is for; without one, when it was started.
+                    description: Scheduled time of the run, or the time at which it was triggered if it was not scheduled.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                      message: does not fit; give a time as 2026-01-31T12:00:00Z
+                      message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                   state:
-                    description: 'How far it is: Pending, Starting, Running, Retrying, SubmissionFailed, Suspended or Unknown,
-                      and in the end Succeeded, Failed, DeadlineExceeded or Cancelled.'
+                    description: State of the run. Active states are Pending, Starting, Running, Retrying, SubmissionFailed,
+                      Suspended and Unknown. Final states are Succeeded, Failed, DeadlineExceeded and Cancelled.
                     type: string
                     maxLength: 63
                     x-kubernetes-validations:
                     - rule: self.matches("^[A-Z][A-Za-z]*$")
-                      message: does not fit; give a word that begins with a capital
+                      message: expected a word that starts with a capital letter
                   attempts:
-                    description: Tries so far.
+                    description: Number of attempts so far.
                     type: integer
                     minimum: 0
                     maximum: 9007199254740992
                     default: 0
                   created:
-                    description: When it was made.
+                    description: Time at which the run was created.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                      message: does not fit; give a time as 2026-01-31T12:00:00Z
+                      message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                   started:
-                    description: When it was begun.
+                    description: Time at which the run started.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                      message: does not fit; give a time as 2026-01-31T12:00:00Z
+                      message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                   ended:
-                    description: When it had ended.
+                    description: Time at which the run finished.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                      message: does not fit; give a time as 2026-01-31T12:00:00Z
+                      message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                   message:
-                    description: Why it failed, or what keeps it.
+                    description: Reason that the run failed or is blocked.
                     type: string
                     maxLength: 4096
                     x-kubernetes-validations:
                     - rule: self.matches("^[^\\x00]*$")
-                      message: does not fit; give text
+                      message: expected text
                     default: ''
                   figures:
-                    description: 'What it did, as the job tells it: entries and octets in and out, what was dropped by reason,
-                      seconds.'
+                    description: 'Statistics reported by the job: entries and bytes read and written, drops by reason, and
+                      duration.'
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                     default: {}
                   failures:
-                    description: 'What a job that failed in part did not do, and why: as many as it had room for.'
+                    description: Errors of a partially failed job. The list may be truncated.
                     type: array
                     items:
                       type: string
                       maxLength: 4096
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00]*$")
-                        message: does not fit; give text
+                        message: expected text
                     maxItems: 100
                     x-kubernetes-list-type: atomic
                   failuresLeft:
-                    description: How many more of those there are.
+                    description: Number of errors omitted from `failures`.
                     type: integer
                     minimum: 0
                     maximum: 9007199254740992
@@ -1492,100 +1491,99 @@ spec:
                 - state
                 - created
               earlierRuns:
-                description: Those before it, the newest first.
+                description: Previous runs, newest first.
                 type: array
                 items:
                   type: object
                   properties:
                     name:
-                      description: Name of its SparkApplication or Job.
+                      description: Name of the run's SparkApplication or Job.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                        message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                          ends
+                        message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                     trigger:
-                      description: 'What started it: the schedule, a size, or a change of the spec.'
+                      description: 'Cause of the run: the schedule, the size threshold, or a change of the spec.'
                       type: string
                       enum:
                       - Schedule
                       - Threshold
                       - Change
                     generation:
-                      description: Generation of the spec that it was started by.
+                      description: Generation of the spec that started the run.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992
                     due:
-                      description: The time of the schedule that it is for; without one, when it was started.
+                      description: Scheduled time of the run, or the time at which it was triggered if it was not scheduled.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                        message: does not fit; give a time as 2026-01-31T12:00:00Z
+                        message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                     state:
-                      description: 'How far it is: Pending, Starting, Running, Retrying, SubmissionFailed, Suspended or Unknown,
-                        and in the end Succeeded, Failed, DeadlineExceeded or Cancelled.'
+                      description: State of the run. Active states are Pending, Starting, Running, Retrying, SubmissionFailed,
+                        Suspended and Unknown. Final states are Succeeded, Failed, DeadlineExceeded and Cancelled.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     attempts:
-                      description: Tries so far.
+                      description: Number of attempts so far.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992
                       default: 0
                     created:
-                      description: When it was made.
+                      description: Time at which the run was created.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                        message: does not fit; give a time as 2026-01-31T12:00:00Z
+                        message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                     started:
-                      description: When it was begun.
+                      description: Time at which the run started.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                        message: does not fit; give a time as 2026-01-31T12:00:00Z
+                        message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                     ended:
-                      description: When it had ended.
+                      description: Time at which the run finished.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                        message: does not fit; give a time as 2026-01-31T12:00:00Z
+                        message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                     message:
-                      description: Why it failed, or what keeps it.
+                      description: Reason that the run failed or is blocked.
                       type: string
                       maxLength: 4096
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00]*$")
-                        message: does not fit; give text
+                        message: expected text
                       default: ''
                     figures:
-                      description: 'What it did, as the job tells it: entries and octets in and out, what was dropped by reason,
-                        seconds.'
+                      description: 'Statistics reported by the job: entries and bytes read and written, drops by reason, and
+                        duration.'
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                       default: {}
                     failures:
-                      description: 'What a job that failed in part did not do, and why: as many as it had room for.'
+                      description: Errors of a partially failed job. The list may be truncated.
                       type: array
                       items:
                         type: string
                         maxLength: 4096
                         x-kubernetes-validations:
                         - rule: self.matches("^[^\\x00]*$")
-                          message: does not fit; give text
+                          message: expected text
                       maxItems: 100
                       x-kubernetes-list-type: atomic
                     failuresLeft:
-                      description: How many more of those there are.
+                      description: Number of errors omitted from `failures`.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992
@@ -1600,30 +1598,30 @@ spec:
                 maxItems: 10
                 x-kubernetes-list-type: atomic
               nextRun:
-                description: When the schedule starts the next one.
+                description: Start time of the next scheduled run.
                 type: string
                 maxLength: 253
                 x-kubernetes-validations:
                 - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                  message: does not fit; give a time as 2026-01-31T12:00:00Z
+                  message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
               schedule:
-                description: The schedule that is in force, with its time zone.
+                description: Schedule currently applied, with its time zone.
                 type: string
                 maxLength: 300
                 x-kubernetes-validations:
                 - rule: self.matches("^[^\\x00]*$")
-                  message: does not fit; give text
+                  message: expected text
               scheduledUntil:
-                description: Up to when the times of that schedule are dealt with.
+                description: Time up to which the schedule has been processed.
                 type: string
                 maxLength: 253
                 x-kubernetes-validations:
                 - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                  message: does not fit; give a time as 2026-01-31T12:00:00Z
+                  message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
         x-kubernetes-validations:
         - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches("^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$")
-          message: does not fit; give lower-case letters, digits and '-', with a letter first and a letter or digit last,
-            at most 40 of them
+          message: expected lower-case letters, digits and '-', starting with a letter and ending with a letter or digit,
+            at most 40 characters
           fieldPath: .metadata.name
     selectableFields:
     - jsonPath: .spec.targetRef.name

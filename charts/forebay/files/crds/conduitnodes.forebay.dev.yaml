@@ -30,15 +30,15 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
     - name: Peers
       type: integer
-      description: Peers of all its pods
+      description: Number of distinct peers of all pods
       jsonPath: .status.peers
     - name: Undelivered
       type: integer
-      description: Samples that were dropped, or whose time to wait was over
+      description: Number of samples dropped or timed out
       jsonPath: .status.undelivered
     - name: Resources
       type: integer
-      description: Resources that are known
+      description: Number of known conduit resources
       jsonPath: .status.resources
       priority: 1
     - name: Age
@@ -46,7 +46,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: Nodes of conduit, that exchange samples with peers over networks that lose datagrams.
+        description: Publish/subscribe nodes that exchange samples with peers over lossy networks.
         type: object
         required:
         - spec
@@ -61,7 +61,7 @@ spec:
               name:
                 type: string
           spec:
-            description: Nodes of conduit.
+            description: Desired state of a ConduitNode.
             type: object
             properties:
               pod:
@@ -113,11 +113,11 @@ spec:
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Nodes that the pod must run on.
+                            description: Selector of the nodes that the pod must run on.
                             type: object
                             properties:
                               nodeSelectorTerms:
-                                description: The alternatives.
+                                description: Node selector terms, of which at least one must match.
                                 type: array
                                 items:
                                   type: object
@@ -129,11 +129,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -162,11 +162,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -193,18 +193,18 @@ spec:
                             required:
                             - nodeSelectorTerms
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Nodes that it should run on.
+                            description: Nodes that the scheduler prefers for the pod.
                             type: array
                             items:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 preference:
-                                  description: The nodes.
+                                  description: Selector of the preferred nodes.
                                   type: object
                                   properties:
                                     matchExpressions:
@@ -214,11 +214,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -247,11 +247,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -293,7 +293,7 @@ spec:
                                   type: string
                                   maxLength: 317
                                 labelSelector:
-                                  description: The pods.
+                                  description: Selector of the pods that this term refers to.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -311,11 +311,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -336,7 +336,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                 namespaces:
-                                  description: Their namespaces, by name.
+                                  description: Names of the namespaces in which pods are selected.
                                   type: array
                                   items:
                                     type: string
@@ -344,7 +344,7 @@ spec:
                                   maxItems: 1000
                                   x-kubernetes-list-type: atomic
                                 namespaceSelector:
-                                  description: Their namespaces, by label.
+                                  description: Selector of the namespaces in which pods are selected.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -362,11 +362,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -413,12 +413,12 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 podAffinityTerm:
-                                  description: The pods and their domains.
+                                  description: Pods and topology domain that this preference refers to.
                                   type: object
                                   properties:
                                     topologyKey:
@@ -426,7 +426,7 @@ spec:
                                       type: string
                                       maxLength: 317
                                     labelSelector:
-                                      description: The pods.
+                                      description: Selector of the pods that this term refers to.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -444,11 +444,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -469,7 +469,7 @@ spec:
                                           maxItems: 1000
                                           x-kubernetes-list-type: atomic
                                     namespaces:
-                                      description: Their namespaces, by name.
+                                      description: Names of the namespaces in which pods are selected.
                                       type: array
                                       items:
                                         type: string
@@ -477,7 +477,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                     namespaceSelector:
-                                      description: Their namespaces, by label.
+                                      description: Selector of the namespaces in which pods are selected.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -495,11 +495,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -557,7 +557,7 @@ spec:
                                   type: string
                                   maxLength: 317
                                 labelSelector:
-                                  description: The pods.
+                                  description: Selector of the pods that this term refers to.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -575,11 +575,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -600,7 +600,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                 namespaces:
-                                  description: Their namespaces, by name.
+                                  description: Names of the namespaces in which pods are selected.
                                   type: array
                                   items:
                                     type: string
@@ -608,7 +608,7 @@ spec:
                                   maxItems: 1000
                                   x-kubernetes-list-type: atomic
                                 namespaceSelector:
-                                  description: Their namespaces, by label.
+                                  description: Selector of the namespaces in which pods are selected.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -626,11 +626,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -677,12 +677,12 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 podAffinityTerm:
-                                  description: The pods and their domains.
+                                  description: Pods and topology domain that this preference refers to.
                                   type: object
                                   properties:
                                     topologyKey:
@@ -690,7 +690,7 @@ spec:
                                       type: string
                                       maxLength: 317
                                     labelSelector:
-                                      description: The pods.
+                                      description: Selector of the pods that this term refers to.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -708,11 +708,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -733,7 +733,7 @@ spec:
                                           maxItems: 1000
                                           x-kubernetes-list-type: atomic
                                     namespaces:
-                                      description: Their namespaces, by name.
+                                      description: Names of the namespaces in which pods are selected.
                                       type: array
                                       items:
                                         type: string
@@ -741,7 +741,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                     namespaceSelector:
-                                      description: Their namespaces, by label.
+                                      description: Selector of the namespaces in which pods are selected.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -759,11 +759,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -817,7 +817,7 @@ spec:
                           type: string
                           maxLength: 317
                         operator:
-                          description: 'The comparison. Default: `Equal`.'
+                          description: 'Relationship between the taint''s value and `value`. Default: `Equal`.'
                           type: string
                           enum:
                           - Equal
@@ -835,7 +835,7 @@ spec:
                           - PreferNoSchedule
                           - NoExecute
                         tolerationSeconds:
-                          description: 'How long the pod stays on a node with a `NoExecute` taint. Default: forever.'
+                          description: 'Time for which the pod stays on a node with a `NoExecute` taint. Default: forever.'
                           type: integer
                           minimum: 0
                           maximum: 2147483647
@@ -857,7 +857,7 @@ spec:
                           type: string
                           maxLength: 317
                         whenUnsatisfiable:
-                          description: What happens to a pod that would exceed the skew.
+                          description: Action when scheduling a pod would exceed `maxSkew`.
                           type: string
                           enum:
                           - DoNotSchedule
@@ -881,11 +881,11 @@ spec:
                                 type: object
                                 properties:
                                   key:
-                                    description: The label.
+                                    description: Label key.
                                     type: string
                                     maxLength: 317
                                   operator:
-                                    description: The comparison.
+                                    description: Relationship between the label and `values`.
                                     type: string
                                     enum:
                                     - In
@@ -937,13 +937,12 @@ spec:
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   priorityClassName:
-                    description: The PriorityClass.
+                    description: Name of the pods' PriorityClass.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   securityContext:
                     description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
                       requires.
@@ -974,11 +973,11 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
               service:
-                description: The Kubernetes Service with the gRPC and health ports.
+                description: Settings of the Kubernetes Service that exposes the gRPC and health ports.
                 type: object
                 properties:
                   type:
-                    description: 'Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`.'
+                    description: 'Type of the Service. Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`.'
                     type: string
                     enum:
                     - ClusterIP
@@ -996,43 +995,42 @@ spec:
                         && !key.startsWith("forebay.dev/"))
                       message: has an invalid or reserved key; use Kubernetes annotations other than forebay.dev/*
               peerId:
-                description: 'Id by which peers know the node, over restarts too. In a cluster the first pod has this one,
-                  and each other pod has its number behind it as one more octet. Left out: it is made of the resource''s uid,
-                  and of the pod''s number.'
+                description: ID by which peers identify the node, including across restarts. In Kubernetes the first pod uses
+                  this ID and each other pod appends its ordinal as one more byte. If omitted, it is derived from the resource's
+                  UID and the pod's ordinal.
                 type: string
                 maxLength: 30
                 x-kubernetes-validations:
                 - rule: self.matches("^([0-9a-f]{2}){1,15}$")
-                  message: does not fit; give 1 to 15 octets as pairs of hexadecimal digits, as 0a1b2c
+                  message: expected 1 to 15 bytes as pairs of hexadecimal digits, e.g. 0a1b2c
               replicas:
-                description: 'Nodes that a cluster runs as pods, each the peer of each. Nodes do not pass samples on for others:
-                  peers outside have a session with each, by a Service of its own. Without a cluster there is one, and `peers`
-                  names others.'
+                description: Number of node pods in Kubernetes, which form a full mesh. Nodes do not relay samples, so an
+                  external peer needs a session with each pod, through that pod's Service. Outside Kubernetes one node runs,
+                  and `peers` lists the others.
                 type: integer
                 minimum: 1
                 maximum: 16
                 default: 1
               hostNetwork:
-                description: In a cluster the pods have the addresses and ports of their hosts, one pod a host, which multicast
-                  needs where the network of pods does not know it.
+                description: Whether the pods use the host's network, with at most one pod per host. Required for multicast
+                  if the pod network does not support it.
                 type: boolean
                 default: false
               listeners:
-                description: Where it listens.
+                description: Network listeners.
                 type: object
                 properties:
                   udp:
-                    description: Where datagrams of peers come in, and from where datagrams are sent.
+                    description: UDP socket on which datagrams are received and sent.
                     type: object
                     properties:
                       address:
-                        description: 'Address to listen on. Left out: 127.0.0.1; in a cluster every address.'
+                        description: Address to listen on. Defaults to 127.0.0.1, or to all addresses in Kubernetes.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give an IP address or a host name, as 127.0.0.1 or ::; the port has a field
-                            of its own
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
                         description: Port to listen on.
                         type: integer
@@ -1042,63 +1040,62 @@ spec:
                     default:
                       port: 7448
                   multicast:
-                    description: 'The group over which peers find each other, and get what is for all of them. Left out: there
-                      is none, and what is for all goes to each peer by itself. Few networks of pods know multicast: give
-                      `hostNetwork` too.'
+                    description: Multicast group used for peer discovery and for messages addressed to all peers. If omitted,
+                      such messages are sent to each peer individually. Most pod networks do not support multicast, so also
+                      set `hostNetwork`.
                     type: object
                     properties:
                       group:
-                        description: IPv4 address of the group.
+                        description: IPv4 address of the multicast group.
                         type: string
                         maxLength: 15
                         x-kubernetes-validations:
                         - rule: self.matches("^(22[4-9]|23[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3}$")
-                          message: does not fit; give an IPv4 address of 224.0.0.0 to 239.255.255.255
+                          message: expected an IPv4 address from 224.0.0.0 to 239.255.255.255
                         default: 239.255.0.1
                       port:
-                        description: Port of the group.
+                        description: Port of the multicast group.
                         type: integer
                         minimum: 1
                         maximum: 65535
                         default: 7447
                       interface:
-                        description: 'Interface by which the group is joined and sent to. Left out: the system chooses.'
+                        description: Address of the interface used to join and send to the group. If omitted, the operating
+                          system chooses.
                         type: string
                         maxLength: 15
                         x-kubernetes-validations:
                         - rule: self.matches("^(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3}$")
-                          message: does not fit; give the IPv4 address of an interface, as 192.0.2.7
+                          message: expected the IPv4 address of an interface, e.g. 192.0.2.7
                   tcp:
-                    description: 'Where streams of peers come in. Left out: nowhere, though the node opens some to `tcp/`
-                      peers.'
+                    description: TCP listener for peers. If omitted, the node accepts no TCP connections but still connects
+                      to `tcp/` peers.
                     type: object
                     properties:
                       address:
-                        description: 'Address to listen on. Left out: 127.0.0.1; in a cluster every address.'
+                        description: Address to listen on. Defaults to 127.0.0.1, or to all addresses in Kubernetes.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give an IP address or a host name, as 127.0.0.1 or ::; the port has a field
-                            of its own
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
-                        description: Port to listen on. It may be that of UDP.
+                        description: Port to listen on. May be the same as the UDP port.
                         type: integer
                         minimum: 1
                         maximum: 65535
                         default: 7448
                   grpc:
-                    description: Where gRPC is served.
+                    description: gRPC API listener.
                     type: object
                     properties:
                       address:
-                        description: 'Address to listen on. Left out: 127.0.0.1 without TLS, every address with it.'
+                        description: Address to listen on. Defaults to 127.0.0.1 without TLS, and to all addresses with TLS.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give an IP address or a host name, as 127.0.0.1 or ::; the port has a field
-                            of its own
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
                         description: Port to listen on.
                         type: integer
@@ -1108,17 +1105,16 @@ spec:
                     default:
                       port: 7449
                   health:
-                    description: Where health and metrics are shown, in plain HTTP.
+                    description: Plain HTTP listener for health checks and metrics.
                     type: object
                     properties:
                       address:
-                        description: 'Address to listen on. Left out: 127.0.0.1 without TLS, every address with it.'
+                        description: Address to listen on. Defaults to 127.0.0.1 without TLS, and to all addresses with TLS.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give an IP address or a host name, as 127.0.0.1 or ::; the port has a field
-                            of its own
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
                         description: Port to listen on.
                         type: integer
@@ -1130,19 +1126,19 @@ spec:
                 x-kubernetes-validations:
                 - rule: '!(has(self.health) && has(self.health.port) && has(self.grpc) && has(self.grpc.port)) || self.health.port
                     != self.grpc.port'
-                  message: is the same as grpc.port; name another
+                  message: must differ from grpc.port; change one of them
                   fieldPath: .health.port
                 - rule: '!(has(self.tcp) && has(self.tcp.port) && has(self.grpc) && has(self.grpc.port)) || self.tcp.port
                     != self.grpc.port'
-                  message: is the same as grpc.port; name another
+                  message: must differ from grpc.port; change one of them
                   fieldPath: .tcp.port
                 - rule: '!(has(self.tcp) && has(self.tcp.port) && has(self.health) && has(self.health.port)) || self.tcp.port
                     != self.health.port'
-                  message: is the same as health.port; name another
+                  message: must differ from health.port; change one of them
                   fieldPath: .tcp.port
                 - rule: '!(has(self.multicast) && has(self.multicast.port) && has(self.udp) && has(self.udp.port)) || self.multicast.port
                     != self.udp.port'
-                  message: is the same as udp.port; name another
+                  message: must differ from udp.port; change one of them
                   fieldPath: .multicast.port
                 default:
                   udp:
@@ -1152,12 +1148,12 @@ spec:
                   health:
                     port: 9449
               externalService:
-                description: The Kubernetes Services `NAME-conduit-N`, one for each pod, which exist unless `hostNetwork`
+                description: Settings of the per-pod Kubernetes Services `NAME-conduit-N`, which exist unless `hostNetwork`
                   is set.
                 type: object
                 properties:
                   type:
-                    description: 'Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`.'
+                    description: 'Type of the Service. Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`.'
                     type: string
                     enum:
                     - ClusterIP
@@ -1175,27 +1171,28 @@ spec:
                         && !key.startsWith("forebay.dev/"))
                       message: has an invalid or reserved key; use Kubernetes annotations other than forebay.dev/*
               peers:
-                description: Places of peers that are looked for one by one, beside the pods of this resource and the multicast
-                  group. Host names are looked up again and again, and stand for all their addresses.
+                description: Addresses of peers to contact directly, in addition to this resource's pods and the multicast
+                  group. Host names are resolved periodically, and all their addresses are used.
                 type: array
                 items:
                   type: string
                   maxLength: 300
                   x-kubernetes-validations:
                   - rule: self.matches("^(udp|tcp)/([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|\\[[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$")
-                    message: does not fit; give udp/HOST:PORT or tcp/HOST:PORT, as udp/press.example.com:7448 or tcp/[2001:db8::7]:7448
+                    message: expected udp/HOST:PORT or tcp/HOST:PORT, e.g. udp/press.example.com:7448 or tcp/[2001:db8::7]:7448
                 maxItems: 256
                 x-kubernetes-list-type: set
               scouting:
-                description: How peers are looked for.
+                description: Peer discovery settings.
                 type: object
                 properties:
                   enabled:
-                    description: Whether the node looks for peers. Those that look for it are answered in any case.
+                    description: Whether the node sends SCOUT messages to discover peers. It always answers those of other
+                      nodes.
                     type: boolean
                     default: true
                   interval:
-                    description: Time from one SCOUT to the next.
+                    description: Interval between SCOUT messages.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1204,16 +1201,16 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 100 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 3600000
-                      message: does not fit; give 100ms to 1h, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 100ms to 1h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 3s
                   count:
-                    description: 'SCOUTs after which it stops looking. 0: it never stops.'
+                    description: Number of SCOUT messages after which discovery stops. 0 means never.
                     type: integer
                     minimum: 0
                     maximum: 1000000
                     default: 0
                   resolveInterval:
-                    description: How often host names of `peers` are looked up again. A name stands for all its addresses.
+                    description: Interval between DNS lookups of the host names in `peers`. All addresses of a name are used.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1222,7 +1219,7 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 3600000
-                      message: does not fit; give 1s to 1h, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 1s to 1h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 30s
                 default:
                   enabled: true
@@ -1230,8 +1227,9 @@ spec:
                   count: 0
                   resolveInterval: 30s
               lease:
-                description: 'How long peers take the node for alive after its last datagram, in steps of 100 ms; it sends
-                  one four times as often. 0s: for ever. Each peer is judged by the lease that it tells itself.'
+                description: Time after this node's last datagram for which peers consider it alive, in steps of 100 ms. The
+                  node sends at least four datagrams per lease. `0s` never expires. Each node is held to the lease that it
+                  advertises.
                 type: string
                 minLength: 2
                 maxLength: 40
@@ -1240,14 +1238,14 @@ spec:
                     + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                     >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                     + '0s').getMilliseconds()) <= 86400000
-                  message: does not fit; give 0s to 24h, as a number with its unit, such as 500ms, 5m or 10d
+                  message: expected 0s to 24h, as a number with a unit, e.g. 500ms, 5m or 10d
                 default: 5s
               opening:
-                description: How a session is asked for.
+                description: Retry settings for opening a session with a peer.
                 type: object
                 properties:
                   interval:
-                    description: Time between two OPENs to a peer that does not answer.
+                    description: Interval between OPEN messages to a peer that does not respond.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1256,10 +1254,11 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 100 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 300000
-                      message: does not fit; give 100ms to 5m, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 100ms to 5m, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 1s
                   tries:
-                    description: OPENs after which such a peer is given up until it is heard of again.
+                    description: Number of unanswered OPEN messages after which the node stops trying until it hears from
+                      the peer again.
                     type: integer
                     minimum: 1
                     maximum: 1000
@@ -1268,26 +1267,28 @@ spec:
                   interval: 1s
                   tries: 5
               numbers:
-                description: 'How far samples are counted. `standard`: 14 bits, as all programs with zhe''s protocol do. `long`:
-                  28 bits, for networks that delay datagrams for long; peers have to be set so too, or they are refused.'
+                description: Width of sequence numbers. `standard` is 14 bits, as in all zhe implementations. `long` is 28
+                  bits, for networks with long delays; peers that do not also use `long` are refused.
                 type: string
                 enum:
                 - standard
                 - long
                 default: standard
               conduits:
-                description: 'The conduits to all peers, by their number from 0; publishers choose one. Each has a window
-                  of its own, so what waits in one holds up nothing of another. All nodes should have as many. Left out: two.'
+                description: Conduits that send to all peers, numbered from 0. Each publisher selects one. Each conduit has
+                  its own send window, so congestion on one does not block another. All nodes should have the same number.
+                  Defaults to two.
                 type: array
                 items:
                   type: object
                   properties:
                     window:
-                      description: What may be on its way, not acknowledged yet.
+                      description: 'Send window: limits on unacknowledged samples. When it is full, the congestion policy
+                        applies.'
                       type: object
                       properties:
                         size:
-                          description: Octets of samples with their headers.
+                          description: Maximum size of unacknowledged samples, including their headers.
                           anyOf:
                           - type: integer
                           - type: string
@@ -1297,29 +1298,30 @@ spec:
                           - rule: 'type(self) == int ? self >= 256 && self <= 268435456 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                               && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''256''))
                               && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''268435456''))'
-                            message: does not fit; give 256B to 256MiB, as a number with its unit, such as 10MB or 16MiB
+                            message: expected 256B to 256MiB, as a number with a unit, e.g. 10MB or 16MiB
                           default: 16KiB
                         samples:
-                          description: 'Samples: below 8,192 with standard `numbers`, and so in the conduit to one peer without
-                            `extras.longNumbers`.'
+                          description: 'Maximum number of unacknowledged samples. Must be below 8,192 with `numbers: standard`,
+                            and in a unicast conduit without `extras.longNumbers`.'
                           type: integer
                           minimum: 1
                           maximum: 1000000
                           default: 1600
                         drainTo:
-                          description: 'A window that was full takes samples again once this part of its size is left in it.
-                            0: once it is empty.'
+                          description: Fraction of its size to which a full window must drain before it accepts samples again.
+                            0 means empty.
                           type: number
                           x-kubernetes-validations:
                           - rule: self >= 0.0 && self <= 1.0
-                            message: does not fit; give 0 to 1
+                            message: expected 0 to 1
                           default: 0.0
                       default:
                         size: 16KiB
                         samples: 1600
                         drainTo: 0.0
                     latencyBudget:
-                      description: 'How long a sample may wait for others to share its datagram. 0s: it goes at once.'
+                      description: Maximum time that a sample waits to be batched with others in one datagram. `0s` sends
+                        immediately.
                       type: string
                       minLength: 2
                       maxLength: 40
@@ -1328,20 +1330,20 @@ spec:
                           (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                           + '0s').getMilliseconds()) >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                           + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 60000
-                        message: does not fit; give 0s to 1m, as a number with its unit, such as 500ms, 5m or 10d
+                        message: expected 0s to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                       default: 10ms
                     packetSize:
-                      description: Octets of the largest datagram.
+                      description: Maximum size of a datagram.
                       type: integer
                       minimum: 128
                       maximum: 65507
                       default: 1472
                     synch:
-                      description: How soon the sender asks peers what they have.
+                      description: Timing of SYNCH messages, which request acknowledgements from peers.
                       type: object
                       properties:
                         interval:
-                          description: Time after samples were sent and nobody answered.
+                          description: Time to wait for an acknowledgement before sending a SYNCH message.
                           type: string
                           minLength: 2
                           maxLength: 40
@@ -1350,10 +1352,10 @@ spec:
                               && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                               + '0s').getMilliseconds()) >= 1 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                               + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 60000
-                            message: does not fit; give 1ms to 1m, as a number with its unit, such as 500ms, 5m or 10d
+                            message: expected 1ms to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                           default: 10ms
                         longest:
-                          description: What that grows to, doubling, while no answer comes.
+                          description: Maximum interval. The interval doubles while no acknowledgement arrives.
                           type: string
                           minLength: 2
                           maxLength: 40
@@ -1362,7 +1364,7 @@ spec:
                               && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                               + '0s').getMilliseconds()) >= 1 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                               + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 300000
-                            message: does not fit; give 1ms to 5m, as a number with its unit, such as 500ms, 5m or 10d
+                            message: expected 1ms to 5m, as a number with a unit, e.g. 500ms, 5m or 10d
                           default: 1s
                       x-kubernetes-validations:
                       - rule: '!(has(self.interval) && has(self.longest) && self.interval.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$")
@@ -1370,13 +1372,14 @@ spec:
                           || (int(''0'' + self.interval.find(''^[0-9]+d'').replace(''d'', '''')) * 86400000 + duration(self.interval.find(''([0-9]+[hms]+)*$'')
                           + ''0s'').getMilliseconds()) <= (int(''0'' + self.longest.find(''^[0-9]+d'').replace(''d'', ''''))
                           * 86400000 + duration(self.longest.find(''([0-9]+[hms]+)*$'') + ''0s'').getMilliseconds())'
-                        message: is above longest; lower it, or raise longest
+                        message: must not exceed longest; lower it or raise longest
                         fieldPath: .interval
                       default:
                         interval: 10ms
                         longest: 1s
                     roundTrip:
-                      description: 'Estimate of a round trip: requests and repeats are at least so far apart.'
+                      description: Estimated round-trip time. Retransmission requests and retransmissions are at least this
+                        far apart.
                       type: string
                       minLength: 2
                       maxLength: 40
@@ -1385,11 +1388,11 @@ spec:
                           (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                           + '0s').getMilliseconds()) >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                           + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 60000
-                        message: does not fit; give 0s to 1m, as a number with its unit, such as 500ms, 5m or 10d
+                        message: expected 0s to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                       default: 1ms
                     reorderSamples:
-                      description: 'Samples that are kept of a peer while one before them is missing. 0: they are asked for
-                        again, too.'
+                      description: Maximum number of out-of-order samples buffered per peer. With 0, they are discarded and
+                        requested again.
                       type: integer
                       minimum: 0
                       maximum: 8191
@@ -1421,15 +1424,15 @@ spec:
                   roundTrip: 1ms
                   reorderSamples: 256
               unicast:
-                description: The conduit to each peer alone.
+                description: Settings of the unicast conduit to each peer.
                 type: object
                 properties:
                   window:
-                    description: What may be on its way, not acknowledged yet.
+                    description: 'Send window: limits on unacknowledged samples. When it is full, the congestion policy applies.'
                     type: object
                     properties:
                       size:
-                        description: Octets of samples with their headers.
+                        description: Maximum size of unacknowledged samples, including their headers.
                         anyOf:
                         - type: integer
                         - type: string
@@ -1439,29 +1442,29 @@ spec:
                         - rule: 'type(self) == int ? self >= 256 && self <= 268435456 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''256''))
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''268435456''))'
-                          message: does not fit; give 256B to 256MiB, as a number with its unit, such as 10MB or 16MiB
+                          message: expected 256B to 256MiB, as a number with a unit, e.g. 10MB or 16MiB
                         default: 64KiB
                       samples:
-                        description: 'Samples: below 8,192 with standard `numbers`, and so in the conduit to one peer without
-                          `extras.longNumbers`.'
+                        description: 'Maximum number of unacknowledged samples. Must be below 8,192 with `numbers: standard`,
+                          and in a unicast conduit without `extras.longNumbers`.'
                         type: integer
                         minimum: 1
                         maximum: 1000000
                         default: 1600
                       drainTo:
-                        description: 'A window that was full takes samples again once this part of its size is left in it.
-                          0: once it is empty.'
+                        description: Fraction of its size to which a full window must drain before it accepts samples again.
+                          0 means empty.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 0.0 && self <= 1.0
-                          message: does not fit; give 0 to 1
+                          message: expected 0 to 1
                         default: 0.0
                     default:
                       size: 64KiB
                       samples: 1600
                       drainTo: 0.0
                   latencyBudget:
-                    description: 'How long a sample may wait for others to share its datagram. 0s: it goes at once.'
+                    description: Maximum time that a sample waits to be batched with others in one datagram. `0s` sends immediately.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1470,20 +1473,20 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 60000
-                      message: does not fit; give 0s to 1m, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 0s to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 10ms
                   packetSize:
-                    description: Octets of the largest datagram.
+                    description: Maximum size of a datagram.
                     type: integer
                     minimum: 128
                     maximum: 65507
                     default: 1472
                   synch:
-                    description: How soon the sender asks peers what they have.
+                    description: Timing of SYNCH messages, which request acknowledgements from peers.
                     type: object
                     properties:
                       interval:
-                        description: Time after samples were sent and nobody answered.
+                        description: Time to wait for an acknowledgement before sending a SYNCH message.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -1492,10 +1495,10 @@ spec:
                             && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                             + '0s').getMilliseconds()) >= 1 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 60000
-                          message: does not fit; give 1ms to 1m, as a number with its unit, such as 500ms, 5m or 10d
+                          message: expected 1ms to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                         default: 10ms
                       longest:
-                        description: What that grows to, doubling, while no answer comes.
+                        description: Maximum interval. The interval doubles while no acknowledgement arrives.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -1504,7 +1507,7 @@ spec:
                             && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                             + '0s').getMilliseconds()) >= 1 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 300000
-                          message: does not fit; give 1ms to 5m, as a number with its unit, such as 500ms, 5m or 10d
+                          message: expected 1ms to 5m, as a number with a unit, e.g. 500ms, 5m or 10d
                         default: 1s
                     x-kubernetes-validations:
                     - rule: '!(has(self.interval) && has(self.longest) && self.interval.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$")
@@ -1512,13 +1515,14 @@ spec:
                         || (int(''0'' + self.interval.find(''^[0-9]+d'').replace(''d'', '''')) * 86400000 + duration(self.interval.find(''([0-9]+[hms]+)*$'')
                         + ''0s'').getMilliseconds()) <= (int(''0'' + self.longest.find(''^[0-9]+d'').replace(''d'', ''''))
                         * 86400000 + duration(self.longest.find(''([0-9]+[hms]+)*$'') + ''0s'').getMilliseconds())'
-                      message: is above longest; lower it, or raise longest
+                      message: must not exceed longest; lower it or raise longest
                       fieldPath: .interval
                     default:
                       interval: 10ms
                       longest: 1s
                   roundTrip:
-                    description: 'Estimate of a round trip: requests and repeats are at least so far apart.'
+                    description: Estimated round-trip time. Retransmission requests and retransmissions are at least this
+                      far apart.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1527,11 +1531,11 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 60000
-                      message: does not fit; give 0s to 1m, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 0s to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 1ms
                   reorderSamples:
-                    description: 'Samples that are kept of a peer while one before them is missing. 0: they are asked for
-                      again, too.'
+                    description: Maximum number of out-of-order samples buffered per peer. With 0, they are discarded and
+                      requested again.
                     type: integer
                     minimum: 0
                     maximum: 8191
@@ -1549,17 +1553,18 @@ spec:
                   roundTrip: 1ms
                   reorderSamples: 256
               unicastByPeer:
-                description: Peers whose conduit is another.
+                description: Unicast conduit settings for specific peers, used instead of `unicast`.
                 type: array
                 items:
                   type: object
                   properties:
                     window:
-                      description: What may be on its way, not acknowledged yet.
+                      description: 'Send window: limits on unacknowledged samples. When it is full, the congestion policy
+                        applies.'
                       type: object
                       properties:
                         size:
-                          description: Octets of samples with their headers.
+                          description: Maximum size of unacknowledged samples, including their headers.
                           anyOf:
                           - type: integer
                           - type: string
@@ -1569,29 +1574,30 @@ spec:
                           - rule: 'type(self) == int ? self >= 256 && self <= 268435456 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                               && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''256''))
                               && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''268435456''))'
-                            message: does not fit; give 256B to 256MiB, as a number with its unit, such as 10MB or 16MiB
+                            message: expected 256B to 256MiB, as a number with a unit, e.g. 10MB or 16MiB
                           default: 64KiB
                         samples:
-                          description: 'Samples: below 8,192 with standard `numbers`, and so in the conduit to one peer without
-                            `extras.longNumbers`.'
+                          description: 'Maximum number of unacknowledged samples. Must be below 8,192 with `numbers: standard`,
+                            and in a unicast conduit without `extras.longNumbers`.'
                           type: integer
                           minimum: 1
                           maximum: 1000000
                           default: 1600
                         drainTo:
-                          description: 'A window that was full takes samples again once this part of its size is left in it.
-                            0: once it is empty.'
+                          description: Fraction of its size to which a full window must drain before it accepts samples again.
+                            0 means empty.
                           type: number
                           x-kubernetes-validations:
                           - rule: self >= 0.0 && self <= 1.0
-                            message: does not fit; give 0 to 1
+                            message: expected 0 to 1
                           default: 0.0
                       default:
                         size: 64KiB
                         samples: 1600
                         drainTo: 0.0
                     latencyBudget:
-                      description: 'How long a sample may wait for others to share its datagram. 0s: it goes at once.'
+                      description: Maximum time that a sample waits to be batched with others in one datagram. `0s` sends
+                        immediately.
                       type: string
                       minLength: 2
                       maxLength: 40
@@ -1600,20 +1606,20 @@ spec:
                           (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                           + '0s').getMilliseconds()) >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                           + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 60000
-                        message: does not fit; give 0s to 1m, as a number with its unit, such as 500ms, 5m or 10d
+                        message: expected 0s to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                       default: 10ms
                     packetSize:
-                      description: Octets of the largest datagram.
+                      description: Maximum size of a datagram.
                       type: integer
                       minimum: 128
                       maximum: 65507
                       default: 1472
                     synch:
-                      description: How soon the sender asks peers what they have.
+                      description: Timing of SYNCH messages, which request acknowledgements from peers.
                       type: object
                       properties:
                         interval:
-                          description: Time after samples were sent and nobody answered.
+                          description: Time to wait for an acknowledgement before sending a SYNCH message.
                           type: string
                           minLength: 2
                           maxLength: 40
@@ -1622,10 +1628,10 @@ spec:
                               && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                               + '0s').getMilliseconds()) >= 1 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                               + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 60000
-                            message: does not fit; give 1ms to 1m, as a number with its unit, such as 500ms, 5m or 10d
+                            message: expected 1ms to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                           default: 10ms
                         longest:
-                          description: What that grows to, doubling, while no answer comes.
+                          description: Maximum interval. The interval doubles while no acknowledgement arrives.
                           type: string
                           minLength: 2
                           maxLength: 40
@@ -1634,7 +1640,7 @@ spec:
                               && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                               + '0s').getMilliseconds()) >= 1 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                               + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 300000
-                            message: does not fit; give 1ms to 5m, as a number with its unit, such as 500ms, 5m or 10d
+                            message: expected 1ms to 5m, as a number with a unit, e.g. 500ms, 5m or 10d
                           default: 1s
                       x-kubernetes-validations:
                       - rule: '!(has(self.interval) && has(self.longest) && self.interval.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$")
@@ -1642,13 +1648,14 @@ spec:
                           || (int(''0'' + self.interval.find(''^[0-9]+d'').replace(''d'', '''')) * 86400000 + duration(self.interval.find(''([0-9]+[hms]+)*$'')
                           + ''0s'').getMilliseconds()) <= (int(''0'' + self.longest.find(''^[0-9]+d'').replace(''d'', ''''))
                           * 86400000 + duration(self.longest.find(''([0-9]+[hms]+)*$'') + ''0s'').getMilliseconds())'
-                        message: is above longest; lower it, or raise longest
+                        message: must not exceed longest; lower it or raise longest
                         fieldPath: .interval
                       default:
                         interval: 10ms
                         longest: 1s
                     roundTrip:
-                      description: 'Estimate of a round trip: requests and repeats are at least so far apart.'
+                      description: Estimated round-trip time. Retransmission requests and retransmissions are at least this
+                        far apart.
                       type: string
                       minLength: 2
                       maxLength: 40
@@ -1657,22 +1664,22 @@ spec:
                           (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                           + '0s').getMilliseconds()) >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                           + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 60000
-                        message: does not fit; give 0s to 1m, as a number with its unit, such as 500ms, 5m or 10d
+                        message: expected 0s to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                       default: 1ms
                     reorderSamples:
-                      description: 'Samples that are kept of a peer while one before them is missing. 0: they are asked for
-                        again, too.'
+                      description: Maximum number of out-of-order samples buffered per peer. With 0, they are discarded and
+                        requested again.
                       type: integer
                       minimum: 0
                       maximum: 8191
                       default: 256
                     peerId:
-                      description: Id of the peer, as `forebay conduit peers` shows it.
+                      description: ID of the peer, as shown by `forebay conduit peers`.
                       type: string
                       maxLength: 32
                       x-kubernetes-validations:
                       - rule: self.matches("^([0-9a-f]{2}){1,16}$")
-                        message: does not fit; give 1 to 16 octets as pairs of hexadecimal digits, as 0a1b2c
+                        message: expected 1 to 16 bytes as pairs of hexadecimal digits, e.g. 0a1b2c
                   required:
                   - peerId
                 maxItems: 256
@@ -1680,35 +1687,36 @@ spec:
                 x-kubernetes-list-map-keys:
                 - peerId
               extras:
-                description: What is offered to nodes of our own kind.
+                description: Protocol extensions offered to other Forebay nodes.
                 type: object
                 properties:
                   longNumbers:
-                    description: Samples to one peer alone are counted in 28 bits, for fast or slow networks.
+                    description: Whether unicast conduits use 28-bit sequence numbers, for high-throughput or high-latency
+                      networks.
                     type: boolean
                     default: true
                   history:
-                    description: Subscribers that come later get the last samples that they ask for.
+                    description: Whether late-joining subscribers can request recent samples.
                     type: boolean
                     default: true
                   liveliness:
-                    description: Tokens that tell who is alive.
+                    description: Whether liveliness tokens, which signal that their owner is alive, are supported.
                     type: boolean
                     default: true
                   queries:
-                    description: Selections, bindings, queries and pulls.
+                    description: Whether selections, bindings, queries and pulls are supported.
                     type: boolean
                     default: true
                   fragments:
-                    description: Samples larger than a datagram.
+                    description: Fragmentation of samples larger than a datagram.
                     type: object
                     properties:
                       enabled:
-                        description: Whether such samples are sent and taken.
+                        description: Whether fragmented samples are sent and accepted.
                         type: boolean
                         default: true
                       maxSample:
-                        description: Largest sample that is taken in pieces, and told to others.
+                        description: Maximum size of a fragmented sample that the node accepts. Advertised to peers.
                         anyOf:
                         - type: integer
                         - type: string
@@ -1718,10 +1726,10 @@ spec:
                         - rule: 'type(self) == int ? self >= 1000 && self <= 268435456 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''268435456''))'
-                          message: does not fit; give 1KB to 256MiB, as a number with its unit, such as 10MB or 16MiB
+                          message: expected 1KB to 256MiB, as a number with a unit, e.g. 10MB or 16MiB
                         default: 4MiB
                       buffer:
-                        description: Memory for samples of one peer that are being put together.
+                        description: Reassembly memory per peer.
                         anyOf:
                         - type: integer
                         - type: string
@@ -1731,10 +1739,11 @@ spec:
                         - rule: 'type(self) == int ? self >= 1000 && self <= 1073741824 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1073741824''))'
-                          message: does not fit; give 1KB to 1GiB, as a number with its unit, such as 10MB or 16MiB
+                          message: expected 1KB to 1GiB, as a number with a unit, e.g. 10MB or 16MiB
                         default: 8MiB
                       timeout:
-                        description: A sample that may be lost is, when its next piece does not come for so long.
+                        description: Reassembly timeout. An unreliable sample is dropped if its next fragment does not arrive
+                          within this time.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -1743,7 +1752,7 @@ spec:
                             && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                             + '0s').getMilliseconds()) >= 100 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 3600000
-                          message: does not fit; give 100ms to 1h, as a number with its unit, such as 500ms, 5m or 10d
+                          message: expected 100ms to 1h, as a number with a unit, e.g. 500ms, 5m or 10d
                         default: 10s
                     x-kubernetes-validations:
                     - rule: '!(has(self.maxSample) && has(self.buffer) && (type(self.maxSample) == int || isQuantity(self.maxSample.replace(''iB'',
@@ -1752,7 +1761,7 @@ spec:
                         : quantity(self.maxSample.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.buffer)
                         == int ? quantity(''0'').add(self.buffer) : quantity(self.buffer.replace(''iB'', ''i'').replace(''KB'',
                         ''k'').replace(''B'', '''')))) <= 0'
-                      message: is above buffer; lower it, or raise buffer
+                      message: must not exceed buffer; lower it or raise buffer
                       fieldPath: .maxSample
                     default:
                       enabled: true
@@ -1770,29 +1779,29 @@ spec:
                     buffer: 8MiB
                     timeout: 10s
               authentication:
-                description: 'Datagrams sealed by a keyed hash, which programs with zhe''s protocol alone do not know. Left
-                  out: they are not, and whoever reaches the node may take part.'
+                description: Datagram authentication with a keyed hash (MAC), which plain zhe peers do not support. If omitted,
+                  anyone who can reach the node can join.
                 type: object
                 properties:
                   keys:
-                    description: The first one seals what is sent; what comes in is sealed with any. To change keys, add the
-                      new one at the end everywhere, then move it to the front everywhere, then remove the old one.
+                    description: Authentication keys. The first signs outgoing datagrams; any is accepted on incoming ones.
+                      To rotate keys, append the new key on all nodes, then move it to the front on all nodes, then remove
+                      the old key.
                     type: array
                     items:
                       type: object
                       properties:
                         id:
-                          description: Number by which nodes tell keys apart.
+                          description: Number that identifies the key on all nodes.
                           type: integer
                           minimum: 0
                           maximum: 255
                         keyFrom:
-                          description: Where the key is.
+                          description: Source of the key.
                           type: object
                           properties:
                             secretRef:
-                              description: The key of a Secret whose value is the text that datagrams are sealed with, of
-                                16 to 64 octets.
+                              description: Secret key whose value, of 16 to 64 bytes, is used to authenticate datagrams.
                               type: object
                               properties:
                                 name:
@@ -1801,15 +1810,15 @@ spec:
                                   maxLength: 253
                                   x-kubernetes-validations:
                                   - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                                    message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or
-                                      digit at both ends
+                                    message: expected lower-case letters, digits, '-' and '.', starting and ending with a
+                                      letter or digit
                                 key:
-                                  description: The key in its data.
+                                  description: Key within the Secret's data.
                                   type: string
                                   maxLength: 253
                                   x-kubernetes-validations:
                                   - rule: self.matches("^[-._a-zA-Z0-9]+$")
-                                    message: does not fit; give letters, digits, '-', '_' and '.'
+                                    message: expected letters, digits, '-', '_' and '.'
                               required:
                               - name
                               - key
@@ -1824,7 +1833,7 @@ spec:
                     x-kubernetes-list-map-keys:
                     - id
                   tolerance:
-                    description: How far the clocks of two nodes may be apart.
+                    description: Maximum clock skew between two nodes.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1833,18 +1842,17 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 3600000
-                      message: does not fit; give 1s to 1h, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 1s to 1h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 30s
                 required:
                 - keys
               congestion:
-                description: What holds for publishers that do not say.
+                description: Congestion handling for publishers that do not specify their own.
                 type: object
                 properties:
                   policy:
-                    description: 'What becomes of samples that the window has no room for. `block`: they wait until there
-                      is. `drop`: they are dropped, and counted. `error`: whoever publishes them gets an error. `spill`: they
-                      wait in the Spill.'
+                    description: Action when the send window is full. `block` waits for capacity, `drop` drops and counts
+                      the sample, `error` returns an error to the publisher, and `spill` queues the sample in the Spill.
                     type: string
                     enum:
                     - block
@@ -1853,7 +1861,7 @@ spec:
                     - spill
                     default: block
                   deadline:
-                    description: 'How long they wait with `block`, before whoever publishes them gets an error. 0s: for ever.'
+                    description: Maximum time that `block` waits before the publisher gets an error. `0s` means no limit.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1862,59 +1870,60 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 86400000
-                      message: does not fit; give 0s to 24h, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 0s to 24h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 0s
                 default:
                   policy: block
                   deadline: 0s
               spillRef:
-                description: 'The Spill that takes samples of publishers with `spill`, and gives them back in order. Left
-                  out: none may say so.'
+                description: Spill that queues samples of publishers with the `spill` policy and returns them in order. If
+                  omitted, that policy is refused.
                 type: object
                 properties:
                   name:
-                    description: Its name.
+                    description: Name of the referenced resource.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                 required:
                 - name
               resources:
-                description: Resources that the node declares as it starts.
+                description: Conduit resources that the node declares at startup.
                 type: array
                 items:
                   type: object
                   properties:
                     uri:
-                      description: Its URI.
+                      description: URI of the resource.
                       type: string
                       maxLength: 256
                       x-kubernetes-validations:
                       - rule: self.matches("^(\\*\\*([A-Za-z0-9_?*-/]*[A-Za-z0-9_?*-])?|/[A-Za-z0-9_?*-/]*[A-Za-z0-9_?*-])$")
-                        message: 'does not fit; give a URI as /plant/oven-1/temp: letters, digits, ''_'', ''-'' and ''/'',
-                          the last one not ''/''; ''?'', ''*'' and ''**'' stand for others'
+                        message: 'expected a URI such as /plant/oven-1/temp: letters, digits, ''_'', ''-'' and ''/'', not
+                          ending with ''/''; ''?'', ''*'' and ''**'' are wildcards'
                     id:
-                      description: 'Its number, which all nodes then use for it. Left out: the node takes a free one.'
+                      description: Numeric ID that all nodes use for the resource. If omitted, the node picks an unused one.
                       type: integer
                       minimum: 1
                       maximum: 2147483647
                     reliable:
-                      description: 'Whether its samples may not be lost. Left out: nothing is told, and each publisher says
-                        so itself.'
+                      description: Whether samples of the resource are delivered reliably. If omitted, nothing is advertised
+                        and each publisher decides.
                       type: boolean
                     durability:
-                      description: 'How long its samples are kept for those who come later: `volatile`, `transient` or `persistent`.
-                        Left out: nothing is told.'
+                      description: 'Durability class to advertise: `volatile`, `transient` or `persistent`. It is only compared
+                        with other declarations of the resource and retains no samples: a late subscriber receives earlier
+                        samples only if the publisher sets `history`. If omitted, nothing is advertised.'
                       type: string
                       enum:
                       - volatile
                       - transient
                       - persistent
                     unicast:
-                      description: Whether it has one subscriber at most; others are refused, with a reason.
+                      description: Whether the resource allows at most one subscriber. Further subscribers are refused with
+                        a reason.
                       type: boolean
                       default: false
                   required:
@@ -1924,79 +1933,81 @@ spec:
                 x-kubernetes-list-map-keys:
                 - uri
               limits:
-                description: The most that is taken and kept.
+                description: Limits on peers, declarations and buffers.
                 type: object
                 properties:
                   peers:
-                    description: Peers at a time; more are refused.
+                    description: Maximum number of concurrent peers. Further peers are refused.
                     type: integer
                     minimum: 1
                     maximum: 4096
                     default: 256
                   conduits:
-                    description: Conduits that are received of each peer; what comes over others is ignored.
+                    description: Maximum number of conduits received from each peer. Traffic on other conduits is ignored.
                     type: integer
                     minimum: 1
                     maximum: 255
                     default: 16
                   declarations:
-                    description: Declarations that are kept of each peer; more are refused.
+                    description: Maximum number of declarations stored per peer. Further declarations are refused.
                     type: integer
                     minimum: 16
                     maximum: 1000000
                     default: 16384
                   pendingDeclarations:
-                    description: Declarations in one transaction of a peer; more are refused.
+                    description: Maximum number of declarations in one transaction of a peer. Further declarations are refused.
                     type: integer
                     minimum: 1
                     maximum: 100000
                     default: 1024
                   resources:
-                    description: Resources and selections that clients declare over gRPC.
+                    description: Maximum number of resources and selections that gRPC clients can declare.
                     type: integer
                     minimum: 1
                     maximum: 1000000
                     default: 10000
                   publishers:
-                    description: Publishers that clients declare over gRPC.
+                    description: Maximum number of publishers that gRPC clients can declare.
                     type: integer
                     minimum: 1
                     maximum: 1000000
                     default: 10000
                   subscribers:
-                    description: Subscribers that clients declare over gRPC.
+                    description: Maximum number of subscribers that gRPC clients can declare.
                     type: integer
                     minimum: 1
                     maximum: 1000000
                     default: 10000
                   queries:
-                    description: Queries of the node that wait for answers.
+                    description: Maximum number of this node's queries that are awaiting replies.
                     type: integer
                     minimum: 1
                     maximum: 100000
                     default: 1024
                   uriLength:
-                    description: Characters of a URI. Programs with zhe take 100, small ones 40.
+                    description: Maximum length of a URI. Programs built on zhe accept 100 characters, or 40 in small configurations.
                     type: integer
                     minimum: 16
                     maximum: 4096
                     default: 256
                   queuedSamples:
-                    description: Samples that wait for one subscriber to take them; more stay with their senders.
+                    description: 'Maximum number of samples queued for one gRPC subscriber. Beyond it the subscriber''s `slow`
+                      option applies: `SLOW_END` (the default) ends its stream, `SLOW_DROP` drops the oldest samples, and
+                      `SLOW_HOLD` applies backpressure to the senders.'
                     type: integer
                     minimum: 1
                     maximum: 1000000
                     default: 16384
                   pulledSamples:
-                    description: Samples that are kept for each subscriber that pulls, or gets them at times; older ones are
+                    description: Maximum number of samples buffered for each pull or periodic subscriber. Older samples are
                       dropped.
                     type: integer
                     minimum: 1
                     maximum: 100000
                     default: 64
                   history:
-                    description: Octets that the last samples of one resource have together, that are kept for subscribers
-                      which come later.
+                    description: Maximum total size of the recent samples of one resource that are retained for late-joining
+                      subscribers.
                     anyOf:
                     - type: integer
                     - type: string
@@ -2006,10 +2017,10 @@ spec:
                     - rule: 'type(self) == int ? self >= 1000 && self <= 1073741824 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1073741824''))'
-                      message: does not fit; give 1KB to 1GiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 1KB to 1GiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1MiB
                   aside:
-                    description: Memory for samples of one publisher that wait for the Spill or for room.
+                    description: Memory per publisher for samples that are waiting for the Spill or for window capacity.
                     anyOf:
                     - type: integer
                     - type: string
@@ -2019,10 +2030,10 @@ spec:
                     - rule: 'type(self) == int ? self >= 65536 && self <= 4294967296 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''65536''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''4294967296''))'
-                      message: does not fit; give 64KiB to 4GiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 64KiB to 4GiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 16MiB
                   socketBuffer:
-                    description: What the system is asked to keep of datagrams that come in. It may keep less.
+                    description: Requested size of the socket receive buffer. The operating system may grant less.
                     anyOf:
                     - type: integer
                     - type: string
@@ -2032,11 +2043,11 @@ spec:
                     - rule: 'type(self) == int ? self >= 65536 && self <= 268435456 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''65536''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''268435456''))'
-                      message: does not fit; give 64KiB to 256MiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 64KiB to 256MiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 4MiB
                 x-kubernetes-validations:
                 - rule: '!(has(self.pendingDeclarations) && has(self.declarations)) || self.pendingDeclarations <= self.declarations'
-                  message: is above declarations; lower it, or raise declarations
+                  message: must not exceed declarations; lower it or raise declarations
                   fieldPath: .pendingDeclarations
                 default:
                   peers: 256
@@ -2054,12 +2065,12 @@ spec:
                   aside: 16MiB
                   socketBuffer: 4MiB
               offloadReplies:
-                description: Whether acknowledgements and repeats wait for the next round of housekeeping, rather than being
-                  sent at once.
+                description: Whether acknowledgements and retransmissions are deferred to the next housekeeping run instead
+                  of being sent immediately.
                 type: boolean
                 default: false
               memory:
-                description: Memory that the container may take in a cluster.
+                description: Memory limit of the container in Kubernetes.
                 anyOf:
                 - type: integer
                 - type: string
@@ -2069,16 +2080,16 @@ spec:
                 - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                     && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
                     && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
-                  message: does not fit; give 128MiB to 1TiB, as a number with its unit, such as 10MB or 16MiB
+                  message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                 default: 1GiB
               tls:
-                description: 'The certificate that gRPC is served with, and whose clients are let in beside ours. Left out:
-                  the operator issues one; without a cluster the command line names the files.'
+                description: Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of
+                  the operator's CA. If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead.
                 type: object
                 properties:
                   secretRef:
-                    description: A Secret as cert-manager makes it, with the keys `tls.crt`, `tls.key` and `ca.crt`. Used
-                      in a cluster alone.
+                    description: Secret with the keys `tls.crt`, `tls.key` and `ca.crt`, as created by cert-manager. Only
+                      used in Kubernetes.
                     type: object
                     properties:
                       name:
@@ -2087,35 +2098,36 @@ spec:
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                          message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                            ends
+                          message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
+                            digit
                     required:
                     - name
                 required:
                 - secretRef
               access:
-                description: 'Who may call what over TLS. Empty: whoever has a certificate of our authority may call everything.'
+                description: Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate
+                  can call every method except `Apply` and `Plan`, which only the operator can call.
                 type: array
                 items:
                   type: object
                   properties:
                     principal:
-                      description: Name in the caller's certificate (a DNS name or URI of its subject alternative names),
-                        or a glob of names.
+                      description: Name or glob matched against the DNS and URI subject alternative names of the caller's
+                        certificate.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
-                        message: does not fit; give a name or a glob of names, as *.feeds.example
+                        message: expected a name or glob, e.g. *.feeds.example
                     methods:
-                      description: 'Methods, or globs of methods: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.'
+                      description: 'Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.'
                       type: array
                       items:
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[A-Za-z0-9_.*?/]+$")
-                          message: does not fit; give a method or a glob of methods, as Offer or OutfeedService/*
+                          message: expected a method name or glob, e.g. Offer or OutfeedService/*
                       maxItems: 100
                       minItems: 1
                       x-kubernetes-list-type: atomic
@@ -2126,81 +2138,81 @@ spec:
                 maxItems: 100
                 x-kubernetes-list-type: atomic
               clients:
-                description: Names for which the operator issues client certificates, each into a Secret.
+                description: Client names. The operator issues a certificate for each and stores it in a Secret.
                 type: array
                 items:
                   type: string
                   maxLength: 63
                   x-kubernetes-validations:
                   - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
-                    message: does not fit; give lower-case letters, digits and '-', with a letter or digit at both ends
+                    message: expected lower-case letters, digits and '-', starting and ending with a letter or digit
                 maxItems: 1000
                 x-kubernetes-list-type: set
             x-kubernetes-validations:
             - rule: '!(self.congestion.policy in ["spill"]) || has(self.spillRef)'
-              message: is missing for congestion.policy spill; add it, or give another congestion.policy
+              message: is required when congestion.policy is spill; set it or change congestion.policy
               reason: FieldValueRequired
               fieldPath: .spillRef
             - rule: '!has(oldSelf.spillRef) || (has(self.spillRef) && self.spillRef == oldSelf.spillRef)'
-              message: can't be changed or removed once it is given, since the samples that wait lie there; keep it, or create
-                another resource
+              message: cannot be changed or removed once set, because spilled samples are stored in that Spill; revert it
+                or create a new resource
               reason: FieldValueForbidden
               fieldPath: .spillRef
           status:
-            description: How a ConduitNode is.
+            description: Observed state of a ConduitNode.
             type: object
             properties:
               observedGeneration:
-                description: Generation of the resource that the rest is about.
+                description: Generation of the resource that this status is based on.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               conditions:
-                description: 'What is so and what is not: Ready, Paused, and others of the kind.'
+                description: 'Current conditions of the resource: Ready, Paused, and others specific to the kind.'
                 type: array
                 items:
                   type: object
                   properties:
                     type:
-                      description: What may be so.
+                      description: Type of the condition.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     status:
-                      description: Whether it is.
+                      description: 'Status of the condition: True, False or Unknown.'
                       type: string
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
-                      description: Generation of the resource that this was seen of.
+                      description: Generation of the resource that the condition is based on.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992
                     lastTransitionTime:
-                      description: Since when the status is so.
+                      description: Time at which the status last changed.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                        message: does not fit; give a time as 2026-01-31T12:00:00Z
+                        message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                     reason:
-                      description: Why, in a word.
+                      description: Machine-readable reason for the status, in CamelCase.
                       type: string
                       maxLength: 256
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z0-9]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     message:
-                      description: Why, and what to do.
+                      description: Human-readable explanation, with a remedy if there is one.
                       type: string
                       maxLength: 4096
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00]*$")
-                        message: does not fit; give text
+                        message: expected text
                   required:
                   - type
                   - status
@@ -2212,29 +2224,28 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               peers:
-                description: Peers of all its pods, each counted once; its own pods are not among them.
+                description: Number of distinct peers of all pods, excluding this resource's own pods.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               resources:
-                description: Resources that are known.
+                description: Number of known conduit resources.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               undelivered:
-                description: Samples that were dropped, or whose time to wait was over, since the pods were started.
+                description: Number of samples dropped or timed out since the pods started.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               revision:
-                description: Revision of its configuration that was written last.
+                description: Revision of the most recently written service configuration.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
         x-kubernetes-validations:
         - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
-          message: does not fit; give lower-case letters, digits and '-', with a letter or digit at both ends, at most 40
-            of them
+          message: expected lower-case letters, digits and '-', starting and ending with a letter or digit, at most 40 characters
           fieldPath: .metadata.name
     selectableFields:
     - jsonPath: .spec.spillRef.name

@@ -30,15 +30,15 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
     - name: State
       type: string
-      description: Whether it gets announces
+      description: Enabled, Suspended, Disabled or Paused
       jsonPath: .status.state
     - name: Answers
       type: integer
-      description: Answers since its Announcer was started
+      description: Number of responses since the Announcer started
       jsonPath: .status.answers
     - name: Mean ms
       type: integer
-      description: Mean time of an answer in milliseconds
+      description: Mean response time in milliseconds
       jsonPath: .status.meanMilliseconds
       priority: 1
     - name: Age
@@ -46,7 +46,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: One upstream tracker that an Announcer passes announces on to.
+        description: An upstream tracker that an Announcer forwards announces to.
         type: object
         required:
         - spec
@@ -61,43 +61,44 @@ spec:
               name:
                 type: string
           spec:
-            description: An upstream tracker, and how it is asked.
+            description: Desired state of a Forwarder.
             type: object
             properties:
               announcerRef:
-                description: The Announcer that passes announces on to it.
+                description: Announcer that forwards announces to this tracker.
                 type: object
                 properties:
                   name:
-                    description: Its name.
+                    description: Name of the referenced resource.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                 required:
                 - name
               url:
-                description: 'Its announce URL: http, https or udp, with the path and query as the tracker gave it.'
+                description: Announce URL of the tracker (http, https or udp), including its path and query.
                 type: string
                 maxLength: 2048
               hostHeader:
-                description: The Host header where it is not the URL's host. The URL's host is what is connected to.
+                description: Value of the HTTP Host header. Defaults to the URL's host, which is always the host that is connected
+                  to.
                 type: string
                 maxLength: 255
                 x-kubernetes-validations:
                 - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
-                  message: does not fit; give a host name, with a port if need be
+                  message: expected a host name with an optional port
               externalIp:
-                description: 'The address that the tracker is told to give to peers. Left out: the one that it sees.'
+                description: IP address that the tracker is asked to advertise to peers. If omitted, it uses the request's
+                  source address.
                 type: string
                 maxLength: 45
                 x-kubernetes-validations:
                 - rule: self.matches("^([0-9]{1,3}(\\.[0-9]{1,3}){3}|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                  message: does not fit; give an IP address, as 203.0.113.7 or 2001:db8::7
+                  message: expected an IP address, e.g. 203.0.113.7 or 2001:db8::7
               timeout:
-                description: Time for a request from its start to the end of the answer.
+                description: Timeout of one request, up to the end of the response.
                 type: string
                 minLength: 2
                 maxLength: 40
@@ -106,19 +107,19 @@ spec:
                     + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                     >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                     + '0s').getMilliseconds()) <= 300000
-                  message: does not fit; give 1s to 5m, as a number with its unit, such as 500ms, 5m or 10d
+                  message: expected 1s to 5m, as a number with a unit, e.g. 500ms, 5m or 10d
                 default: 30s
               pause:
-                description: It gets no announces while this is true; jobs that wait for it are retained for up to 3 hours.
+                description: Whether forwarding to this tracker is paused. Its pending jobs are retained for up to 3 hours.
                 type: boolean
                 default: false
               failurePolicy:
-                description: What of the Announcer's policy on failures differs for this tracker.
+                description: Per-tracker overrides of the Announcer's retry and suspension settings.
                 type: object
                 properties:
                   suspension:
-                    description: 'How long it rests after an answer 429, unless it says itself how long. Left out: as the
-                      Announcer says.'
+                    description: Time for which the forwarder is suspended after an HTTP 429 response that specifies no retry
+                      time. Defaults to the Announcer's setting.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -127,16 +128,16 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 86400000
-                      message: does not fit; give 1s to 24h, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 1s to 24h, as a number with a unit, e.g. 500ms, 5m or 10d
                   attempts:
-                    description: 'How often a request is sent that fails for a reason which may pass. Left out: as the Announcer
-                      says.'
+                    description: Maximum number of attempts for a request that fails with a transient error. Defaults to the
+                      Announcer's setting.
                     type: integer
                     minimum: 1
                     maximum: 20
                   retryBase:
-                    description: 'The n-th repetition waits this long times 2 to the power of n. Left out: as the Announcer
-                      says.'
+                    description: 'Base of the exponential backoff: retry n waits this long multiplied by 2^n. Defaults to
+                      the Announcer''s setting.'
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -145,10 +146,10 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 10 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 60000
-                      message: does not fit; give 10ms to 1m, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 10ms to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                   failThreshold:
-                    description: 'Requests that failed in a row after which it is disabled. 0: never. Left out: as the Announcer
-                      says.'
+                    description: Number of consecutive failed requests before the forwarder is disabled. 0 means never. Defaults
+                      to the Announcer's setting.
                     type: integer
                     minimum: 0
                     maximum: 1000
@@ -158,68 +159,68 @@ spec:
             - url
             x-kubernetes-validations:
             - rule: self.announcerRef == oldSelf.announcerRef
-              message: can't be changed, since its jobs wait there; keep it, or create another resource with it
+              message: is immutable because its jobs are queued in that Announcer; revert it or create a new resource
               reason: FieldValueForbidden
               fieldPath: .announcerRef
             - rule: '!has(self.url) || self.url.matches("^(https?://(\\[[0-9A-Fa-f:.]+\\]|[^\\x00-\\x20\\x7f:@/?#\\[\\]]+)(:[0-9]{1,5})?|udp://(\\[[0-9A-Fa-f:.]+\\]|[^\\x00-\\x20\\x7f:@/?#\\[\\]]+):[0-9]{1,5})([/?][^\\x00-\\x20\\x7f#]*)?$")'
-              message: does not fit; give http://HOST:PORT/announce, https://HOST/announce or udp://HOST:PORT, with the path
-                and query of the tracker
+              message: expected http://HOST:PORT/announce, https://HOST/announce or udp://HOST:PORT, with the tracker's path
+                and query
               fieldPath: .url
           status:
-            description: How a Forwarder is.
+            description: Observed state of a Forwarder.
             type: object
             properties:
               observedGeneration:
-                description: Generation of the resource that the rest is about.
+                description: Generation of the resource that this status is based on.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               conditions:
-                description: 'What is so and what is not: Ready, Paused, and others of the kind.'
+                description: 'Current conditions of the resource: Ready, Paused, and others specific to the kind.'
                 type: array
                 items:
                   type: object
                   properties:
                     type:
-                      description: What may be so.
+                      description: Type of the condition.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     status:
-                      description: Whether it is.
+                      description: 'Status of the condition: True, False or Unknown.'
                       type: string
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
-                      description: Generation of the resource that this was seen of.
+                      description: Generation of the resource that the condition is based on.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992
                     lastTransitionTime:
-                      description: Since when the status is so.
+                      description: Time at which the status last changed.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                        message: does not fit; give a time as 2026-01-31T12:00:00Z
+                        message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                     reason:
-                      description: Why, in a word.
+                      description: Machine-readable reason for the status, in CamelCase.
                       type: string
                       maxLength: 256
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z0-9]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     message:
-                      description: Why, and what to do.
+                      description: Human-readable explanation, with a remedy if there is one.
                       type: string
                       maxLength: 4096
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00]*$")
-                        message: does not fit; give text
+                        message: expected text
                   required:
                   - type
                   - status
@@ -231,8 +232,8 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               state:
-                description: 'Whether it gets announces: not while it is suspended, which time ends, nor while it is disabled,
-                  which a call or a change of its spec ends, nor while its spec pauses it.'
+                description: State of the forwarder. Only `Enabled` receives announces. `Suspended` ends after a timeout,
+                  `Disabled` when it is enabled through the API or its spec changes, and `Paused` when `spec.pause` is cleared.
                 type: string
                 enum:
                 - Enabled
@@ -240,19 +241,19 @@ spec:
                 - Disabled
                 - Paused
               answers:
-                description: Answers since the Announcer was started.
+                description: Number of responses since the Announcer started.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               meanMilliseconds:
-                description: Mean time of an answer, the last ones above all.
+                description: Mean response time in milliseconds, weighted towards recent responses.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
         x-kubernetes-validations:
         - rule: self.metadata.name.size() <= 253 && self.metadata.name.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-          message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both ends, at most
-            253 of them
+          message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit, at most 253
+            characters
           fieldPath: .metadata.name
     selectableFields:
     - jsonPath: .spec.announcerRef.name

@@ -30,18 +30,18 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
     - name: Peers
       type: string
-      description: Peers that are connected, of all
+      description: Connected peers / total peers
       jsonPath: .status.peers
     - name: Backlog
       type: integer
-      description: Articles that wait for its peers
+      description: Number of articles queued for all peers
       jsonPath: .status.backlog
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: A service that takes articles in once and feeds them to its peers.
+        description: A service that accepts each Usenet article once and feeds it to NNTP peers.
         type: object
         required:
         - spec
@@ -56,7 +56,7 @@ spec:
               name:
                 type: string
           spec:
-            description: An outfeed service.
+            description: Desired state of an Outfeed.
             type: object
             properties:
               pod:
@@ -108,11 +108,11 @@ spec:
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Nodes that the pod must run on.
+                            description: Selector of the nodes that the pod must run on.
                             type: object
                             properties:
                               nodeSelectorTerms:
-                                description: The alternatives.
+                                description: Node selector terms, of which at least one must match.
                                 type: array
                                 items:
                                   type: object
@@ -124,11 +124,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -157,11 +157,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -188,18 +188,18 @@ spec:
                             required:
                             - nodeSelectorTerms
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Nodes that it should run on.
+                            description: Nodes that the scheduler prefers for the pod.
                             type: array
                             items:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 preference:
-                                  description: The nodes.
+                                  description: Selector of the preferred nodes.
                                   type: object
                                   properties:
                                     matchExpressions:
@@ -209,11 +209,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -242,11 +242,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -288,7 +288,7 @@ spec:
                                   type: string
                                   maxLength: 317
                                 labelSelector:
-                                  description: The pods.
+                                  description: Selector of the pods that this term refers to.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -306,11 +306,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -331,7 +331,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                 namespaces:
-                                  description: Their namespaces, by name.
+                                  description: Names of the namespaces in which pods are selected.
                                   type: array
                                   items:
                                     type: string
@@ -339,7 +339,7 @@ spec:
                                   maxItems: 1000
                                   x-kubernetes-list-type: atomic
                                 namespaceSelector:
-                                  description: Their namespaces, by label.
+                                  description: Selector of the namespaces in which pods are selected.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -357,11 +357,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -408,12 +408,12 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 podAffinityTerm:
-                                  description: The pods and their domains.
+                                  description: Pods and topology domain that this preference refers to.
                                   type: object
                                   properties:
                                     topologyKey:
@@ -421,7 +421,7 @@ spec:
                                       type: string
                                       maxLength: 317
                                     labelSelector:
-                                      description: The pods.
+                                      description: Selector of the pods that this term refers to.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -439,11 +439,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -464,7 +464,7 @@ spec:
                                           maxItems: 1000
                                           x-kubernetes-list-type: atomic
                                     namespaces:
-                                      description: Their namespaces, by name.
+                                      description: Names of the namespaces in which pods are selected.
                                       type: array
                                       items:
                                         type: string
@@ -472,7 +472,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                     namespaceSelector:
-                                      description: Their namespaces, by label.
+                                      description: Selector of the namespaces in which pods are selected.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -490,11 +490,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -552,7 +552,7 @@ spec:
                                   type: string
                                   maxLength: 317
                                 labelSelector:
-                                  description: The pods.
+                                  description: Selector of the pods that this term refers to.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -570,11 +570,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -595,7 +595,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                 namespaces:
-                                  description: Their namespaces, by name.
+                                  description: Names of the namespaces in which pods are selected.
                                   type: array
                                   items:
                                     type: string
@@ -603,7 +603,7 @@ spec:
                                   maxItems: 1000
                                   x-kubernetes-list-type: atomic
                                 namespaceSelector:
-                                  description: Their namespaces, by label.
+                                  description: Selector of the namespaces in which pods are selected.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -621,11 +621,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -672,12 +672,12 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 podAffinityTerm:
-                                  description: The pods and their domains.
+                                  description: Pods and topology domain that this preference refers to.
                                   type: object
                                   properties:
                                     topologyKey:
@@ -685,7 +685,7 @@ spec:
                                       type: string
                                       maxLength: 317
                                     labelSelector:
-                                      description: The pods.
+                                      description: Selector of the pods that this term refers to.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -703,11 +703,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -728,7 +728,7 @@ spec:
                                           maxItems: 1000
                                           x-kubernetes-list-type: atomic
                                     namespaces:
-                                      description: Their namespaces, by name.
+                                      description: Names of the namespaces in which pods are selected.
                                       type: array
                                       items:
                                         type: string
@@ -736,7 +736,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                     namespaceSelector:
-                                      description: Their namespaces, by label.
+                                      description: Selector of the namespaces in which pods are selected.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -754,11 +754,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -812,7 +812,7 @@ spec:
                           type: string
                           maxLength: 317
                         operator:
-                          description: 'The comparison. Default: `Equal`.'
+                          description: 'Relationship between the taint''s value and `value`. Default: `Equal`.'
                           type: string
                           enum:
                           - Equal
@@ -830,7 +830,7 @@ spec:
                           - PreferNoSchedule
                           - NoExecute
                         tolerationSeconds:
-                          description: 'How long the pod stays on a node with a `NoExecute` taint. Default: forever.'
+                          description: 'Time for which the pod stays on a node with a `NoExecute` taint. Default: forever.'
                           type: integer
                           minimum: 0
                           maximum: 2147483647
@@ -852,7 +852,7 @@ spec:
                           type: string
                           maxLength: 317
                         whenUnsatisfiable:
-                          description: What happens to a pod that would exceed the skew.
+                          description: Action when scheduling a pod would exceed `maxSkew`.
                           type: string
                           enum:
                           - DoNotSchedule
@@ -876,11 +876,11 @@ spec:
                                 type: object
                                 properties:
                                   key:
-                                    description: The label.
+                                    description: Label key.
                                     type: string
                                     maxLength: 317
                                   operator:
-                                    description: The comparison.
+                                    description: Relationship between the label and `values`.
                                     type: string
                                     enum:
                                     - In
@@ -932,13 +932,12 @@ spec:
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   priorityClassName:
-                    description: The PriorityClass.
+                    description: Name of the pods' PriorityClass.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   securityContext:
                     description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
                       requires.
@@ -969,11 +968,11 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
               service:
-                description: The Kubernetes Service with the gRPC and health ports.
+                description: Settings of the Kubernetes Service that exposes the gRPC and health ports.
                 type: object
                 properties:
                   type:
-                    description: 'Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`.'
+                    description: 'Type of the Service. Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`.'
                     type: string
                     enum:
                     - ClusterIP
@@ -991,35 +990,33 @@ spec:
                         && !key.startsWith("forebay.dev/"))
                       message: has an invalid or reserved key; use Kubernetes annotations other than forebay.dev/*
               spillRef:
-                description: The Spill that takes what peers can't take now.
+                description: Spill that stores the backlogs of slow or unavailable peers.
                 type: object
                 properties:
                   name:
-                    description: Its name.
+                    description: Name of the referenced resource.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                 required:
                 - name
               listeners:
-                description: Where it listens.
+                description: Network listeners.
                 type: object
                 properties:
                   grpc:
-                    description: Where gRPC is served.
+                    description: gRPC API listener.
                     type: object
                     properties:
                       address:
-                        description: 'Address to listen on. Left out: 127.0.0.1 without TLS, every address with it.'
+                        description: Address to listen on. Defaults to 127.0.0.1 without TLS, and to all addresses with TLS.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give an IP address or a host name, as 127.0.0.1 or ::; the port has a field
-                            of its own
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
                         description: Port to listen on.
                         type: integer
@@ -1029,18 +1026,18 @@ spec:
                     default:
                       port: 7119
                   nntp:
-                    description: 'Where NNTP peers may feed us. Left out: nowhere.'
+                    description: NNTP listener for incoming articles. Disabled if omitted.
                     type: object
                     properties:
                       address:
-                        description: 'Address to listen on. NNTP knows nobody: whoever can connect can feed. Left out: 127.0.0.1;
-                          in a cluster every address, where a NetworkPolicy lets in only Forebay''s own pods of the namespace.'
+                        description: 'Address to listen on. The listener has no authentication: anyone who can connect can
+                          send articles. Defaults to 127.0.0.1. In Kubernetes it defaults to all addresses, and a NetworkPolicy
+                          admits only Forebay''s pods in the namespace.'
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give an IP address or a host name, as 127.0.0.1 or ::; the port has a field
-                            of its own
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
                         description: Port to listen on.
                         type: integer
@@ -1048,17 +1045,16 @@ spec:
                         maximum: 65535
                         default: 1119
                   health:
-                    description: Where health and metrics are shown, in plain HTTP.
+                    description: Plain HTTP listener for health checks and metrics.
                     type: object
                     properties:
                       address:
-                        description: 'Address to listen on. Left out: 127.0.0.1 without TLS, every address with it.'
+                        description: Address to listen on. Defaults to 127.0.0.1 without TLS, and to all addresses with TLS.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give an IP address or a host name, as 127.0.0.1 or ::; the port has a field
-                            of its own
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
                         description: Port to listen on.
                         type: integer
@@ -1070,15 +1066,15 @@ spec:
                 x-kubernetes-validations:
                 - rule: '!(has(self.nntp) && has(self.nntp.port) && has(self.grpc) && has(self.grpc.port)) || self.nntp.port
                     != self.grpc.port'
-                  message: is the same as grpc.port; name another
+                  message: must differ from grpc.port; change one of them
                   fieldPath: .nntp.port
                 - rule: '!(has(self.health) && has(self.health.port) && has(self.grpc) && has(self.grpc.port)) || self.health.port
                     != self.grpc.port'
-                  message: is the same as grpc.port; name another
+                  message: must differ from grpc.port; change one of them
                   fieldPath: .health.port
                 - rule: '!(has(self.health) && has(self.health.port) && has(self.nntp) && has(self.nntp.port)) || self.health.port
                     != self.nntp.port'
-                  message: is the same as nntp.port; name another
+                  message: must differ from nntp.port; change one of them
                   fieldPath: .health.port
                 default:
                   grpc:
@@ -1086,13 +1082,13 @@ spec:
                   health:
                     port: 9119
               tls:
-                description: 'The certificate that gRPC is served with, and whose clients are let in beside ours. Left out:
-                  the operator issues one; without a cluster the command line names the files.'
+                description: Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of
+                  the operator's CA. If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead.
                 type: object
                 properties:
                   secretRef:
-                    description: A Secret as cert-manager makes it, with the keys `tls.crt`, `tls.key` and `ca.crt`. Used
-                      in a cluster alone.
+                    description: Secret with the keys `tls.crt`, `tls.key` and `ca.crt`, as created by cert-manager. Only
+                      used in Kubernetes.
                     type: object
                     properties:
                       name:
@@ -1101,14 +1097,14 @@ spec:
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                          message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                            ends
+                          message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
+                            digit
                     required:
                     - name
                 required:
                 - secretRef
               storage:
-                description: Space on disk.
+                description: Disk storage settings.
                 type: object
                 properties:
                   storageClassName:
@@ -1118,10 +1114,9 @@ spec:
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   size:
-                    description: Size of the volume in a cluster.
+                    description: Size of the volume in Kubernetes.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1131,11 +1126,11 @@ spec:
                     - rule: 'type(self) == int ? self >= 1073741824 && self <= 70368744177664 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1073741824''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''70368744177664''))'
-                      message: does not fit; give 1GiB to 64TiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 1GiB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 20GiB
                   logLimit:
-                    description: Size of the feed log, about 100 octets an article, that ends the intake while the spill is
-                      away.
+                    description: Maximum size of the feed log, at about 100 bytes per article. If the log reaches it while
+                      the Spill is unavailable, the service stops accepting articles.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1145,11 +1140,11 @@ spec:
                     - rule: 'type(self) == int ? self >= 16777216 && self <= 1099511627776 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''16777216''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
-                      message: does not fit; give 16MiB to 1TiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 16MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1GiB
                   detachedRetention:
-                    description: How long the articles of a Peerfeed that has left the configuration are retained. Only time
-                      during which the service runs is counted.
+                    description: Retention period for the articles of a Peerfeed that was removed from the configuration.
+                      Only time during which the service runs is counted.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1158,18 +1153,18 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 31536000000
-                      message: does not fit; give 1s to 365d, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 1s to 365d, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 7d
                 default:
                   size: 20GiB
                   logLimit: 1GiB
                   detachedRetention: 7d
               history:
-                description: What is known to have been seen.
+                description: Duplicate detection by message-id.
                 type: object
                 properties:
                   remember:
-                    description: How long a message-id counts as seen.
+                    description: Time for which a message-id is remembered.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1178,22 +1173,23 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 3600000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 31536000000
-                      message: does not fit; give 1h to 365d, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 1h to 365d, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 10d
                   rejectOld:
-                    description: Reject articles dated before what is remembered, since nobody can tell whether they were
-                      seen.
+                    description: Whether to reject articles dated earlier than the `remember` period, which cannot be checked
+                      for duplicates.
                     type: boolean
                     default: true
                 default:
                   remember: 10d
                   rejectOld: true
               articles:
-                description: What an article may be like.
+                description: Size limits of articles.
                 type: object
                 properties:
                   maxSize:
-                    description: Largest article, in octets on the wire; a gRPC message holds no more than the bound.
+                    description: Maximum size of an article in wire format. The upper bound is set by the gRPC message size
+                      limit.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1203,10 +1199,10 @@ spec:
                     - rule: 'type(self) == int ? self >= 1000 && self <= 15728640 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''15728640''))'
-                      message: does not fit; give 1KB to 15MiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 1KB to 15MiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1MB
                   maxHeaderSize:
-                    description: Largest header of an article, all its lines together.
+                    description: Maximum total size of an article's headers.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1216,7 +1212,7 @@ spec:
                     - rule: 'type(self) == int ? self >= 1000 && self <= 1048576 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1048576''))'
-                      message: does not fit; give 1KB to 1MiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 1KB to 1MiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 64KiB
                 x-kubernetes-validations:
                 - rule: '!(has(self.maxHeaderSize) && has(self.maxSize) && (type(self.maxHeaderSize) == int || isQuantity(self.maxHeaderSize.replace(''iB'',
@@ -1225,45 +1221,46 @@ spec:
                     : quantity(self.maxHeaderSize.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.maxSize)
                     == int ? quantity(''0'').add(self.maxSize) : quantity(self.maxSize.replace(''iB'', ''i'').replace(''KB'',
                     ''k'').replace(''B'', '''')))) <= 0'
-                  message: is above maxSize; lower it, or raise maxSize
+                  message: must not exceed maxSize; lower it or raise maxSize
                   fieldPath: .maxHeaderSize
                 default:
                   maxSize: 1MB
                   maxHeaderSize: 64KiB
               defaults:
-                description: 'What counts for all its peers that do not say otherwise: fields of a Peerfeed, but for those
-                  of that peer alone (`outfeedRef`, `hosts`, `target`, `pathIdentity`, `hashfeed`, `pause`). Objects are taken
-                  field by field, lists whole.'
+                description: Defaults for all Peerfeeds of this Outfeed. Accepts the fields of a Peerfeed spec except `outfeedRef`,
+                  `hosts`, `target`, `pathIdentity`, `hashfeed` and `pause`. A Peerfeed overrides objects field by field and
+                  replaces lists as a whole.
                 type: object
                 properties:
                   port:
-                    description: Port of the hosts. A target is fed on its own port.
+                    description: Port of the peer's hosts. Ignored with `target`, whose own NNTP port is used.
                     type: integer
                     minimum: 1
                     maximum: 65535
                   tls:
-                    description: 'How connections are secured. Left out: not at all.'
+                    description: TLS settings. If omitted, connections are not encrypted.
                     type: object
                     properties:
                       mode:
-                        description: 'When TLS begins: at once, as on port 563 (`implicit`), or after STARTTLS (`starttls`).'
+                        description: '`implicit` starts TLS immediately after connecting, as on port 563. `starttls` upgrades
+                          the connection with STARTTLS.'
                         type: string
                         enum:
                         - implicit
                         - starttls
                       serverName:
-                        description: 'Name in the peer''s certificate. Left out: that of the host.'
+                        description: Name expected in the peer's certificate. Defaults to the host name.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give a host name or an IP address; the port has a field of its own
+                          message: expected a host name or IP address without a port
                       authoritiesFrom:
-                        description: 'Whose certificates are believed. Left out: those that the system believes.'
+                        description: CA bundle used to verify the peer's certificate. Defaults to the system trust store.
                         type: object
                         properties:
                           secretRef:
-                            description: The key of a Secret whose value is the certificates, as PEM.
+                            description: Secret key that contains the PEM-encoded CA certificates.
                             type: object
                             properties:
                               name:
@@ -1272,43 +1269,43 @@ spec:
                                 maxLength: 253
                                 x-kubernetes-validations:
                                 - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                                  message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit
-                                    at both ends
+                                  message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                    or digit
                               key:
-                                description: The key in its data.
+                                description: Key within the Secret's data.
                                 type: string
                                 maxLength: 253
                                 x-kubernetes-validations:
                                 - rule: self.matches("^[-._a-zA-Z0-9]+$")
-                                  message: does not fit; give letters, digits, '-', '_' and '.'
+                                  message: expected letters, digits, '-', '_' and '.'
                             required:
                             - name
                             - key
                         required:
                         - secretRef
                       verify:
-                        description: Whether the peer's certificate is checked. Without it anyone may stand in the peer's
-                          place.
+                        description: Whether to verify the peer's certificate. Without verification, anyone can impersonate
+                          the peer.
                         type: boolean
                     required:
                     - mode
                   auth:
-                    description: 'How we make ourselves known to the peer. Left out: not at all.'
+                    description: Credentials for the peer (AUTHINFO USER and PASS). If omitted, none are sent.
                     type: object
                     properties:
                       username:
-                        description: The user name.
+                        description: User name.
                         type: string
                         maxLength: 128
                         x-kubernetes-validations:
                         - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
-                          message: does not fit; give a user name without blanks
+                          message: expected a user name without spaces
                       passwordFrom:
-                        description: Where the password is.
+                        description: Source of the password.
                         type: object
                         properties:
                           secretRef:
-                            description: The key of a Secret whose value is the password.
+                            description: Secret key that contains the password.
                             type: object
                             properties:
                               name:
@@ -1317,15 +1314,15 @@ spec:
                                 maxLength: 253
                                 x-kubernetes-validations:
                                 - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                                  message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit
-                                    at both ends
+                                  message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                    or digit
                               key:
-                                description: The key in its data.
+                                description: Key within the Secret's data.
                                 type: string
                                 maxLength: 253
                                 x-kubernetes-validations:
                                 - rule: self.matches("^[-._a-zA-Z0-9]+$")
-                                  message: does not fit; give letters, digits, '-', '_' and '.'
+                                  message: expected letters, digits, '-', '_' and '.'
                             required:
                             - name
                             - key
@@ -1335,23 +1332,26 @@ spec:
                     - username
                     - passwordFrom
                   connections:
-                    description: Connections to the peer.
+                    description: Number and scaling of connections to the peer.
                     type: object
                     properties:
                       max:
-                        description: Most at once. While all are busy and articles wait, another is opened each second.
+                        description: Maximum number of connections. While all are busy and articles are waiting, one is added
+                          per second.
                         type: integer
                         minimum: 1
                         maximum: 100
                       initial:
-                        description: 'How many are opened at the start though nothing waits, if that many may be. They stay
-                          as long as they are needed, as all others do. 0: none before there is something to send.'
+                        description: Number of connections opened at startup even if no articles are waiting, up to the current
+                          limit. They are closed when idle, like any other. With 0, none is opened until there is an article
+                          to send.
                         type: integer
                         minimum: 0
                         maximum: 100
                       growth:
-                        description: 'What bounds their number below `max`: nothing (`free`), articles a second (`rate`),
-                          how full the queue in memory is (`queue`), or `both`, by the share of articles that the peer takes.'
+                        description: Method of scaling up to `max`. `free` adds connections on demand, `rate` only while they
+                          increase throughput, and `queue` by the utilization of the in-memory queue. `both` blends `queue`
+                          and `rate` by the peer's acceptance rate.
                         type: string
                         enum:
                         - free
@@ -1359,27 +1359,28 @@ spec:
                         - queue
                         - both
                       low:
-                        description: Fullness of the queue below which there is one less, where `growth` goes by it.
+                        description: Queue utilization below which the connection limit is lowered by one, with `growth` `queue`
+                          or `both`.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 0.0 && self <= 100.0
-                          message: does not fit; give 0 to 100
+                          message: expected 0 to 100
                       high:
-                        description: Fullness of the queue above which there may be one more, where `growth` goes by it.
+                        description: Queue utilization above which the connection limit is raised by one, with `growth` `queue`
+                          or `both`.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 0.0 && self <= 100.0
-                          message: does not fit; give 0 to 100
+                          message: expected 0 to 100
                       filter:
-                        description: How much of the fullness is that of a second ago; the more, the slower the number follows
-                          it.
+                        description: 'Smoothing factor for queue utilization: the weight of the previous second''s value.
+                          Higher values react more slowly.'
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 0.0 && self <= 0.999
-                          message: does not fit; give 0 to 0.999
+                          message: expected 0 to 0.999
                       startDelay:
-                        description: How long the first connection waits after the start of the service, or after the peer
-                          was added to it.
+                        description: Delay before the first connection after the service starts or the peer is added.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -1388,112 +1389,110 @@ spec:
                             && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                             + '0s').getMilliseconds()) >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 3600000
-                          message: does not fit; give 0s to 1h, as a number with its unit, such as 500ms, 5m or 10d
+                          message: expected 0s to 1h, as a number with a unit, e.g. 500ms, 5m or 10d
                     x-kubernetes-validations:
                     - rule: '!(has(self.low) && has(self.high)) || self.low <= self.high'
-                      message: is above high; lower it, or raise high
+                      message: must not exceed high; lower it or raise high
                       fieldPath: .low
                   window:
-                    description: Commands that may be unanswered at once on one connection.
+                    description: Maximum number of unanswered commands per connection.
                     type: integer
                     minimum: 1
                     maximum: 10000
                   compress:
-                    description: Whether connections are compressed (COMPRESS DEFLATE) where the peer offers that. It costs
-                      time on both sides.
+                    description: Whether to use COMPRESS DEFLATE if the peer offers it. Compression costs CPU time on both
+                      sides.
                     type: boolean
                   streaming:
-                    description: Whether articles go by CHECK and TAKETHIS, many at once; without it, and to a peer that declines
-                      MODE STREAM, they go one by one by IHAVE.
+                    description: Whether to pipeline articles with CHECK and TAKETHIS. If false, or if the peer declines MODE
+                      STREAM, articles are sent one at a time with IHAVE.
                     type: boolean
                   headfeed:
-                    description: Whether articles go without their bodies (MODE HEADFEED); a Bytes header tells the size that
-                      each had.
+                    description: Whether to send headers only (MODE HEADFEED). A Bytes header carries the original size of
+                      each article.
                     type: boolean
                   noCheck:
-                    description: When articles go out by TAKETHIS without a CHECK before.
+                    description: 'No-CHECK mode: while the peer accepts nearly all articles, send TAKETHIS without a preceding
+                      CHECK.'
                     type: object
                     properties:
                       enabled:
-                        description: Whether CHECK may be left out.
+                        description: Whether no-CHECK mode may be used.
                         type: boolean
                       high:
-                        description: Share of articles that the peer takes, above which CHECK is left out.
+                        description: Acceptance rate above which CHECK is skipped.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 0.0 && self <= 100.0
-                          message: does not fit; give 0 to 100
+                          message: expected 0 to 100
                       low:
-                        description: Share of articles that the peer takes, below which CHECK comes back.
+                        description: Acceptance rate below which CHECK is used again.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 0.0 && self <= 100.0
-                          message: does not fit; give 0 to 100
+                          message: expected 0 to 100
                       filter:
-                        description: How many of the last answers count, about.
+                        description: Approximate number of recent responses over which the acceptance rate is averaged.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 1.0 && self <= 10000.0
-                          message: does not fit; give 1 to 10000
+                          message: expected 1 to 10000
                     x-kubernetes-validations:
                     - rule: '!(has(self.low) && has(self.high)) || self.low <= self.high'
-                      message: is above high; lower it, or raise high
+                      message: must not exceed high; lower it or raise high
                       fieldPath: .low
                   groups:
-                    description: 'Newsgroups that the peer wants, as uwildmat: the last pattern that matches a group decides.
-                      `!` before a pattern leaves the group out, `@` leaves out the whole article.'
+                    description: Newsgroups to send, as uwildmat patterns. The last pattern that matches a group decides.
+                      The prefix `!` excludes the group, and `@` excludes any article posted to it.
                     type: array
                     items:
                       type: string
                       maxLength: 512
                       x-kubernetes-validations:
                       - rule: self.matches("^[!@]?(\\\\[^\\x00-\\x20\\x7f]|\\[\\^?(\\]|[^\\]\\x00-\\x20\\x7f,^])[^\\]\\x00-\\x20\\x7f,]*\\]|[^\\x00-\\x20\\x7f,\\\\\\[!@])+$")
-                        message: does not fit; give one pattern an item, as misc.*, !misc.jobs or @*.binaries, each [ with
-                          its ]
+                        message: expected one pattern per item, with balanced brackets, e.g. misc.*, !misc.jobs or @*.binaries
                     maxItems: 1000
                     minItems: 1
                     x-kubernetes-list-type: atomic
                   requiredGroups:
-                    description: 'Patterns of newsgroups; an article has to be posted to one of these too. Empty: none is
-                      required.'
+                    description: Newsgroup patterns of which an article must also match at least one. Ignored if empty.
                     type: array
                     items:
                       type: string
                       maxLength: 512
                       x-kubernetes-validations:
                       - rule: self.matches("^[!@]?(\\\\[^\\x00-\\x20\\x7f]|\\[\\^?(\\]|[^\\]\\x00-\\x20\\x7f,^])[^\\]\\x00-\\x20\\x7f,]*\\]|[^\\x00-\\x20\\x7f,\\\\\\[!@])+$")
-                        message: does not fit; give one pattern an item, as misc.*, !misc.jobs or @*.binaries, each [ with
-                          its ]
+                        message: expected one pattern per item, with balanced brackets, e.g. misc.*, !misc.jobs or @*.binaries
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   distributions:
-                    description: 'Distributions that the peer wants, with `!` before those it does not; with such alone it
-                      wants all others. Empty: all. An article without a Distribution header passes.'
+                    description: Distributions to send. The prefix `!` excludes one; a list with only exclusions allows all
+                      others. If empty, all are sent. Articles without a Distribution header pass this filter.
                     type: array
                     items:
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^!?[^\\x00-\\x20\\x7f,!@/]+$")
-                        message: does not fit; give one distribution an item, as world or !local
+                        message: expected one distribution per item, e.g. world or !local
                     maxItems: 1000
                     x-kubernetes-list-type: set
                   needsDistribution:
-                    description: Send only articles that have a Distribution header.
+                    description: Whether to send only articles that have a Distribution header.
                     type: boolean
                   excludePath:
-                    description: Articles that passed one of these sites (their Path says so) are not sent.
+                    description: Sites to exclude. An article whose Path header contains one of them is not sent.
                     type: array
                     items:
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9A-Za-z._:-]+$")
-                        message: does not fit; give a path identity, as news.example.com
+                        message: expected a path identity, e.g. news.example.com
                     maxItems: 1000
                     x-kubernetes-list-type: set
                   minSize:
-                    description: 'Smallest article that the peer wants. Left out: no limit.'
+                    description: Minimum size of an article to send. No limit if omitted.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1503,9 +1502,9 @@ spec:
                     - rule: 'type(self) == int ? self >= 1 && self <= 67108864 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''67108864''))'
-                      message: does not fit; give 1B to 64MiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 1B to 64MiB, as a number with a unit, e.g. 10MB or 16MiB
                   maxSize:
-                    description: 'Largest article that the peer wants. Left out: no limit.'
+                    description: Maximum size of an article to send. No limit if omitted.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1515,87 +1514,85 @@ spec:
                     - rule: 'type(self) == int ? self >= 1 && self <= 67108864 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''67108864''))'
-                      message: does not fit; give 1B to 64MiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 1B to 64MiB, as a number with a unit, e.g. 10MB or 16MiB
                   minCrossposts:
-                    description: 'Fewest newsgroups of an article that the peer wants. Left out: no limit.'
+                    description: Minimum number of newsgroups that an article must be posted to. No limit if omitted.
                     type: integer
                     minimum: 1
                     maximum: 1000
                   maxCrossposts:
-                    description: 'Most newsgroups of an article that the peer wants. Left out: no limit.'
+                    description: Maximum number of newsgroups that an article may be posted to. No limit if omitted.
                     type: integer
                     minimum: 1
                     maximum: 1000
                   maxFollowups:
-                    description: 'Most newsgroups that a followup would go to; where no Followup-To says otherwise, those
-                      of the article. Left out: no limit.'
+                    description: 'Maximum number of followup newsgroups: those in Followup-To, or the article''s own if it
+                      has no such header. No limit if omitted.'
                     type: integer
                     minimum: 0
                     maximum: 1000
                   maxSpread:
-                    description: 'Most that the newsgroups of an article, plus the square of those that a followup would go
-                      to, may come to. 30 allows 5 newsgroups without a Followup-To, or 29 with one to a single newsgroup.
-                      Left out: no limit.'
+                    description: Maximum of the number of newsgroups plus the square of the number of followup newsgroups.
+                      For example, 30 allows 5 newsgroups without Followup-To, or 29 with followups to one newsgroup. No limit
+                      if omitted.
                     type: integer
                     minimum: 1
                     maximum: 1000000
                   minHops:
-                    description: 'Fewest sites in the Path of an article that the peer wants. Left out: no limit.'
+                    description: Minimum number of sites in an article's Path header. No limit if omitted.
                     type: integer
                     minimum: 1
                     maximum: 1000
                   maxHops:
-                    description: 'Most sites in the Path of an article that the peer wants. Left out: no limit.'
+                    description: Maximum number of sites in an article's Path header. No limit if omitted.
                     type: integer
                     minimum: 1
                     maximum: 1000
                   articleTypes:
-                    description: 'Kinds of articles that the peer wants, with `!` before those it does not: the last that
-                      an article is decides; with such alone it wants all others. `binary` is any of `yenc`, `uuencode`, `base64`
-                      and `binhex`, `text` none of them; `approved` has an Approved header, as all in moderated groups. Empty:
-                      all.'
+                    description: Article types to send. The prefix `!` excludes a type, and the last matching entry decides;
+                      a list with only exclusions allows all other types. `binary` is any of `yenc`, `uuencode`, `base64`
+                      and `binhex`, and `text` is none of them. `approved` matches articles with an Approved header, as in
+                      moderated groups. If empty, all types are sent.
                     type: array
                     items:
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^!?(all|approved|binary|base64|binhex|cancel|control|html|mime|multipart|partial|pgp|postscript|text|uuencode|yenc)$")
-                        message: does not fit; give all, text, binary, yenc, uuencode, base64, binhex, mime, multipart, partial,
-                          html, pgp, postscript, control, cancel or approved; ! before what is not wanted
+                        message: expected all, text, binary, yenc, uuencode, base64, binhex, mime, multipart, partial, html,
+                          pgp, postscript, control, cancel or approved, with an optional ! prefix to exclude it
                     maxItems: 1000
                     x-kubernetes-list-type: set
                   originators:
-                    description: 'Who may have injected an article. Left out: anyone.'
+                    description: Filter on the site that injected an article. If omitted, all originators are allowed.
                     type: object
                     properties:
                       patterns:
-                        description: 'Patterns of names, as uwildmat: the last that matches decides, and with `!` or `@` before
-                          it, it leaves out.'
+                        description: Uwildmat patterns matched against the first word of the Injection-Info header, or else
+                          of X-Trace. The last match decides, and the prefix `!` or `@` excludes.
                         type: array
                         items:
                           type: string
                           maxLength: 512
                           x-kubernetes-validations:
                           - rule: self.matches("^[!@]?(\\\\[^\\x00-\\x20\\x7f]|\\[\\^?(\\]|[^\\]\\x00-\\x20\\x7f,^])[^\\]\\x00-\\x20\\x7f,]*\\]|[^\\x00-\\x20\\x7f,\\\\\\[!@])+$")
-                            message: does not fit; give one pattern an item, as misc.*, !misc.jobs or @*.binaries, each [
-                              with its ]
+                            message: expected one pattern per item, with balanced brackets, e.g. misc.*, !misc.jobs or @*.binaries
                         maxItems: 1000
                         minItems: 1
                         x-kubernetes-list-type: atomic
                       unnamed:
-                        description: Whether articles that tell no originator are sent too.
+                        description: Whether to also send articles that name no originator.
                         type: boolean
                     required:
                     - patterns
                     x-kubernetes-validations:
                     - rule: '!(has(self.patterns) && self.patterns.size() > 0) || self.patterns.exists(item, !item.startsWith(''!'')
                         && !item.startsWith(''@''))'
-                      message: only excludes and so matches nothing; begin it with '*', or with what is wanted
+                      message: has only exclusions and matches nothing; start with '*' or another positive pattern
                       fieldPath: .patterns
                   delay:
-                    description: How long an article rests after its arrival before it goes to the peer, which may have got
-                      it elsewhere by then. Until then it is in the feed log of the Outfeed, whose `storage.logLimit` it counts
-                      against.
+                    description: Time to hold an article after its arrival, during which the peer may receive it from elsewhere.
+                      Held articles stay in the Outfeed's feed log and count against its `storage.logLimit`.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1604,37 +1601,38 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 2592000000
-                      message: does not fit; give 0s to 30d, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 0s to 30d, as a number with a unit, e.g. 500ms, 5m or 10d
                   queue:
-                    description: Articles that wait in memory.
+                    description: In-memory queue of articles for the peer.
                     type: object
                     properties:
                       size:
-                        description: Most articles.
+                        description: Maximum number of articles in the queue.
                         type: integer
                         minimum: 10
                         maximum: 1000000
                       spillFraction:
-                        description: Part of a full queue, the oldest, that goes to the backlog at once.
+                        description: Fraction of a full queue that is moved to the backlog at once, oldest first.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 0.05 && self <= 1.0
-                          message: does not fit; give 0.05 to 1
+                          message: expected 0.05 to 1
                   backlog:
-                    description: Articles that wait on Redis.
+                    description: Backlog of articles for the peer, stored in the Spill.
                     type: object
                     properties:
                       enabled:
-                        description: Whether there is one. Without it, what the queue in memory can't take is dropped and
-                          counted, the oldest first; what the peer put off rests on Redis all the same.
+                        description: Whether the peer has a backlog. If false, the oldest articles are dropped and counted
+                          when the in-memory queue overflows. Deferred articles are stored in the Spill either way.
                         type: boolean
                       first:
-                        description: 'Whether it goes before what comes in, so that the peer gets all in order but for what
-                          it put off. That needs `connections.max: 1`. Left out: what comes in goes first, and the backlog
-                          when there is room.'
+                        description: 'Whether the backlog is sent before new articles, so that the peer receives all but deferred
+                          articles in order. Ordering requires `connections.max: 1`. By default new articles go first, and
+                          the backlog uses spare capacity.'
                         type: boolean
                       rotateBytes:
-                        description: A stream of this size is closed and another opened, if it was open for `rotateAge`.
+                        description: Size at which a backlog stream is closed and a new one started, provided that it is older
+                          than `rotateAge`.
                         anyOf:
                         - type: integer
                         - type: string
@@ -1644,9 +1642,9 @@ spec:
                         - rule: 'type(self) == int ? self >= 1000 && self <= 1000000000 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1000000000''))'
-                          message: does not fit; give 1KB to 1GB, as a number with its unit, such as 10MB or 16MiB
+                          message: expected 1KB to 1GB, as a number with a unit, e.g. 10MB or 16MiB
                       rotateAge:
-                        description: How long a stream stays open at least.
+                        description: Minimum time for which a backlog stream stays open.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -1655,10 +1653,10 @@ spec:
                             && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                             + '0s').getMilliseconds()) >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 86400000
-                          message: does not fit; give 1s to 1d, as a number with its unit, such as 500ms, 5m or 10d
+                          message: expected 1s to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
                       maxBytes:
-                        description: 'Limit of all streams; the oldest entries are dropped. Left out: none. An entry has about
-                          70 octets.'
+                        description: Maximum total size of the backlog, at about 70 bytes per entry. The oldest entries beyond
+                          it are dropped. No limit if omitted.
                         anyOf:
                         - type: integer
                         - type: string
@@ -1668,9 +1666,9 @@ spec:
                         - rule: 'type(self) == int ? self >= 4000 && self <= 1000000000000 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''4000''))
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1000000000000''))'
-                          message: does not fit; give 4KB to 1TB, as a number with its unit, such as 10MB or 16MiB
+                          message: expected 4KB to 1TB, as a number with a unit, e.g. 10MB or 16MiB
                       maxAge:
-                        description: 'Age of an article beyond which it is not sent any more. Left out: none.'
+                        description: Maximum age of an article in the backlog. Older articles are not sent. No limit if omitted.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -1679,13 +1677,13 @@ spec:
                             && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                             + '0s').getMilliseconds()) >= 60000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 31536000000
-                          message: does not fit; give 1m to 365d, as a number with its unit, such as 500ms, 5m or 10d
+                          message: expected 1m to 365d, as a number with a unit, e.g. 500ms, 5m or 10d
                   deferral:
-                    description: What the peer put off.
+                    description: Retry settings for articles that the peer defers.
                     type: object
                     properties:
                       minAge:
-                        description: How long put-off articles rest before they are offered again.
+                        description: Delay before deferred articles are offered again.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -1694,16 +1692,16 @@ spec:
                             && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                             + '0s').getMilliseconds()) >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 86400000
-                          message: does not fit; give 1s to 1d, as a number with its unit, such as 500ms, 5m or 10d
+                          message: expected 1s to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
                       factor:
-                        description: What the rest is multiplied with each time that the same articles are put off again,
-                          as long as no others are.
+                        description: Multiplier applied to the delay each time the same articles are deferred again and no
+                          others are.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 1.0 && self <= 100.0
-                          message: does not fit; give 1 to 100
+                          message: expected 1 to 100
                       longest:
-                        description: The longest rest that `factor` leads to.
+                        description: Maximum delay that `factor` can produce.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -1712,15 +1710,14 @@ spec:
                             && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                             + '0s').getMilliseconds()) >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 86400000
-                          message: does not fit; give 1s to 1d, as a number with its unit, such as 500ms, 5m or 10d
+                          message: expected 1s to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
                       maxTries:
-                        description: 'Times an article is put off before it is given up as a dead letter. Left out: no end.'
+                        description: Number of deferrals after which an article is dead-lettered. No limit if omitted.
                         type: integer
                         minimum: 1
                         maximum: 65535
                       maxAge:
-                        description: 'Age of an article at which it is given up as a dead letter when it is put off once more.
-                          Left out: no end.'
+                        description: Age after which an article is dead-lettered on its next deferral. No limit if omitted.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -1729,30 +1726,30 @@ spec:
                             && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                             + '0s').getMilliseconds()) >= 60000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 31536000000
-                          message: does not fit; give 1m to 365d, as a number with its unit, such as 500ms, 5m or 10d
+                          message: expected 1m to 365d, as a number with a unit, e.g. 500ms, 5m or 10d
                     x-kubernetes-validations:
                     - rule: '!(has(self.minAge) && has(self.longest) && self.minAge.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$")
                         && self.longest.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$"))
                         || (int(''0'' + self.minAge.find(''^[0-9]+d'').replace(''d'', '''')) * 86400000 + duration(self.minAge.find(''([0-9]+[hms]+)*$'')
                         + ''0s'').getMilliseconds()) <= (int(''0'' + self.longest.find(''^[0-9]+d'').replace(''d'', ''''))
                         * 86400000 + duration(self.longest.find(''([0-9]+[hms]+)*$'') + ''0s'').getMilliseconds())'
-                      message: is above longest; lower it, or raise longest
+                      message: must not exceed longest; lower it or raise longest
                       fieldPath: .minAge
                   deadLetter:
-                    description: Articles that the peer answers with an error.
+                    description: Retry limit for articles that the peer answers with an error.
                     type: object
                     properties:
                       maxTries:
-                        description: Errors about one article before it is given up as a dead letter.
+                        description: Number of error responses after which an article is dead-lettered.
                         type: integer
                         minimum: 1
                         maximum: 1000
                   reconnect:
-                    description: Waiting before a lost or refused connection is tried again.
+                    description: Backoff before a lost or refused connection is retried.
                     type: object
                     properties:
                       initial:
-                        description: The first wait.
+                        description: Delay before the first retry. It doubles after each failure and is randomly shortened.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -1761,9 +1758,9 @@ spec:
                             && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                             + '0s').getMilliseconds()) >= 100 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 3600000
-                          message: does not fit; give 100ms to 1h, as a number with its unit, such as 500ms, 5m or 10d
+                          message: expected 100ms to 1h, as a number with a unit, e.g. 500ms, 5m or 10d
                       maximum:
-                        description: The longest wait.
+                        description: Maximum delay between retries.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -1772,21 +1769,21 @@ spec:
                             && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                             + '0s').getMilliseconds()) >= 100 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 86400000
-                          message: does not fit; give 100ms to 1d, as a number with its unit, such as 500ms, 5m or 10d
+                          message: expected 100ms to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
                     x-kubernetes-validations:
                     - rule: '!(has(self.initial) && has(self.maximum) && self.initial.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$")
                         && self.maximum.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$"))
                         || (int(''0'' + self.initial.find(''^[0-9]+d'').replace(''d'', '''')) * 86400000 + duration(self.initial.find(''([0-9]+[hms]+)*$'')
                         + ''0s'').getMilliseconds()) <= (int(''0'' + self.maximum.find(''^[0-9]+d'').replace(''d'', ''''))
                         * 86400000 + duration(self.maximum.find(''([0-9]+[hms]+)*$'') + ''0s'').getMilliseconds())'
-                      message: is above maximum; lower it, or raise maximum
+                      message: must not exceed maximum; lower it or raise maximum
                       fieldPath: .initial
                   timeouts:
-                    description: How long the peer may take.
+                    description: Connection timeouts.
                     type: object
                     properties:
                       connect:
-                        description: For a connection to be made and the greeting to come.
+                        description: Timeout for connecting and receiving the greeting.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -1795,9 +1792,9 @@ spec:
                             && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                             + '0s').getMilliseconds()) >= 100 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 600000
-                          message: does not fit; give 100ms to 10m, as a number with its unit, such as 500ms, 5m or 10d
+                          message: expected 100ms to 10m, as a number with a unit, e.g. 500ms, 5m or 10d
                       response:
-                        description: For the next answer, while one is due.
+                        description: Timeout for the next response while a command is outstanding.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -1806,9 +1803,9 @@ spec:
                             && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                             + '0s').getMilliseconds()) >= 100 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 3600000
-                          message: does not fit; give 100ms to 1h, as a number with its unit, such as 500ms, 5m or 10d
+                          message: expected 100ms to 1h, as a number with a unit, e.g. 500ms, 5m or 10d
                       idle:
-                        description: How long a connection with nothing to send stays open.
+                        description: Time after which an idle connection is closed.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -1817,9 +1814,9 @@ spec:
                             && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                             + '0s').getMilliseconds()) >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 86400000
-                          message: does not fit; give 1s to 1d, as a number with its unit, such as 500ms, 5m or 10d
+                          message: expected 1s to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
                       lifetime:
-                        description: How long a connection lasts at most; for the next one the name is looked up anew.
+                        description: Maximum age of a connection. The host name is resolved again for its replacement.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -1828,33 +1825,32 @@ spec:
                             && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                             + '0s').getMilliseconds()) >= 60000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 31536000000
-                          message: does not fit; give 1m to 365d, as a number with its unit, such as 500ms, 5m or 10d
+                          message: expected 1m to 365d, as a number with a unit, e.g. 500ms, 5m or 10d
                   network:
-                    description: How connections to the peer are made on our side.
+                    description: Socket options for connections to the peer.
                     type: object
                     properties:
                       bind:
-                        description: Addresses of ours that they come from, one of IPv4, one of IPv6 or both. Of a family
-                          without one the kernel chooses.
+                        description: 'Local source addresses: one IPv4 address, one IPv6 address, or both. The kernel chooses
+                          for a family that has none.'
                         type: array
                         items:
                           type: string
                           maxLength: 253
                           x-kubernetes-validations:
                           - rule: self.matches("^([0-9]{1,3}(\\.[0-9]{1,3}){3}|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*)$")
-                            message: does not fit; give an IP address of this machine, as 192.0.2.1 or 2001:db8::1
+                            message: expected a local IP address, e.g. 192.0.2.1 or 2001:db8::1
                         maxItems: 2
                         x-kubernetes-list-type: set
                       family:
-                        description: 'Which addresses of the peer are used: those of IPv4, of IPv6 or any.'
+                        description: IP address family used to reach the peer.
                         type: string
                         enum:
                         - any
                         - ipv4
                         - ipv6
                       pacingRate:
-                        description: 'Most octets a second on one connection; the kernel spreads them evenly. Left out: no
-                          limit.'
+                        description: Maximum bytes per second on each connection, paced by the kernel. Unlimited if omitted.
                         anyOf:
                         - type: integer
                         - type: string
@@ -1864,22 +1860,23 @@ spec:
                         - rule: 'type(self) == int ? self >= 1000 && self <= 4000000000 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''4000000000''))'
-                          message: does not fit; give 1KB to 4GB, as a number with its unit, such as 10MB or 16MiB
+                          message: expected 1KB to 4GB, as a number with a unit, e.g. 10MB or 16MiB
                       congestionControl:
-                        description: 'Algorithm of TCP that the kernel has. Left out: its default.'
+                        description: TCP congestion control algorithm, which the kernel must provide. Defaults to the kernel's
+                          setting.
                         type: string
                         maxLength: 15
                         x-kubernetes-validations:
                         - rule: self.matches("^[a-z][a-z0-9_]*$")
-                          message: does not fit; give a name, as bbr or cubic
+                          message: expected an algorithm name, e.g. bbr or cubic
                       dscp:
-                        description: 'How routers are to treat what is sent (RFC 2474): 8 is a bulk transfer of low priority.
-                          Left out: as all else.'
+                        description: DSCP value of outgoing packets (RFC 2474); 8 marks low-priority bulk traffic. If omitted,
+                          packets are not marked.
                         type: integer
                         minimum: 0
                         maximum: 63
                       sendBuffer:
-                        description: 'What the kernel keeps of each connection for sending. Left out: as much as it sees fit.'
+                        description: Size of each connection's socket send buffer. If omitted, the kernel tunes it.
                         anyOf:
                         - type: integer
                         - type: string
@@ -1889,26 +1886,26 @@ spec:
                         - rule: 'type(self) == int ? self >= 4096 && self <= 67108864 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''4096''))
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''67108864''))'
-                          message: does not fit; give 4KiB to 64MiB, as a number with its unit, such as 10MB or 16MiB
+                          message: expected 4KiB to 64MiB, as a number with a unit, e.g. 10MB or 16MiB
                   maxRate:
-                    description: 'Most articles that go to the peer, over all its connections. Left out: no limit.'
+                    description: Maximum rate at which articles are sent, across all connections. No limit if omitted.
                     type: number
                     x-kubernetes-validations:
                     - rule: self >= 0.001 && self <= 1000000.0
-                      message: does not fit; give 0.001 to 1e+06
+                      message: expected 0.001 to 1e+06
                   hours:
-                    description: 'When the peer may be fed; at other times articles for it are kept in its backlog. Left out:
-                      always.'
+                    description: Schedule during which the peer is fed. Outside it, articles accumulate in the backlog. If
+                      omitted, the peer is always fed.
                     type: object
                     properties:
                       windows:
-                        description: Times in any of which it may.
+                        description: Time windows during which the peer is fed.
                         type: array
                         items:
                           type: object
                           properties:
                             days:
-                              description: 'Days on which it begins. Empty: every day.'
+                              description: Days on which the window starts. If empty, every day.
                               type: array
                               items:
                                 type: string
@@ -1923,19 +1920,20 @@ spec:
                               maxItems: 7
                               x-kubernetes-list-type: atomic
                             start:
-                              description: When it begins.
+                              description: Start time of the window.
                               type: string
                               maxLength: 5
                               x-kubernetes-validations:
                               - rule: self.matches("^([01][0-9]|2[0-3]):[0-5][0-9]$")
-                                message: does not fit; give a time of day between quotes, as '22:30'
+                                message: expected a quoted time of day, e.g. '22:30'
                             end:
-                              description: When it ends; on the next day where that is not after the start.
+                              description: End time of the window. If it is not later than `start`, the window ends on the
+                                next day.
                               type: string
                               maxLength: 5
                               x-kubernetes-validations:
                               - rule: self.matches("^([01][0-9]|2[0-3]):[0-5][0-9]$")
-                                message: does not fit; give a time of day between quotes, as '22:30'
+                                message: expected a quoted time of day, e.g. '22:30'
                           required:
                           - start
                           - end
@@ -1943,12 +1941,12 @@ spec:
                         minItems: 1
                         x-kubernetes-list-type: atomic
                       zone:
-                        description: Time zone of these times.
+                        description: Time zone of the windows.
                         type: string
                         maxLength: 64
                         x-kubernetes-validations:
                         - rule: self.matches("^[A-Za-z][A-Za-z0-9_+-]*(/[A-Za-z0-9_+-]+)*$")
-                          message: does not fit; give a time zone, as UTC or Europe/Berlin
+                          message: expected a time zone, e.g. UTC or Europe/Berlin
                     required:
                     - windows
                 x-kubernetes-validations:
@@ -1958,46 +1956,45 @@ spec:
                     : quantity(self.minSize.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.maxSize)
                     == int ? quantity(''0'').add(self.maxSize) : quantity(self.maxSize.replace(''iB'', ''i'').replace(''KB'',
                     ''k'').replace(''B'', '''')))) <= 0'
-                  message: is above maxSize; lower it, or raise maxSize
+                  message: must not exceed maxSize; lower it or raise maxSize
                   fieldPath: .minSize
                 - rule: '!(has(self.minCrossposts) && has(self.maxCrossposts)) || self.minCrossposts <= self.maxCrossposts'
-                  message: is above maxCrossposts; lower it, or raise maxCrossposts
+                  message: must not exceed maxCrossposts; lower it or raise maxCrossposts
                   fieldPath: .minCrossposts
                 - rule: '!(has(self.minHops) && has(self.maxHops)) || self.minHops <= self.maxHops'
-                  message: is above maxHops; lower it, or raise maxHops
+                  message: must not exceed maxHops; lower it or raise maxHops
                   fieldPath: .minHops
                 - rule: '!(has(self.groups) && self.groups.size() > 0) || self.groups.exists(item, !item.startsWith(''!'')
                     && !item.startsWith(''@''))'
-                  message: only excludes and so matches nothing; begin it with '*', or with what is wanted
+                  message: has only exclusions and matches nothing; start with '*' or another positive pattern
                   fieldPath: .groups
                 - rule: '!(has(self.requiredGroups) && self.requiredGroups.size() > 0) || self.requiredGroups.exists(item,
                     !item.startsWith(''!'') && !item.startsWith(''@''))'
-                  message: only excludes and so matches nothing; begin it with '*', or with what is wanted
+                  message: has only exclusions and matches nothing; start with '*' or another positive pattern
                   fieldPath: .requiredGroups
               patterns:
-                description: Patterns of newsgroups under names. Its Peerfeeds write `$NAME` for them among their `groups`
-                  and `requiredGroups`; `!` or `@` before it counts for each.
+                description: Named lists of newsgroup patterns. A Peerfeed refers to one as `$NAME` in `groups` or `requiredGroups`.
+                  A `!` or `@` before the name applies to each pattern in the list.
                 type: array
                 items:
                   type: object
                   properties:
                     name:
-                      description: Their name.
+                      description: Name of the list.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Za-z][A-Za-z0-9_]*$")
-                        message: does not fit; give letters, digits and '_', beginning with a letter
+                        message: expected letters, digits and '_', starting with a letter
                     groups:
-                      description: The patterns, one an item.
+                      description: Newsgroup patterns, one per item.
                       type: array
                       items:
                         type: string
                         maxLength: 512
                         x-kubernetes-validations:
                         - rule: self.matches("^[!@]?(\\\\[^\\x00-\\x20\\x7f]|\\[\\^?(\\]|[^\\]\\x00-\\x20\\x7f,^])[^\\]\\x00-\\x20\\x7f,]*\\]|[^\\x00-\\x20\\x7f,\\\\\\[!@])+$")
-                          message: does not fit; give one pattern an item, as misc.*, !misc.jobs or @*.binaries, each [ with
-                            its ]
+                          message: expected one pattern per item, with balanced brackets, e.g. misc.*, !misc.jobs or @*.binaries
                       maxItems: 100
                       minItems: 1
                       x-kubernetes-list-type: atomic
@@ -2009,28 +2006,29 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
               access:
-                description: 'Who may call what over TLS. Empty: whoever has a certificate of our authority may call everything.'
+                description: Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate
+                  can call every method except `Apply` and `Plan`, which only the operator can call.
                 type: array
                 items:
                   type: object
                   properties:
                     principal:
-                      description: Name in the caller's certificate (a DNS name or URI of its subject alternative names),
-                        or a glob of names.
+                      description: Name or glob matched against the DNS and URI subject alternative names of the caller's
+                        certificate.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
-                        message: does not fit; give a name or a glob of names, as *.feeds.example
+                        message: expected a name or glob, e.g. *.feeds.example
                     methods:
-                      description: 'Methods, or globs of methods: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.'
+                      description: 'Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.'
                       type: array
                       items:
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[A-Za-z0-9_.*?/]+$")
-                          message: does not fit; give a method or a glob of methods, as Offer or OutfeedService/*
+                          message: expected a method name or glob, e.g. Offer or OutfeedService/*
                       maxItems: 100
                       minItems: 1
                       x-kubernetes-list-type: atomic
@@ -2041,14 +2039,14 @@ spec:
                 maxItems: 100
                 x-kubernetes-list-type: atomic
               clients:
-                description: Names for which the operator issues client certificates, each into a Secret.
+                description: Client names. The operator issues a certificate for each and stores it in a Secret.
                 type: array
                 items:
                   type: string
                   maxLength: 63
                   x-kubernetes-validations:
                   - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
-                    message: does not fit; give lower-case letters, digits and '-', with a letter or digit at both ends
+                    message: expected lower-case letters, digits and '-', starting and ending with a letter or digit
                 maxItems: 1000
                 x-kubernetes-list-type: set
             required:
@@ -2061,65 +2059,64 @@ spec:
               reason: FieldValueForbidden
               fieldPath: .service.type
             - rule: self.spillRef == oldSelf.spillRef
-              message: can't be changed, since the backlogs of its peers lie there; keep it, or create another resource with
-                it
+              message: is immutable because the peers' backlogs are stored in that Spill; revert it or create a new resource
               reason: FieldValueForbidden
               fieldPath: .spillRef
           status:
-            description: How an Outfeed is.
+            description: Observed state of an Outfeed.
             type: object
             properties:
               observedGeneration:
-                description: Generation of the resource that the rest is about.
+                description: Generation of the resource that this status is based on.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               conditions:
-                description: 'What is so and what is not: Ready, Paused, and others of the kind.'
+                description: 'Current conditions of the resource: Ready, Paused, and others specific to the kind.'
                 type: array
                 items:
                   type: object
                   properties:
                     type:
-                      description: What may be so.
+                      description: Type of the condition.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     status:
-                      description: Whether it is.
+                      description: 'Status of the condition: True, False or Unknown.'
                       type: string
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
-                      description: Generation of the resource that this was seen of.
+                      description: Generation of the resource that the condition is based on.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992
                     lastTransitionTime:
-                      description: Since when the status is so.
+                      description: Time at which the status last changed.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                        message: does not fit; give a time as 2026-01-31T12:00:00Z
+                        message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                     reason:
-                      description: Why, in a word.
+                      description: Machine-readable reason for the status, in CamelCase.
                       type: string
                       maxLength: 256
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z0-9]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     message:
-                      description: Why, and what to do.
+                      description: Human-readable explanation, with a remedy if there is one.
                       type: string
                       maxLength: 4096
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00]*$")
-                        message: does not fit; give text
+                        message: expected text
                   required:
                   - type
                   - status
@@ -2131,26 +2128,25 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               peers:
-                description: Peers that are connected, of all.
+                description: Connected peers and total peers, e.g. 2/3.
                 type: string
                 maxLength: 32
                 x-kubernetes-validations:
                 - rule: self.matches("^[0-9]+/[0-9]+$")
-                  message: does not fit; give connected and all, as 2/3
+                  message: expected connected/total, e.g. 2/3
               backlog:
-                description: Articles that wait for its peers.
+                description: Number of articles queued for all peers.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               revision:
-                description: Revision of its configuration that was written last.
+                description: Revision of the most recently written service configuration.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
         x-kubernetes-validations:
         - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
-          message: does not fit; give lower-case letters, digits and '-', with a letter or digit at both ends, at most 40
-            of them
+          message: expected lower-case letters, digits and '-', starting and ending with a letter or digit, at most 40 characters
           fieldPath: .metadata.name
     selectableFields:
     - jsonPath: .spec.spillRef.name

@@ -30,15 +30,15 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
     - name: State
       type: string
-      description: Whether messages can take it
+      description: Up, Down or Suspended
       jsonPath: .status.state
     - name: Waiting
       type: integer
-      description: Octets that wait to be written to it
+      description: Bytes queued for the link
       jsonPath: .status.waiting
     - name: Router
       type: string
-      description: The router at the other end
+      description: Name of the remote router
       jsonPath: .status.router
       priority: 1
     - name: Age
@@ -46,7 +46,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: A link that a Router makes to the routers of another domain.
+        description: An outgoing link from a Router to the routers of another domain.
         type: object
         required:
         - spec
@@ -61,66 +61,64 @@ spec:
               name:
                 type: string
           spec:
-            description: A link to the routers of another domain.
+            description: Desired state of a RouterLink.
             type: object
             properties:
               routerRef:
-                description: The Router that makes the link. The other side needs no resource for it.
+                description: Router that opens the link. The remote side needs no RouterLink.
                 type: object
                 properties:
                   name:
-                    description: Its name.
+                    description: Name of the referenced resource.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                 required:
                 - name
               domain:
-                description: The domain at the other end. A router that says it is of another one is not linked.
+                description: Remote domain. A router that claims a different domain is refused.
                 type: string
                 maxLength: 63
                 x-kubernetes-validations:
                 - rule: self.matches("^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$")
-                  message: does not fit; give lower-case letters, digits, '.' and '-', with a letter or digit at both ends
+                  message: expected lower-case letters, digits, '.' and '-', starting and ending with a letter or digit
               addresses:
-                description: Routers of that domain, tried in turn; one of them is linked at a time. A Service of several
-                  is fine.
+                description: Addresses of the remote domain's routers, tried in order. One is connected at a time. An address
+                  can be a Service that fronts several routers.
                 type: array
                 items:
                   type: string
                   maxLength: 300
                   x-kubernetes-validations:
                   - rule: self.matches("^([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|\\[[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$")
-                    message: does not fit; give HOST:PORT of a router, as chat.example.com:7720 or [2001:db8::7]:7720
+                    message: expected HOST:PORT of a router, e.g. chat.example.com:7720 or [2001:db8::7]:7720
                 maxItems: 32
                 minItems: 1
                 x-kubernetes-list-type: set
               transport:
-                description: '`grpc`: a stream over TCP, with mutual TLS where the Router has TLS. `udp`: datagrams, each
-                  sealed by the key of the Router''s `listeners.udp` and readable by whoever is on the way, for networks that
-                  lose or delay much.'
+                description: Transport protocol. `grpc` uses a TCP stream, with mutual TLS if the Router uses TLS. `udp` suits
+                  lossy or high-latency networks; its datagrams are authenticated with the key in the Router's `listeners.udp`
+                  but are not encrypted.
                 type: string
                 enum:
                 - grpc
                 - udp
                 default: grpc
               retry:
-                description: What makes up for messages that the link loses.
+                description: Retransmission settings of the link.
                 type: object
                 properties:
                   attempts:
-                    description: How often what has no acknowledgement is sent again before it goes another way or, where
-                      there is none, is dropped with the notice skal-drop-no-network.
+                    description: Number of retransmissions of an unacknowledged message before it is rerouted. If there is
+                      no other route, it is dropped with the notice `skal-drop-no-network`.
                     type: integer
                     minimum: 1
                     maximum: 100
                     default: 5
                   interval:
-                    description: Time from one attempt to the next. Attempts times interval is also how long a link that broke
-                      is waited for.
+                    description: Interval between attempts. A broken link has `attempts` times `interval` to recover.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -129,34 +127,33 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 10 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 60000
-                      message: does not fit; give 10ms to 1m, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 10ms to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 500ms
                 default:
                   attempts: 5
                   interval: 500ms
               cost:
-                description: Messages take the way to a domain with the lowest sum of costs, of all ways that are up.
+                description: Routing cost. Messages take the available route with the lowest total cost.
                 type: integer
                 minimum: 1
                 maximum: 1000000
                 default: 1
               tls:
-                description: 'What differs about TLS on this link. Left out: nothing. The authorities that are trusted are
-                  in `ca.crt` of the Router''s certificate.'
+                description: TLS overrides for this link. The trusted CAs are those in `ca.crt` of the Router's certificate.
                 type: object
                 properties:
                   serverName:
-                    description: Name that the certificate of the other router must have, where it is not the host of its
-                      address.
+                    description: Name expected in the remote router's certificate, if it differs from the host in its address.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[0-9A-Za-z]([0-9A-Za-z.-]*[0-9A-Za-z])?$")
-                      message: does not fit; give a host name
+                      message: expected a host name
                 required:
                 - serverName
               suspended:
-                description: The link is not made while this is true, and is ended if it is up; messages take another way.
+                description: Whether the link is suspended. A suspended link is closed and not reopened, and messages take
+                  another route.
                 type: boolean
                 default: false
             required:
@@ -165,68 +162,68 @@ spec:
             - addresses
             x-kubernetes-validations:
             - rule: '!(has(self.tls)) || self.transport in ["grpc"]'
-              message: means nothing here; remove it, or give transport grpc
+              message: is only allowed when transport is grpc; remove it
               reason: FieldValueForbidden
               fieldPath: .tls
             - rule: self.routerRef == oldSelf.routerRef
-              message: can't be changed, since its messages wait there; keep it, or create another resource with it
+              message: is immutable because its messages are queued in that Router; revert it or create a new resource
               reason: FieldValueForbidden
               fieldPath: .routerRef
           status:
-            description: How a RouterLink is.
+            description: Observed state of a RouterLink.
             type: object
             properties:
               observedGeneration:
-                description: Generation of the resource that the rest is about.
+                description: Generation of the resource that this status is based on.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               conditions:
-                description: 'What is so and what is not: Ready, Paused, and others of the kind.'
+                description: 'Current conditions of the resource: Ready, Paused, and others specific to the kind.'
                 type: array
                 items:
                   type: object
                   properties:
                     type:
-                      description: What may be so.
+                      description: Type of the condition.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     status:
-                      description: Whether it is.
+                      description: 'Status of the condition: True, False or Unknown.'
                       type: string
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
-                      description: Generation of the resource that this was seen of.
+                      description: Generation of the resource that the condition is based on.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992
                     lastTransitionTime:
-                      description: Since when the status is so.
+                      description: Time at which the status last changed.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                        message: does not fit; give a time as 2026-01-31T12:00:00Z
+                        message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                     reason:
-                      description: Why, in a word.
+                      description: Machine-readable reason for the status, in CamelCase.
                       type: string
                       maxLength: 256
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z0-9]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     message:
-                      description: Why, and what to do.
+                      description: Human-readable explanation, with a remedy if there is one.
                       type: string
                       maxLength: 4096
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00]*$")
-                        message: does not fit; give text
+                        message: expected text
                   required:
                   - type
                   - status
@@ -238,28 +235,28 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               state:
-                description: 'Whether messages can take it: `Down` is tried again and again, `Suspended` is not.'
+                description: State of the link. A `Down` link is retried periodically; a `Suspended` link is not.
                 type: string
                 enum:
                 - Up
                 - Down
                 - Suspended
               router:
-                description: The router at the other end.
+                description: Name of the remote router.
                 type: string
                 maxLength: 300
                 x-kubernetes-validations:
                 - rule: self.matches("^[^\\x00]*$")
-                  message: does not fit; give text
+                  message: expected text
               waiting:
-                description: Octets that wait to be written to it.
+                description: Number of bytes queued for the link.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
         x-kubernetes-validations:
         - rule: self.metadata.name.size() <= 253 && self.metadata.name.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-          message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both ends, at most
-            253 of them
+          message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit, at most 253
+            characters
           fieldPath: .metadata.name
     selectableFields:
     - jsonPath: .spec.routerRef.name

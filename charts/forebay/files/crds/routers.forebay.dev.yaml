@@ -30,20 +30,20 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
     - name: Threads
       type: integer
-      description: Threads of its domain
+      description: Number of threads in the domain
       jsonPath: .status.threads
     - name: Links
       type: string
-      description: RouterLinks that are up, of all
+      description: Connected RouterLinks / total RouterLinks
       jsonPath: .status.links
     - name: Processes
       type: integer
-      description: Processes attached to its pods
+      description: Number of attached processes
       jsonPath: .status.processes
       priority: 1
     - name: Alarms
       type: integer
-      description: Alarms that are on
+      description: Number of active alarms
       jsonPath: .status.alarms
       priority: 1
     - name: Age
@@ -51,7 +51,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: Routers of a domain, that pass messages on between threads by their names.
+        description: The routers of one domain, which deliver messages between named threads.
         type: object
         required:
         - spec
@@ -66,7 +66,7 @@ spec:
               name:
                 type: string
           spec:
-            description: Routers of a domain.
+            description: Desired state of a Router.
             type: object
             properties:
               pod:
@@ -118,11 +118,11 @@ spec:
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Nodes that the pod must run on.
+                            description: Selector of the nodes that the pod must run on.
                             type: object
                             properties:
                               nodeSelectorTerms:
-                                description: The alternatives.
+                                description: Node selector terms, of which at least one must match.
                                 type: array
                                 items:
                                   type: object
@@ -134,11 +134,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -167,11 +167,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -198,18 +198,18 @@ spec:
                             required:
                             - nodeSelectorTerms
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Nodes that it should run on.
+                            description: Nodes that the scheduler prefers for the pod.
                             type: array
                             items:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 preference:
-                                  description: The nodes.
+                                  description: Selector of the preferred nodes.
                                   type: object
                                   properties:
                                     matchExpressions:
@@ -219,11 +219,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -252,11 +252,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -298,7 +298,7 @@ spec:
                                   type: string
                                   maxLength: 317
                                 labelSelector:
-                                  description: The pods.
+                                  description: Selector of the pods that this term refers to.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -316,11 +316,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -341,7 +341,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                 namespaces:
-                                  description: Their namespaces, by name.
+                                  description: Names of the namespaces in which pods are selected.
                                   type: array
                                   items:
                                     type: string
@@ -349,7 +349,7 @@ spec:
                                   maxItems: 1000
                                   x-kubernetes-list-type: atomic
                                 namespaceSelector:
-                                  description: Their namespaces, by label.
+                                  description: Selector of the namespaces in which pods are selected.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -367,11 +367,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -418,12 +418,12 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 podAffinityTerm:
-                                  description: The pods and their domains.
+                                  description: Pods and topology domain that this preference refers to.
                                   type: object
                                   properties:
                                     topologyKey:
@@ -431,7 +431,7 @@ spec:
                                       type: string
                                       maxLength: 317
                                     labelSelector:
-                                      description: The pods.
+                                      description: Selector of the pods that this term refers to.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -449,11 +449,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -474,7 +474,7 @@ spec:
                                           maxItems: 1000
                                           x-kubernetes-list-type: atomic
                                     namespaces:
-                                      description: Their namespaces, by name.
+                                      description: Names of the namespaces in which pods are selected.
                                       type: array
                                       items:
                                         type: string
@@ -482,7 +482,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                     namespaceSelector:
-                                      description: Their namespaces, by label.
+                                      description: Selector of the namespaces in which pods are selected.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -500,11 +500,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -562,7 +562,7 @@ spec:
                                   type: string
                                   maxLength: 317
                                 labelSelector:
-                                  description: The pods.
+                                  description: Selector of the pods that this term refers to.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -580,11 +580,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -605,7 +605,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                 namespaces:
-                                  description: Their namespaces, by name.
+                                  description: Names of the namespaces in which pods are selected.
                                   type: array
                                   items:
                                     type: string
@@ -613,7 +613,7 @@ spec:
                                   maxItems: 1000
                                   x-kubernetes-list-type: atomic
                                 namespaceSelector:
-                                  description: Their namespaces, by label.
+                                  description: Selector of the namespaces in which pods are selected.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -631,11 +631,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -682,12 +682,12 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 podAffinityTerm:
-                                  description: The pods and their domains.
+                                  description: Pods and topology domain that this preference refers to.
                                   type: object
                                   properties:
                                     topologyKey:
@@ -695,7 +695,7 @@ spec:
                                       type: string
                                       maxLength: 317
                                     labelSelector:
-                                      description: The pods.
+                                      description: Selector of the pods that this term refers to.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -713,11 +713,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -738,7 +738,7 @@ spec:
                                           maxItems: 1000
                                           x-kubernetes-list-type: atomic
                                     namespaces:
-                                      description: Their namespaces, by name.
+                                      description: Names of the namespaces in which pods are selected.
                                       type: array
                                       items:
                                         type: string
@@ -746,7 +746,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                     namespaceSelector:
-                                      description: Their namespaces, by label.
+                                      description: Selector of the namespaces in which pods are selected.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -764,11 +764,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -822,7 +822,7 @@ spec:
                           type: string
                           maxLength: 317
                         operator:
-                          description: 'The comparison. Default: `Equal`.'
+                          description: 'Relationship between the taint''s value and `value`. Default: `Equal`.'
                           type: string
                           enum:
                           - Equal
@@ -840,7 +840,7 @@ spec:
                           - PreferNoSchedule
                           - NoExecute
                         tolerationSeconds:
-                          description: 'How long the pod stays on a node with a `NoExecute` taint. Default: forever.'
+                          description: 'Time for which the pod stays on a node with a `NoExecute` taint. Default: forever.'
                           type: integer
                           minimum: 0
                           maximum: 2147483647
@@ -862,7 +862,7 @@ spec:
                           type: string
                           maxLength: 317
                         whenUnsatisfiable:
-                          description: What happens to a pod that would exceed the skew.
+                          description: Action when scheduling a pod would exceed `maxSkew`.
                           type: string
                           enum:
                           - DoNotSchedule
@@ -886,11 +886,11 @@ spec:
                                 type: object
                                 properties:
                                   key:
-                                    description: The label.
+                                    description: Label key.
                                     type: string
                                     maxLength: 317
                                   operator:
-                                    description: The comparison.
+                                    description: Relationship between the label and `values`.
                                     type: string
                                     enum:
                                     - In
@@ -942,13 +942,12 @@ spec:
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   priorityClassName:
-                    description: The PriorityClass.
+                    description: Name of the pods' PriorityClass.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   securityContext:
                     description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
                       requires.
@@ -979,11 +978,11 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
               service:
-                description: The Kubernetes Service with the gRPC and health ports.
+                description: Settings of the Kubernetes Service that exposes the gRPC and health ports.
                 type: object
                 properties:
                   type:
-                    description: 'Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`.'
+                    description: 'Type of the Service. Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`.'
                     type: string
                     enum:
                     - ClusterIP
@@ -1001,49 +1000,48 @@ spec:
                         && !key.startsWith("forebay.dev/"))
                       message: has an invalid or reserved key; use Kubernetes annotations other than forebay.dev/*
               domain:
-                description: 'The domain: what stands after the `@` in the names of its threads. A change takes effect at
-                  a restart, which the operator does.'
+                description: 'Domain name: the part after `@` in thread names. A change requires a restart, which the operator
+                  performs.'
                 type: string
                 maxLength: 63
                 x-kubernetes-validations:
                 - rule: self.matches("^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$")
-                  message: does not fit; give lower-case letters, digits, '.' and '-', with a letter or digit at both ends
+                  message: expected lower-case letters, digits, '.' and '-', starting and ending with a letter or digit
                 default: local
               replicas:
-                description: Routers of the domain that a cluster runs as pods, each linked to each. Processes may attach
-                  to any of them. Without a cluster there is one, and `peers` names others.
+                description: Number of router pods in Kubernetes, which form a full mesh. A process can attach to any of them.
+                  Outside Kubernetes one router runs, and `peers` lists the others.
                 type: integer
                 minimum: 1
                 maximum: 32
                 default: 1
               peers:
-                description: 'Other routers of the same domain, beside those pods. Its own address may be among them: one
-                  list for all.'
+                description: Addresses of other routers of the same domain, in addition to this resource's pods. The list
+                  may include the router's own address, so that all routers can share it.
                 type: array
                 items:
                   type: string
                   maxLength: 300
                   x-kubernetes-validations:
                   - rule: self.matches("^([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|\\[[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$")
-                    message: does not fit; give HOST:PORT of a router, as chat.example.com:7720 or [2001:db8::7]:7720
+                    message: expected HOST:PORT of a router, e.g. chat.example.com:7720 or [2001:db8::7]:7720
                 maxItems: 64
                 x-kubernetes-list-type: set
               listeners:
-                description: Where it listens.
+                description: Network listeners.
                 type: object
                 properties:
                   grpc:
-                    description: Where processes attach and routers link, over gRPC.
+                    description: gRPC listener for processes and for links from other routers.
                     type: object
                     properties:
                       address:
-                        description: 'Address to listen on. Left out: 127.0.0.1 without TLS, every address with it.'
+                        description: Address to listen on. Defaults to 127.0.0.1 without TLS, and to all addresses with TLS.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give an IP address or a host name, as 127.0.0.1 or ::; the port has a field
-                            of its own
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
                         description: Port to listen on.
                         type: integer
@@ -1053,16 +1051,15 @@ spec:
                     default:
                       port: 7720
                   udp:
-                    description: 'Links over UDP, those that this router makes and those that others make to it. Left out:
-                      there are none.'
+                    description: UDP socket for incoming and outgoing links. If omitted, UDP links are disabled.
                     type: object
                     properties:
                       keyFrom:
-                        description: Where the key is that seals datagrams. All routers that link so have the same.
+                        description: Source of the datagram authentication key. All routers linked over UDP must share it.
                         type: object
                         properties:
                           secretRef:
-                            description: The key of a Secret whose value is the text that seals datagrams, of 16 to 64 octets.
+                            description: Secret key whose value, of 16 to 64 bytes, is used to authenticate datagrams.
                             type: object
                             properties:
                               name:
@@ -1071,30 +1068,30 @@ spec:
                                 maxLength: 253
                                 x-kubernetes-validations:
                                 - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                                  message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit
-                                    at both ends
+                                  message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                    or digit
                               key:
-                                description: The key in its data.
+                                description: Key within the Secret's data.
                                 type: string
                                 maxLength: 253
                                 x-kubernetes-validations:
                                 - rule: self.matches("^[-._a-zA-Z0-9]+$")
-                                  message: does not fit; give letters, digits, '-', '_' and '.'
+                                  message: expected letters, digits, '-', '_' and '.'
                             required:
                             - name
                             - key
                         required:
                         - secretRef
                       address:
-                        description: 'Address to listen on. Left out: 127.0.0.1; in a cluster every address.'
+                        description: Address to listen on. Defaults to 127.0.0.1, or to all addresses in Kubernetes.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give an IP address or a host name, as 127.0.0.1 or ::; the port has a field
-                            of its own
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
-                        description: Port to listen on, from which it calls others, too. It may be that of gRPC.
+                        description: Port to listen on, also used as the source port of outgoing links. May be the same as
+                          the gRPC port.
                         type: integer
                         minimum: 1
                         maximum: 65535
@@ -1102,17 +1099,16 @@ spec:
                     required:
                     - keyFrom
                   health:
-                    description: Where health and metrics are shown, in plain HTTP.
+                    description: Plain HTTP listener for health checks and metrics.
                     type: object
                     properties:
                       address:
-                        description: 'Address to listen on. Left out: 127.0.0.1 without TLS, every address with it.'
+                        description: Address to listen on. Defaults to 127.0.0.1 without TLS, and to all addresses with TLS.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give an IP address or a host name, as 127.0.0.1 or ::; the port has a field
-                            of its own
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
                         description: Port to listen on.
                         type: integer
@@ -1124,7 +1120,7 @@ spec:
                 x-kubernetes-validations:
                 - rule: '!(has(self.health) && has(self.health.port) && has(self.grpc) && has(self.grpc.port)) || self.health.port
                     != self.grpc.port'
-                  message: is the same as grpc.port; name another
+                  message: must differ from grpc.port; change one of them
                   fieldPath: .health.port
                 default:
                   grpc:
@@ -1132,11 +1128,11 @@ spec:
                   health:
                     port: 9720
               externalService:
-                description: The Kubernetes Service `NAME-links`, which exists if `listeners.udp` is set.
+                description: Settings of the Kubernetes Service `NAME-links`, which exists if `listeners.udp` is set.
                 type: object
                 properties:
                   type:
-                    description: 'Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`.'
+                    description: 'Type of the Service. Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`.'
                     type: string
                     enum:
                     - ClusterIP
@@ -1154,14 +1150,14 @@ spec:
                         && !key.startsWith("forebay.dev/"))
                       message: has an invalid or reserved key; use Kubernetes annotations other than forebay.dev/*
               tls:
-                description: 'The certificate that gRPC is served with, that the router shows where it links, and whose clients
-                  are let in beside ours. Left out: the operator issues one; without a cluster the command line names the
-                  files.'
+                description: Custom certificate for the gRPC server and outgoing links. Clients of its CA are trusted in addition
+                  to those of the operator's CA. If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls`
+                  instead.
                 type: object
                 properties:
                   secretRef:
-                    description: A Secret as cert-manager makes it, with the keys `tls.crt`, `tls.key` and `ca.crt`. Used
-                      in a cluster alone.
+                    description: Secret with the keys `tls.crt`, `tls.key` and `ca.crt`, as created by cert-manager. Only
+                      used in Kubernetes.
                     type: object
                     properties:
                       name:
@@ -1170,18 +1166,18 @@ spec:
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                          message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                            ends
+                          message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
+                            digit
                     required:
                     - name
                 required:
                 - secretRef
               heartbeat:
-                description: Signs of life of processes and of linked routers.
+                description: Failure detection for processes and linked routers.
                 type: object
                 properties:
                   interval:
-                    description: Time between two signs of life, either way. Processes are told of it as they attach.
+                    description: Interval between heartbeats, in both directions. Processes receive this value when they attach.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1190,11 +1186,11 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 100 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 60000
-                      message: does not fit; give 100ms to 1m, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 100ms to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 1s
                   missed:
-                    description: How many have to fail before a process counts as crashed, whose threads' names are then told
-                      to all domains.
+                    description: Number of missed heartbeats after which a process is considered crashed. All domains are
+                      then notified of its threads' names.
                     type: integer
                     minimum: 2
                     maximum: 100
@@ -1203,11 +1199,12 @@ spec:
                   interval: 1s
                   missed: 3
               queues:
-                description: What may wait in memory to be written to one process, or to one linked router.
+                description: Limits of the in-memory send queue of each process and each linked router.
                 type: object
                 properties:
                   high:
-                    description: From here on those who send there are told to wait. What they send all the same is taken.
+                    description: High watermark. At this size, senders are asked to pause (xoff). Messages that they still
+                      send are accepted.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1217,10 +1214,10 @@ spec:
                     - rule: 'type(self) == int ? self >= 4000 && self <= 1073741824 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''4000''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1073741824''))'
-                      message: does not fit; give 4KB to 1GiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 4KB to 1GiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 8MiB
                   low:
-                    description: Below this they go on.
+                    description: Low watermark. Below this size, senders are asked to resume (xon).
                     anyOf:
                     - type: integer
                     - type: string
@@ -1230,11 +1227,11 @@ spec:
                     - rule: 'type(self) == int ? self >= 1000 && self <= 1073741824 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1073741824''))'
-                      message: does not fit; give 1KB to 1GiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 1KB to 1GiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 4MiB
                   limit:
-                    description: From here on nothing more is kept in memory. It goes to the Spill; without one, messages
-                      that a sender keeps until they have arrived are sent again later, and others are dropped, which is counted.
+                    description: Hard limit. Further messages go to the Spill. Without a Spill, messages that the sender retains
+                      until delivery are resent later, and others are dropped and counted.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1244,7 +1241,7 @@ spec:
                     - rule: 'type(self) == int ? self >= 4000 && self <= 4294967296 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''4000''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''4294967296''))'
-                      message: does not fit; give 4KB to 4GiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 4KB to 4GiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 64MiB
                 x-kubernetes-validations:
                 - rule: '!(has(self.low) && has(self.high) && (type(self.low) == int || isQuantity(self.low.replace(''iB'',
@@ -1253,7 +1250,7 @@ spec:
                     : quantity(self.low.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.high)
                     == int ? quantity(''0'').add(self.high) : quantity(self.high.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'',
                     '''')))) <= 0'
-                  message: is above high; lower it, or raise high
+                  message: must not exceed high; lower it or raise high
                   fieldPath: .low
                 - rule: '!(has(self.high) && has(self.limit) && (type(self.high) == int || isQuantity(self.high.replace(''iB'',
                     ''i'').replace(''KB'', ''k'').replace(''B'', ''''))) && (type(self.limit) == int || isQuantity(self.limit.replace(''iB'',
@@ -1261,29 +1258,27 @@ spec:
                     : quantity(self.high.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.limit)
                     == int ? quantity(''0'').add(self.limit) : quantity(self.limit.replace(''iB'', ''i'').replace(''KB'',
                     ''k'').replace(''B'', '''')))) <= 0'
-                  message: is above limit; lower it, or raise limit
+                  message: must not exceed limit; lower it or raise limit
                   fieldPath: .high
                 default:
                   high: 8MiB
                   low: 4MiB
                   limit: 64MiB
               spillRef:
-                description: 'The Spill that takes what there is no memory for, and gives it back in order. Left out: senders
-                  keep it.'
+                description: Spill that stores messages beyond `queues.limit` and returns them in order. If omitted, see `queues.limit`.
                 type: object
                 properties:
                   name:
-                    description: Its name.
+                    description: Name of the referenced resource.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                 required:
                 - name
               memory:
-                description: Memory that the container may take in a cluster.
+                description: Memory limit of the container in Kubernetes.
                 anyOf:
                 - type: integer
                 - type: string
@@ -1293,35 +1288,34 @@ spec:
                 - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                     && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
                     && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
-                  message: does not fit; give 128MiB to 1TiB, as a number with its unit, such as 10MB or 16MiB
+                  message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                 default: 1GiB
               maxProcesses:
-                description: Most processes attached to one router; more are told to attach to another.
+                description: Maximum number of processes attached to one router. Further processes are asked to attach to
+                  another.
                 type: integer
                 minimum: 1
                 maximum: 100000
                 default: 10000
               maxThreads:
-                description: Most threads of the domain, about 500 octets of memory each.
+                description: Maximum number of threads in the domain, at about 500 bytes of memory each.
                 type: integer
                 minimum: 1
                 maximum: 10000000
                 default: 1000000
               retry:
-                description: What makes up for losses between the routers of the domain, and on links that others make to
-                  it.
+                description: Retransmission settings for links within the domain and for incoming links.
                 type: object
                 properties:
                   attempts:
-                    description: How often what has no acknowledgement is sent again before it goes another way or, where
-                      there is none, is dropped with the notice skal-drop-no-network.
+                    description: Number of retransmissions of an unacknowledged message before it is rerouted. If there is
+                      no other route, it is dropped with the notice `skal-drop-no-network`.
                     type: integer
                     minimum: 1
                     maximum: 100
                     default: 5
                   interval:
-                    description: Time from one attempt to the next. Attempts times interval is also how long a link that broke
-                      is waited for.
+                    description: Interval between attempts. A broken link has `attempts` times `interval` to recover.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1330,34 +1324,34 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 10 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 60000
-                      message: does not fit; give 10ms to 1m, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 10ms to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 500ms
                 default:
                   attempts: 5
                   interval: 500ms
               names:
-                description: 'Which principals may use which names for their threads. Empty: everyone every name.'
+                description: Rules that restrict which thread names each principal can register. If empty, all names are allowed.
                 type: array
                 items:
                   type: object
                   properties:
                     principal:
-                      description: Name in the process's certificate (a DNS name or URI of its subject alternative names),
-                        or a glob of names. `*` stands for processes without a certificate, too.
+                      description: Name or glob matched against the DNS and URI subject alternative names of the process's
+                        certificate. `*` also matches processes without a certificate.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
-                        message: does not fit; give a name or a glob of names, as *.chat.example
+                        message: expected a name or glob, e.g. *.chat.example
                     names:
-                      description: Names of threads, without their domain, or globs of names.
+                      description: Allowed thread names or globs, without the domain.
                       type: array
                       items:
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[A-Za-z0-9_.:/+*?\\[\\]!-]+$")
-                          message: does not fit; give a thread's name or a glob of names, as chat.*
+                          message: expected a thread name or glob, e.g. chat.*
                       maxItems: 20
                       minItems: 1
                       x-kubernetes-list-type: atomic
@@ -1367,29 +1361,29 @@ spec:
                 maxItems: 200
                 x-kubernetes-list-type: atomic
               domains:
-                description: 'Which routers may link to it, by domain, its own among them. Empty: every router whose certificate
-                  is good.'
+                description: Rules that restrict which routers can link to this one, by domain, including its own. If empty,
+                  any router with a valid certificate can link.
                 type: array
                 items:
                   type: object
                   properties:
                     domain:
-                      description: The domain that the other router says it is of, or a glob of domains.
+                      description: Domain or glob matched against the domain that the remote router claims.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
                       - rule: self.matches("^[a-z0-9.*?\\[\\]!-]+$")
-                        message: does not fit; give a domain or a glob of domains, as *.example
+                        message: expected a domain or glob, e.g. *.example
                     principals:
-                      description: Names in the other router's certificate, or globs of names. `*` stands for routers without
-                        a certificate, too, as all are that link over UDP.
+                      description: Names or globs matched against the remote router's certificate. `*` also matches routers
+                        without a certificate, which includes all that link over UDP.
                       type: array
                       items:
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
-                          message: does not fit; give a name or a glob of names, as *.chat.example
+                          message: expected a name or glob, e.g. *.chat.example
                       maxItems: 20
                       minItems: 1
                       x-kubernetes-list-type: atomic
@@ -1400,29 +1394,30 @@ spec:
                 maxItems: 200
                 x-kubernetes-list-type: atomic
               access:
-                description: 'Who may call what over TLS: `Attach` lets processes in, `Link` routers. Empty: whoever has a
-                  certificate of our authority may call everything.'
+                description: Authorization rules for gRPC calls over TLS. Processes need `Attach` and routers need `Link`.
+                  If empty, any client with a trusted certificate can call every method except `Apply` and `Plan`, which only
+                  the operator can call.
                 type: array
                 items:
                   type: object
                   properties:
                     principal:
-                      description: Name in the caller's certificate (a DNS name or URI of its subject alternative names),
-                        or a glob of names.
+                      description: Name or glob matched against the DNS and URI subject alternative names of the caller's
+                        certificate.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
-                        message: does not fit; give a name or a glob of names, as *.feeds.example
+                        message: expected a name or glob, e.g. *.feeds.example
                     methods:
-                      description: 'Methods, or globs of methods: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.'
+                      description: 'Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.'
                       type: array
                       items:
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[A-Za-z0-9_.*?/]+$")
-                          message: does not fit; give a method or a glob of methods, as Offer or OutfeedService/*
+                          message: expected a method name or glob, e.g. Offer or OutfeedService/*
                       maxItems: 100
                       minItems: 1
                       x-kubernetes-list-type: atomic
@@ -1433,77 +1428,77 @@ spec:
                 maxItems: 100
                 x-kubernetes-list-type: atomic
               clients:
-                description: Names for which the operator issues client certificates, each into a Secret.
+                description: Client names. The operator issues a certificate for each and stores it in a Secret.
                 type: array
                 items:
                   type: string
                   maxLength: 63
                   x-kubernetes-validations:
                   - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
-                    message: does not fit; give lower-case letters, digits and '-', with a letter or digit at both ends
+                    message: expected lower-case letters, digits and '-', starting and ending with a letter or digit
                 maxItems: 1000
                 x-kubernetes-list-type: set
             x-kubernetes-validations:
             - rule: '!has(oldSelf.spillRef) || (has(self.spillRef) && self.spillRef == oldSelf.spillRef)'
-              message: can't be changed or removed once it is given, since the messages that wait lie there; keep it, or create
-                another resource
+              message: cannot be changed or removed once set, because spilled messages are stored in that Spill; revert it
+                or create a new resource
               reason: FieldValueForbidden
               fieldPath: .spillRef
           status:
-            description: How a Router is.
+            description: Observed state of a Router.
             type: object
             properties:
               observedGeneration:
-                description: Generation of the resource that the rest is about.
+                description: Generation of the resource that this status is based on.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               conditions:
-                description: 'What is so and what is not: Ready, Paused, and others of the kind.'
+                description: 'Current conditions of the resource: Ready, Paused, and others specific to the kind.'
                 type: array
                 items:
                   type: object
                   properties:
                     type:
-                      description: What may be so.
+                      description: Type of the condition.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     status:
-                      description: Whether it is.
+                      description: 'Status of the condition: True, False or Unknown.'
                       type: string
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
-                      description: Generation of the resource that this was seen of.
+                      description: Generation of the resource that the condition is based on.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992
                     lastTransitionTime:
-                      description: Since when the status is so.
+                      description: Time at which the status last changed.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                        message: does not fit; give a time as 2026-01-31T12:00:00Z
+                        message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                     reason:
-                      description: Why, in a word.
+                      description: Machine-readable reason for the status, in CamelCase.
                       type: string
                       maxLength: 256
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z0-9]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     message:
-                      description: Why, and what to do.
+                      description: Human-readable explanation, with a remedy if there is one.
                       type: string
                       maxLength: 4096
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00]*$")
-                        message: does not fit; give text
+                        message: expected text
                   required:
                   - type
                   - status
@@ -1515,36 +1510,35 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               threads:
-                description: Threads of its domain.
+                description: Number of threads in the domain.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               processes:
-                description: Processes attached to its pods.
+                description: Number of processes attached to all pods.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               links:
-                description: RouterLinks that are up, of all.
+                description: Connected RouterLinks and total RouterLinks, e.g. 2/3.
                 type: string
                 maxLength: 32
                 x-kubernetes-validations:
                 - rule: self.matches("^[0-9]+/[0-9]+$")
-                  message: does not fit; give up and all, as 2/3
+                  message: expected up/total, e.g. 2/3
               alarms:
-                description: Alarms that are on.
+                description: Number of active alarms.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               revision:
-                description: Revision of its configuration that was written last.
+                description: Revision of the most recently written service configuration.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
         x-kubernetes-validations:
         - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
-          message: does not fit; give lower-case letters, digits and '-', with a letter or digit at both ends, at most 40
-            of them
+          message: expected lower-case letters, digits and '-', starting and ending with a letter or digit, at most 40 characters
           fieldPath: .metadata.name
     selectableFields:
     - jsonPath: .spec.spillRef.name

@@ -30,18 +30,18 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
     - name: Services
       type: integer
-      description: Services that have keys there
+      description: Number of services that have keys in the Spill
       jsonPath: .status.serviceCount
     - name: Backlog
       type: integer
-      description: Articles that wait there
+      description: Number of articles queued in the Spill
       jsonPath: .status.backlog
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: The Redis or Valkey that spill queues live on.
+        description: A Redis or Valkey server that stores the backlogs and overflow queues of services.
         type: object
         required:
         - spec
@@ -56,19 +56,20 @@ spec:
               name:
                 type: string
           spec:
-            description: The server, given or run, and its durability.
+            description: Desired state of a Spill.
             type: object
             properties:
               url:
-                description: URL of a Redis or Valkey, 7.2 or later, without a password.
+                description: URL of an existing Redis or Valkey server, version 7.2 or later. Must not contain a password.
                 type: string
                 maxLength: 2048
               urlFrom:
-                description: Where the URL is, when it holds a password.
+                description: Source of the URL of an existing server. Use it instead of `url` if the URL contains a password
+                  or options.
                 type: object
                 properties:
                   secretRef:
-                    description: The key of a Secret whose value is the URL, with user and password if need be.
+                    description: Secret key that contains the URL, which may include a user name and password.
                     type: object
                     properties:
                       name:
@@ -77,22 +78,22 @@ spec:
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                          message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                            ends
+                          message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
+                            digit
                       key:
-                        description: The key in its data.
+                        description: Key within the Secret's data.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[-._a-zA-Z0-9]+$")
-                          message: does not fit; give letters, digits, '-', '_' and '.'
+                          message: expected letters, digits, '-', '_' and '.'
                     required:
                     - name
                     - key
                 required:
                 - secretRef
               managed:
-                description: 'A Valkey is run for this Spill: a StatefulSet in a cluster, an embedded server without one.'
+                description: 'Runs a Valkey server for this Spill: a StatefulSet in Kubernetes, or an embedded server otherwise.'
                 type: object
                 properties:
                   storageClassName:
@@ -102,10 +103,9 @@ spec:
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   storage:
-                    description: Size of its volume in a cluster.
+                    description: Size of the server's volume in Kubernetes.
                     anyOf:
                     - type: integer
                     - type: string
@@ -115,11 +115,11 @@ spec:
                     - rule: 'type(self) == int ? self >= 1073741824 && self <= 70368744177664 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1073741824''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''70368744177664''))'
-                      message: does not fit; give 1GiB to 64TiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 1GiB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 8GiB
                   memory:
-                    description: Memory for the spilled entries. When it is full, appends fail, and what was to be spilled
-                      stays on disk here.
+                    description: Memory for spilled entries. When it is full, appends fail and the services keep the entries
+                      on their own disks.
                     anyOf:
                     - type: integer
                     - type: string
@@ -129,17 +129,18 @@ spec:
                     - rule: 'type(self) == int ? self >= 67108864 && self <= 1099511627776 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''67108864''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
-                      message: does not fit; give 64MiB to 1TiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 64MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 512MiB
                   image:
-                    description: 'Container image of the server in a cluster. Left out: the image of Forebay itself.'
+                    description: Container image of the server in Kubernetes. Defaults to Forebay's image.
                     type: string
                     maxLength: 512
                     x-kubernetes-validations:
                     - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
-                      message: does not fit; give the name of a container image
+                      message: expected a container image name
                   pod:
-                    description: Metadata, placement and identity of its pod in a cluster. A change restarts it.
+                    description: Metadata, placement and identity of the server's pod in Kubernetes. A change restarts the
+                      pod.
                     type: object
                     properties:
                       labels:
@@ -187,11 +188,11 @@ spec:
                             type: object
                             properties:
                               requiredDuringSchedulingIgnoredDuringExecution:
-                                description: Nodes that the pod must run on.
+                                description: Selector of the nodes that the pod must run on.
                                 type: object
                                 properties:
                                   nodeSelectorTerms:
-                                    description: The alternatives.
+                                    description: Node selector terms, of which at least one must match.
                                     type: array
                                     items:
                                       type: object
@@ -203,11 +204,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label or field.
+                                                description: Label key or field name.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label or field and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -236,11 +237,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label or field.
+                                                description: Label key or field name.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label or field and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -267,18 +268,18 @@ spec:
                                 required:
                                 - nodeSelectorTerms
                               preferredDuringSchedulingIgnoredDuringExecution:
-                                description: Nodes that it should run on.
+                                description: Nodes that the scheduler prefers for the pod.
                                 type: array
                                 items:
                                   type: object
                                   properties:
                                     weight:
-                                      description: The strength of the preference.
+                                      description: Weight of this preference relative to the others.
                                       type: integer
                                       minimum: 1
                                       maximum: 100
                                     preference:
-                                      description: The nodes.
+                                      description: Selector of the preferred nodes.
                                       type: object
                                       properties:
                                         matchExpressions:
@@ -288,11 +289,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label or field.
+                                                description: Label key or field name.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label or field and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -321,11 +322,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label or field.
+                                                description: Label key or field name.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label or field and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -367,7 +368,7 @@ spec:
                                       type: string
                                       maxLength: 317
                                     labelSelector:
-                                      description: The pods.
+                                      description: Selector of the pods that this term refers to.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -385,11 +386,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -410,7 +411,7 @@ spec:
                                           maxItems: 1000
                                           x-kubernetes-list-type: atomic
                                     namespaces:
-                                      description: Their namespaces, by name.
+                                      description: Names of the namespaces in which pods are selected.
                                       type: array
                                       items:
                                         type: string
@@ -418,7 +419,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                     namespaceSelector:
-                                      description: Their namespaces, by label.
+                                      description: Selector of the namespaces in which pods are selected.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -436,11 +437,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -487,12 +488,12 @@ spec:
                                   type: object
                                   properties:
                                     weight:
-                                      description: The strength of the preference.
+                                      description: Weight of this preference relative to the others.
                                       type: integer
                                       minimum: 1
                                       maximum: 100
                                     podAffinityTerm:
-                                      description: The pods and their domains.
+                                      description: Pods and topology domain that this preference refers to.
                                       type: object
                                       properties:
                                         topologyKey:
@@ -500,7 +501,7 @@ spec:
                                           type: string
                                           maxLength: 317
                                         labelSelector:
-                                          description: The pods.
+                                          description: Selector of the pods that this term refers to.
                                           type: object
                                           properties:
                                             matchLabels:
@@ -518,11 +519,11 @@ spec:
                                                 type: object
                                                 properties:
                                                   key:
-                                                    description: The label.
+                                                    description: Label key.
                                                     type: string
                                                     maxLength: 317
                                                   operator:
-                                                    description: The comparison.
+                                                    description: Relationship between the label and `values`.
                                                     type: string
                                                     enum:
                                                     - In
@@ -543,7 +544,7 @@ spec:
                                               maxItems: 1000
                                               x-kubernetes-list-type: atomic
                                         namespaces:
-                                          description: Their namespaces, by name.
+                                          description: Names of the namespaces in which pods are selected.
                                           type: array
                                           items:
                                             type: string
@@ -551,7 +552,7 @@ spec:
                                           maxItems: 1000
                                           x-kubernetes-list-type: atomic
                                         namespaceSelector:
-                                          description: Their namespaces, by label.
+                                          description: Selector of the namespaces in which pods are selected.
                                           type: object
                                           properties:
                                             matchLabels:
@@ -569,11 +570,11 @@ spec:
                                                 type: object
                                                 properties:
                                                   key:
-                                                    description: The label.
+                                                    description: Label key.
                                                     type: string
                                                     maxLength: 317
                                                   operator:
-                                                    description: The comparison.
+                                                    description: Relationship between the label and `values`.
                                                     type: string
                                                     enum:
                                                     - In
@@ -631,7 +632,7 @@ spec:
                                       type: string
                                       maxLength: 317
                                     labelSelector:
-                                      description: The pods.
+                                      description: Selector of the pods that this term refers to.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -649,11 +650,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -674,7 +675,7 @@ spec:
                                           maxItems: 1000
                                           x-kubernetes-list-type: atomic
                                     namespaces:
-                                      description: Their namespaces, by name.
+                                      description: Names of the namespaces in which pods are selected.
                                       type: array
                                       items:
                                         type: string
@@ -682,7 +683,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                     namespaceSelector:
-                                      description: Their namespaces, by label.
+                                      description: Selector of the namespaces in which pods are selected.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -700,11 +701,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -751,12 +752,12 @@ spec:
                                   type: object
                                   properties:
                                     weight:
-                                      description: The strength of the preference.
+                                      description: Weight of this preference relative to the others.
                                       type: integer
                                       minimum: 1
                                       maximum: 100
                                     podAffinityTerm:
-                                      description: The pods and their domains.
+                                      description: Pods and topology domain that this preference refers to.
                                       type: object
                                       properties:
                                         topologyKey:
@@ -764,7 +765,7 @@ spec:
                                           type: string
                                           maxLength: 317
                                         labelSelector:
-                                          description: The pods.
+                                          description: Selector of the pods that this term refers to.
                                           type: object
                                           properties:
                                             matchLabels:
@@ -782,11 +783,11 @@ spec:
                                                 type: object
                                                 properties:
                                                   key:
-                                                    description: The label.
+                                                    description: Label key.
                                                     type: string
                                                     maxLength: 317
                                                   operator:
-                                                    description: The comparison.
+                                                    description: Relationship between the label and `values`.
                                                     type: string
                                                     enum:
                                                     - In
@@ -807,7 +808,7 @@ spec:
                                               maxItems: 1000
                                               x-kubernetes-list-type: atomic
                                         namespaces:
-                                          description: Their namespaces, by name.
+                                          description: Names of the namespaces in which pods are selected.
                                           type: array
                                           items:
                                             type: string
@@ -815,7 +816,7 @@ spec:
                                           maxItems: 1000
                                           x-kubernetes-list-type: atomic
                                         namespaceSelector:
-                                          description: Their namespaces, by label.
+                                          description: Selector of the namespaces in which pods are selected.
                                           type: object
                                           properties:
                                             matchLabels:
@@ -833,11 +834,11 @@ spec:
                                                 type: object
                                                 properties:
                                                   key:
-                                                    description: The label.
+                                                    description: Label key.
                                                     type: string
                                                     maxLength: 317
                                                   operator:
-                                                    description: The comparison.
+                                                    description: Relationship between the label and `values`.
                                                     type: string
                                                     enum:
                                                     - In
@@ -891,7 +892,7 @@ spec:
                               type: string
                               maxLength: 317
                             operator:
-                              description: 'The comparison. Default: `Equal`.'
+                              description: 'Relationship between the taint''s value and `value`. Default: `Equal`.'
                               type: string
                               enum:
                               - Equal
@@ -909,7 +910,7 @@ spec:
                               - PreferNoSchedule
                               - NoExecute
                             tolerationSeconds:
-                              description: 'How long the pod stays on a node with a `NoExecute` taint. Default: forever.'
+                              description: 'Time for which the pod stays on a node with a `NoExecute` taint. Default: forever.'
                               type: integer
                               minimum: 0
                               maximum: 2147483647
@@ -932,7 +933,7 @@ spec:
                               type: string
                               maxLength: 317
                             whenUnsatisfiable:
-                              description: What happens to a pod that would exceed the skew.
+                              description: Action when scheduling a pod would exceed `maxSkew`.
                               type: string
                               enum:
                               - DoNotSchedule
@@ -956,11 +957,11 @@ spec:
                                     type: object
                                     properties:
                                       key:
-                                        description: The label.
+                                        description: Label key.
                                         type: string
                                         maxLength: 317
                                       operator:
-                                        description: The comparison.
+                                        description: Relationship between the label and `values`.
                                         type: string
                                         enum:
                                         - In
@@ -1012,13 +1013,13 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
                       priorityClassName:
-                        description: The PriorityClass.
+                        description: Name of the pods' PriorityClass.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                          message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                            ends
+                          message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
+                            digit
                       securityContext:
                         description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
                           requires.
@@ -1049,8 +1050,9 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
               durability:
-                description: 'When an append counts as done: `everysec`, when Redis has it (a power loss may take the last
-                  second, which the service then queues again), or `always`, when Redis has it on its disk, which is slower.'
+                description: Point at which an append is complete. With `everysec`, when Redis acknowledges it; a power loss
+                  can lose the last second, which the service then queues again. With `always`, when Redis has synced it to
+                  disk, which is slower.
                 type: string
                 enum:
                 - everysec
@@ -1073,7 +1075,7 @@ spec:
                     type: object
                     properties:
                       secretRef:
-                        description: The key of a Secret that holds the PEM text.
+                        description: Secret key that contains the PEM data.
                         type: object
                         properties:
                           name:
@@ -1082,15 +1084,15 @@ spec:
                             maxLength: 253
                             x-kubernetes-validations:
                             - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                              message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit
-                                at both ends
+                              message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                or digit
                           key:
-                            description: The key in its data.
+                            description: Key within the Secret's data.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
                             - rule: self.matches("^[-._a-zA-Z0-9]+$")
-                              message: does not fit; give letters, digits, '-', '_' and '.'
+                              message: expected letters, digits, '-', '_' and '.'
                         required:
                         - name
                         - key
@@ -1105,7 +1107,7 @@ spec:
                         type: object
                         properties:
                           secretRef:
-                            description: The key of a Secret that holds the PEM text.
+                            description: Secret key that contains the PEM data.
                             type: object
                             properties:
                               name:
@@ -1114,26 +1116,26 @@ spec:
                                 maxLength: 253
                                 x-kubernetes-validations:
                                 - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                                  message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit
-                                    at both ends
+                                  message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                    or digit
                               key:
-                                description: The key in its data.
+                                description: Key within the Secret's data.
                                 type: string
                                 maxLength: 253
                                 x-kubernetes-validations:
                                 - rule: self.matches("^[-._a-zA-Z0-9]+$")
-                                  message: does not fit; give letters, digits, '-', '_' and '.'
+                                  message: expected letters, digits, '-', '_' and '.'
                             required:
                             - name
                             - key
                         required:
                         - secretRef
                       keyFrom:
-                        description: Its unencrypted private key.
+                        description: Unencrypted private key of the certificate.
                         type: object
                         properties:
                           secretRef:
-                            description: The key of a Secret that holds the PEM text.
+                            description: Secret key that contains the PEM data.
                             type: object
                             properties:
                               name:
@@ -1142,15 +1144,15 @@ spec:
                                 maxLength: 253
                                 x-kubernetes-validations:
                                 - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                                  message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit
-                                    at both ends
+                                  message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                    or digit
                               key:
-                                description: The key in its data.
+                                description: Key within the Secret's data.
                                 type: string
                                 maxLength: 253
                                 x-kubernetes-validations:
                                 - rule: self.matches("^[-._a-zA-Z0-9]+$")
-                                  message: does not fit; give letters, digits, '-', '_' and '.'
+                                  message: expected letters, digits, '-', '_' and '.'
                             required:
                             - name
                             - key
@@ -1160,7 +1162,8 @@ spec:
                     - certificateFrom
                     - keyFrom
               detachedRetention:
-                description: 'In a cluster: how long the keys of a deleted service are retained before a Job purges them.'
+                description: Retention period for the keys of a deleted service, after which a Job purges them. Only used
+                  in Kubernetes.
                 type: string
                 minLength: 2
                 maxLength: 40
@@ -1169,93 +1172,92 @@ spec:
                     + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                     >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                     + '0s').getMilliseconds()) <= 31536000000
-                  message: does not fit; give 0s to 365d, as a number with its unit, such as 500ms, 5m or 10d
+                  message: expected 0s to 365d, as a number with a unit, e.g. 500ms, 5m or 10d
                 default: 7d
             x-kubernetes-validations:
             - rule: (has(self.managed)) || (has(self.url)) || (has(self.urlFrom))
-              message: is missing; give managed, url or urlFrom
+              message: is required; set one of managed, url or urlFrom
               reason: FieldValueRequired
               fieldPath: .managed
             - rule: '!(has(self.managed) && has(self.url))'
-              message: excludes managed; remove one of them
+              message: cannot be set together with managed; remove one of them
               reason: FieldValueForbidden
               fieldPath: .url
             - rule: '!(has(self.managed) && has(self.urlFrom))'
-              message: excludes managed; remove one of them
+              message: cannot be set together with managed; remove one of them
               reason: FieldValueForbidden
               fieldPath: .urlFrom
             - rule: '!(has(self.url) && has(self.urlFrom))'
-              message: excludes url; remove one of them
+              message: cannot be set together with url; remove one of them
               reason: FieldValueForbidden
               fieldPath: .urlFrom
             - rule: self.persistence != "optional" || self.durability == "everysec"
-              message: does not go with persistence optional; give everysec, or another persistence
+              message: must be everysec when persistence is optional; change one of them
               fieldPath: .durability
             - rule: has(self.managed) == has(oldSelf.managed)
-              message: can't be added or removed, since the backlogs would stay where they are; leave it, or create another
-                resource
+              message: cannot be added or removed because the backlogs would remain on the old server; revert it or create
+                a new resource
               reason: FieldValueForbidden
               fieldPath: .managed
             - rule: '!has(self.url) || self.url.matches("^(rediss?://[^\\x00-\\x20\\x7f@,/?#]+(/[0-9]*)?|rediss?\\+sentinel://[^\\x00-\\x20\\x7f@,/?#]+(,[^\\x00-\\x20\\x7f@,/?#]+)*/[^\\x00-\\x20\\x7f@,/?#]+(/[0-9]*)?|rediss?\\+cluster://[^\\x00-\\x20\\x7f@,/?#]+(,[^\\x00-\\x20\\x7f@,/?#]+)*/?|unix:///[^\\x00-\\x20\\x7f@]+)$")'
-              message: 'does not fit; give redis://HOST:PORT/DB, redis+sentinel://HOST:PORT,HOST:PORT/SERVICE/DB, redis+cluster://HOST:PORT,HOST:PORT,
-                each with rediss for TLS, or unix:///PATH, and no password: a URL with one belongs into a Secret that urlFrom
-                names, as does one with options'
+              message: expected redis://HOST:PORT/DB, redis+sentinel://HOST:PORT,HOST:PORT/SERVICE/DB, redis+cluster://HOST:PORT,HOST:PORT,
+                each with rediss for TLS, or unix:///PATH; put a URL with a password or options in a Secret and set urlFrom
               fieldPath: .url
           status:
-            description: How a Spill is.
+            description: Observed state of a Spill.
             type: object
             properties:
               observedGeneration:
-                description: Generation of the resource that the rest is about.
+                description: Generation of the resource that this status is based on.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               conditions:
-                description: 'What is so and what is not: Ready, Paused, and others of the kind.'
+                description: 'Current conditions of the resource: Ready, Paused, and others specific to the kind.'
                 type: array
                 items:
                   type: object
                   properties:
                     type:
-                      description: What may be so.
+                      description: Type of the condition.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     status:
-                      description: Whether it is.
+                      description: 'Status of the condition: True, False or Unknown.'
                       type: string
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
-                      description: Generation of the resource that this was seen of.
+                      description: Generation of the resource that the condition is based on.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992
                     lastTransitionTime:
-                      description: Since when the status is so.
+                      description: Time at which the status last changed.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                        message: does not fit; give a time as 2026-01-31T12:00:00Z
+                        message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                     reason:
-                      description: Why, in a word.
+                      description: Machine-readable reason for the status, in CamelCase.
                       type: string
                       maxLength: 256
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z0-9]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     message:
-                      description: Why, and what to do.
+                      description: Human-readable explanation, with a remedy if there is one.
                       type: string
                       maxLength: 4096
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00]*$")
-                        message: does not fit; give text
+                        message: expected text
                   required:
                   - type
                   - status
@@ -1267,41 +1269,40 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               services:
-                description: Services that have keys there; one that was deleted stays until its keys are gone.
+                description: Services that have keys in the Spill. A deleted service is listed until its keys are purged.
                 type: array
                 items:
                   type: object
                   properties:
                     kind:
-                      description: Kind of its resource.
+                      description: Kind of the service.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     name:
-                      description: Name of its resource.
+                      description: Name of the service.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                        message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                          ends
+                        message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                     uid:
-                      description: Identity of its resource; its keys carry it.
+                      description: UID of the service, which is part of its Redis keys.
                       type: string
                       maxLength: 64
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9A-Za-z-]+$")
-                        message: does not fit; give letters, digits and '-'
+                        message: expected letters, digits and '-'
                     detachedAt:
-                      description: When its resource was found to be deleted. Its keys are purged `spec.detachedRetention`
+                      description: Time at which the service was found to be deleted. Its keys are purged `spec.detachedRetention`
                         later.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                        message: does not fit; give a time as 2026-01-31T12:00:00Z
+                        message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                   required:
                   - kind
                   - name
@@ -1311,17 +1312,16 @@ spec:
                 x-kubernetes-list-map-keys:
                 - uid
               serviceCount:
-                description: How many they are.
+                description: Number of entries in `services`.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               backlog:
-                description: Articles of all of them that wait there.
+                description: Number of articles queued in the Spill, across all services.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
         x-kubernetes-validations:
         - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
-          message: does not fit; give lower-case letters, digits and '-', with a letter or digit at both ends, at most 40
-            of them
+          message: expected lower-case letters, digits and '-', starting and ending with a letter or digit, at most 40 characters
           fieldPath: .metadata.name

@@ -30,18 +30,18 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
     - name: Messages
       type: integer
-      description: Messages that may be delivered
+      description: Number of messages ready for delivery
       jsonPath: .status.ready
     - name: Unacked
       type: integer
-      description: Messages that consumers hold
+      description: Number of delivered, unacknowledged messages
       jsonPath: .status.unacknowledged
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: One queue of a Store.
+        description: A queue of a Store.
         type: object
         required:
         - spec
@@ -56,43 +56,42 @@ spec:
               name:
                 type: string
           spec:
-            description: 'A queue: what it takes, how long it keeps it, and what becomes of what nobody takes.'
+            description: Desired state of a StoreQueue.
             type: object
             properties:
               storeRef:
-                description: The Store that keeps its messages.
+                description: Store that hosts the queue.
                 type: object
                 properties:
                   name:
-                    description: Its name.
+                    description: Name of the referenced resource.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                 required:
                 - name
               durable:
-                description: It keeps its messages over a restart, but for those that were published as transient.
+                description: Whether messages survive a restart. Messages published as transient never do.
                 type: boolean
                 default: true
               bindings:
-                description: 'Addresses whose messages it gets, as patterns: `*` stands for one word, `#` for any number of
-                  words. Empty: the address that is its name.'
+                description: Address patterns whose messages the queue receives. `*` matches one word and `#` any number of
+                  words. If empty, the queue is bound to its own name.
                 type: array
                 items:
                   type: string
                   maxLength: 253
                   x-kubernetes-validations:
                   - rule: self.matches("^([^\\x00-\\x20\\x7f.*#]+|\\*|#)(\\.([^\\x00-\\x20\\x7f.*#]+|\\*|#))*$")
-                    message: 'does not fit; give words separated by dots, as orders.eu.new, orders.*.new or orders.#: ''*''
-                      for one word, ''#'' for any number'
+                    message: expected dot-separated words, e.g. orders.eu.new, orders.*.new or orders.# ('*' matches one word,
+                      '#' any number)
                 maxItems: 1000
                 x-kubernetes-list-type: set
               ttl:
-                description: 'How long a message may wait; then it expires. The shorter of this and the message''s own counts.
-                  `0s`: delivered at once or never. Left out: no limit.'
+                description: Time to live of a message in the queue. If the message has its own TTL, the shorter one applies.
+                  With `0s`, a message expires unless it can be delivered immediately. No limit if omitted.
                 type: string
                 minLength: 2
                 maxLength: 40
@@ -101,10 +100,10 @@ spec:
                     + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                     >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                     + '0s').getMilliseconds()) <= 315360000000
-                  message: does not fit; give 0s to 3650d, as a number with its unit, such as 500ms, 5m or 10d
+                  message: expected 0s to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
               expires:
-                description: 'How long it may be unused, without a consumer or a call of Get, before it is emptied. Left out:
-                  for ever.'
+                description: Time without a consumer or a Get call after which the queue is emptied. If omitted, it never
+                  is.
                 type: string
                 minLength: 2
                 maxLength: 40
@@ -113,14 +112,14 @@ spec:
                     + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                     >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                     + '0s').getMilliseconds()) <= 315360000000
-                  message: does not fit; give 1s to 3650d, as a number with its unit, such as 500ms, 5m or 10d
+                  message: expected 1s to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
               maxLength:
-                description: 'Most messages. Left out: no limit.'
+                description: Maximum number of messages. No limit if omitted.
                 type: integer
                 minimum: 1
                 maximum: 1000000000000
               maxLengthBytes:
-                description: 'Most octets of all messages. Left out: no limit.'
+                description: Maximum total size of all messages. No limit if omitted.
                 anyOf:
                 - type: integer
                 - type: string
@@ -130,11 +129,11 @@ spec:
                 - rule: 'type(self) == int ? self >= 1000 && self <= 70368744177664 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                     && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
                     && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''70368744177664''))'
-                  message: does not fit; give 1KB to 64TiB, as a number with its unit, such as 10MB or 16MiB
+                  message: expected 1KB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
               overflow:
-                description: 'What happens when it is full. `DropHead`: the oldest message of the lowest priority makes room,
-                  and is dead-lettered where there are dead letters. `RejectPublish`: the new message is refused. `RejectPublishDeadLetter`:
-                  it is refused and dead-lettered.'
+                description: Action when the queue is full. `DropHead` drops the oldest message of the lowest priority, and
+                  dead-letters it if `deadLetter` is set. `RejectPublish` refuses the new message. `RejectPublishDeadLetter`
+                  refuses and dead-letters it.
                 type: string
                 enum:
                 - DropHead
@@ -142,33 +141,33 @@ spec:
                 - RejectPublishDeadLetter
                 default: DropHead
               countUnacknowledged:
-                description: The limits count the messages that consumers hold too, not only those that are ready.
+                description: Whether unacknowledged messages count towards the length limits, in addition to ready ones.
                 type: boolean
                 default: false
               maxPriority:
-                description: 'Highest priority that it tells apart; a message above it counts as that. 0: all messages are
-                  alike.'
+                description: Highest priority level. Higher message priorities are treated as this value. 0 disables priorities.
                 type: integer
                 minimum: 0
                 maximum: 255
                 default: 0
               deadLetter:
-                description: 'Where messages go that expire, are rejected, make room or were delivered too often. Left out:
-                  nowhere.'
+                description: Destination of messages that expire, are rejected, overflow or exceed `deliveryLimit`. If omitted,
+                  they are discarded.
                 type: object
                 properties:
                   address:
-                    description: The address that they are published to; queues of the same Store that are bound to it get
-                      them.
+                    description: Address to which dead letters are published. Queues of the same Store that are bound to it
+                      receive them.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[^\\x00-\\x20\\x7f.*#]+(\\.[^\\x00-\\x20\\x7f.*#]+)*$")
-                      message: does not fit; give words separated by dots, as orders.eu.new, without '*' and '#'
+                      message: expected dot-separated words without '*' or '#', e.g. orders.eu.new
                 required:
                 - address
               deliveryLimit:
-                description: 'Deliveries of a message after which it is dead-lettered in place of another. Left out: no limit.'
+                description: Maximum number of deliveries of a message, after which it is dead-lettered instead of redelivered.
+                  No limit if omitted.
                 type: integer
                 minimum: 1
                 maximum: 65535
@@ -183,7 +182,7 @@ spec:
                     + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                     >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                     + '0s').getMilliseconds()) <= 604800000
-                  message: does not fit; give 1s to 7d, as a number with its unit, such as 500ms, 5m or 10d
+                  message: expected 1s to 7d, as a number with a unit, e.g. 500ms, 5m or 10d
               redelivery:
                 description: 'Delays a message that was requeued or whose consumer failed. Default: it is redelivered immediately.'
                 type: object
@@ -198,7 +197,7 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 10 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 86400000
-                      message: does not fit; give 10ms to 1d, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 10ms to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 1s
                   maxDelay:
                     description: Maximum delay. Set it to `delay` for a constant delay.
@@ -210,7 +209,7 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 10 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 86400000
-                      message: does not fit; give 10ms to 1d, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 10ms to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 1h
                 x-kubernetes-validations:
                 - rule: '!(has(self.delay) && has(self.maxDelay) && self.delay.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$")
@@ -218,101 +217,99 @@ spec:
                     || (int(''0'' + self.delay.find(''^[0-9]+d'').replace(''d'', '''')) * 86400000 + duration(self.delay.find(''([0-9]+[hms]+)*$'')
                     + ''0s'').getMilliseconds()) <= (int(''0'' + self.maxDelay.find(''^[0-9]+d'').replace(''d'', '''')) *
                     86400000 + duration(self.maxDelay.find(''([0-9]+[hms]+)*$'') + ''0s'').getMilliseconds())'
-                  message: is above maxDelay; lower it, or raise maxDelay
+                  message: must not exceed maxDelay; lower it or raise maxDelay
                   fieldPath: .delay
               singleActiveConsumer:
-                description: One consumer gets all messages, in order; another takes over when it is gone.
+                description: Whether one consumer at a time receives all messages, in order. Another takes over when it disconnects.
                 type: boolean
                 default: false
               implementation:
-                description: 'How its messages are kept: the name of an entry point in the group `forebay.backing_queues`.'
+                description: 'Storage backend of the queue: the name of an entry point in the group `forebay.backing_queues`.'
                 type: string
                 maxLength: 63
                 x-kubernetes-validations:
                 - rule: self.matches("^[a-z]([-a-z0-9]*[a-z0-9])?$")
-                  message: does not fit; give lower-case letters, digits and '-', beginning with a letter
+                  message: expected lower-case letters, digits and '-', starting with a letter
                 default: variable
             required:
             - storeRef
             x-kubernetes-validations:
             - rule: '!(self.overflow in ["RejectPublishDeadLetter"]) || has(self.deadLetter)'
-              message: is missing for overflow RejectPublishDeadLetter; add it, or give another overflow
+              message: is required when overflow is RejectPublishDeadLetter; set it or change overflow
               reason: FieldValueRequired
               fieldPath: .deadLetter
             - rule: self.storeRef == oldSelf.storeRef
-              message: can't be changed, since its messages lie there; keep it, or create another resource with it
+              message: is immutable because its messages are stored in that Store; revert it or create a new resource
               reason: FieldValueForbidden
               fieldPath: .storeRef
             - rule: self.durable == oldSelf.durable
-              message: can't be changed, since its messages are kept in one way or the other; keep it, or create another resource
-                with it
+              message: is immutable because durable and transient queues are stored differently; revert it or create a new
+                resource
               reason: FieldValueForbidden
               fieldPath: .durable
             - rule: self.maxPriority == oldSelf.maxPriority
-              message: can't be changed, since its messages lie in a place for each priority; keep it, or create another resource
-                with it
+              message: is immutable because each priority is stored separately; revert it or create a new resource
               reason: FieldValueForbidden
               fieldPath: .maxPriority
             - rule: self.implementation == oldSelf.implementation
-              message: can't be changed, since its messages are kept in its way; keep it, or create another resource with
-                it
+              message: is immutable because each implementation has its own storage format; revert it or create a new resource
               reason: FieldValueForbidden
               fieldPath: .implementation
           status:
-            description: How a StoreQueue is.
+            description: Observed state of a StoreQueue.
             type: object
             properties:
               observedGeneration:
-                description: Generation of the resource that the rest is about.
+                description: Generation of the resource that this status is based on.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               conditions:
-                description: 'What is so and what is not: Ready, Paused, and others of the kind.'
+                description: 'Current conditions of the resource: Ready, Paused, and others specific to the kind.'
                 type: array
                 items:
                   type: object
                   properties:
                     type:
-                      description: What may be so.
+                      description: Type of the condition.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     status:
-                      description: Whether it is.
+                      description: 'Status of the condition: True, False or Unknown.'
                       type: string
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
-                      description: Generation of the resource that this was seen of.
+                      description: Generation of the resource that the condition is based on.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992
                     lastTransitionTime:
-                      description: Since when the status is so.
+                      description: Time at which the status last changed.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                        message: does not fit; give a time as 2026-01-31T12:00:00Z
+                        message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                     reason:
-                      description: Why, in a word.
+                      description: Machine-readable reason for the status, in CamelCase.
                       type: string
                       maxLength: 256
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z0-9]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     message:
-                      description: Why, and what to do.
+                      description: Human-readable explanation, with a remedy if there is one.
                       type: string
                       maxLength: 4096
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00]*$")
-                        message: does not fit; give text
+                        message: expected text
                   required:
                   - type
                   - status
@@ -324,24 +321,24 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               ready:
-                description: Messages that may be delivered.
+                description: Number of messages ready for delivery.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               unacknowledged:
-                description: Messages that consumers hold.
+                description: Number of messages delivered but not yet acknowledged.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               consumers:
-                description: Consumers.
+                description: Number of consumers.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
         x-kubernetes-validations:
         - rule: self.metadata.name.size() <= 253 && self.metadata.name.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-          message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both ends, at most
-            253 of them
+          message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit, at most 253
+            characters
           fieldPath: .metadata.name
     selectableFields:
     - jsonPath: .spec.storeRef.name

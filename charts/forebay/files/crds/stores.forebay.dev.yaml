@@ -30,20 +30,20 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
     - name: Queues
       type: string
-      description: Queues that are running, of all
+      description: Running queues / total queues
       jsonPath: .status.queues
     - name: Messages
       type: integer
-      description: Messages in its queues
+      description: Number of messages in all queues
       jsonPath: .status.messages
     - name: In sync
       type: string
-      description: Pods that have all that was confirmed, of all
+      description: In-sync replicas / total pods
       jsonPath: .status.inSync
       priority: 1
     - name: Primary
       type: string
-      description: Pod that is primary
+      description: Name of the primary pod
       jsonPath: .status.primary
       priority: 1
     - name: Age
@@ -51,7 +51,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: A service that keeps messages in queues until they are acknowledged.
+        description: A message broker whose queues keep messages until they are acknowledged.
         type: object
         required:
         - spec
@@ -66,7 +66,7 @@ spec:
               name:
                 type: string
           spec:
-            description: A store service.
+            description: Desired state of a Store.
             type: object
             properties:
               pod:
@@ -118,11 +118,11 @@ spec:
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Nodes that the pod must run on.
+                            description: Selector of the nodes that the pod must run on.
                             type: object
                             properties:
                               nodeSelectorTerms:
-                                description: The alternatives.
+                                description: Node selector terms, of which at least one must match.
                                 type: array
                                 items:
                                   type: object
@@ -134,11 +134,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -167,11 +167,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -198,18 +198,18 @@ spec:
                             required:
                             - nodeSelectorTerms
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Nodes that it should run on.
+                            description: Nodes that the scheduler prefers for the pod.
                             type: array
                             items:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 preference:
-                                  description: The nodes.
+                                  description: Selector of the preferred nodes.
                                   type: object
                                   properties:
                                     matchExpressions:
@@ -219,11 +219,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -252,11 +252,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label or field.
+                                            description: Label key or field name.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label or field and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -298,7 +298,7 @@ spec:
                                   type: string
                                   maxLength: 317
                                 labelSelector:
-                                  description: The pods.
+                                  description: Selector of the pods that this term refers to.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -316,11 +316,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -341,7 +341,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                 namespaces:
-                                  description: Their namespaces, by name.
+                                  description: Names of the namespaces in which pods are selected.
                                   type: array
                                   items:
                                     type: string
@@ -349,7 +349,7 @@ spec:
                                   maxItems: 1000
                                   x-kubernetes-list-type: atomic
                                 namespaceSelector:
-                                  description: Their namespaces, by label.
+                                  description: Selector of the namespaces in which pods are selected.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -367,11 +367,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -418,12 +418,12 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 podAffinityTerm:
-                                  description: The pods and their domains.
+                                  description: Pods and topology domain that this preference refers to.
                                   type: object
                                   properties:
                                     topologyKey:
@@ -431,7 +431,7 @@ spec:
                                       type: string
                                       maxLength: 317
                                     labelSelector:
-                                      description: The pods.
+                                      description: Selector of the pods that this term refers to.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -449,11 +449,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -474,7 +474,7 @@ spec:
                                           maxItems: 1000
                                           x-kubernetes-list-type: atomic
                                     namespaces:
-                                      description: Their namespaces, by name.
+                                      description: Names of the namespaces in which pods are selected.
                                       type: array
                                       items:
                                         type: string
@@ -482,7 +482,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                     namespaceSelector:
-                                      description: Their namespaces, by label.
+                                      description: Selector of the namespaces in which pods are selected.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -500,11 +500,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -562,7 +562,7 @@ spec:
                                   type: string
                                   maxLength: 317
                                 labelSelector:
-                                  description: The pods.
+                                  description: Selector of the pods that this term refers to.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -580,11 +580,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -605,7 +605,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                 namespaces:
-                                  description: Their namespaces, by name.
+                                  description: Names of the namespaces in which pods are selected.
                                   type: array
                                   items:
                                     type: string
@@ -613,7 +613,7 @@ spec:
                                   maxItems: 1000
                                   x-kubernetes-list-type: atomic
                                 namespaceSelector:
-                                  description: Their namespaces, by label.
+                                  description: Selector of the namespaces in which pods are selected.
                                   type: object
                                   properties:
                                     matchLabels:
@@ -631,11 +631,11 @@ spec:
                                         type: object
                                         properties:
                                           key:
-                                            description: The label.
+                                            description: Label key.
                                             type: string
                                             maxLength: 317
                                           operator:
-                                            description: The comparison.
+                                            description: Relationship between the label and `values`.
                                             type: string
                                             enum:
                                             - In
@@ -682,12 +682,12 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: The strength of the preference.
+                                  description: Weight of this preference relative to the others.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
                                 podAffinityTerm:
-                                  description: The pods and their domains.
+                                  description: Pods and topology domain that this preference refers to.
                                   type: object
                                   properties:
                                     topologyKey:
@@ -695,7 +695,7 @@ spec:
                                       type: string
                                       maxLength: 317
                                     labelSelector:
-                                      description: The pods.
+                                      description: Selector of the pods that this term refers to.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -713,11 +713,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -738,7 +738,7 @@ spec:
                                           maxItems: 1000
                                           x-kubernetes-list-type: atomic
                                     namespaces:
-                                      description: Their namespaces, by name.
+                                      description: Names of the namespaces in which pods are selected.
                                       type: array
                                       items:
                                         type: string
@@ -746,7 +746,7 @@ spec:
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
                                     namespaceSelector:
-                                      description: Their namespaces, by label.
+                                      description: Selector of the namespaces in which pods are selected.
                                       type: object
                                       properties:
                                         matchLabels:
@@ -764,11 +764,11 @@ spec:
                                             type: object
                                             properties:
                                               key:
-                                                description: The label.
+                                                description: Label key.
                                                 type: string
                                                 maxLength: 317
                                               operator:
-                                                description: The comparison.
+                                                description: Relationship between the label and `values`.
                                                 type: string
                                                 enum:
                                                 - In
@@ -822,7 +822,7 @@ spec:
                           type: string
                           maxLength: 317
                         operator:
-                          description: 'The comparison. Default: `Equal`.'
+                          description: 'Relationship between the taint''s value and `value`. Default: `Equal`.'
                           type: string
                           enum:
                           - Equal
@@ -840,7 +840,7 @@ spec:
                           - PreferNoSchedule
                           - NoExecute
                         tolerationSeconds:
-                          description: 'How long the pod stays on a node with a `NoExecute` taint. Default: forever.'
+                          description: 'Time for which the pod stays on a node with a `NoExecute` taint. Default: forever.'
                           type: integer
                           minimum: 0
                           maximum: 2147483647
@@ -862,7 +862,7 @@ spec:
                           type: string
                           maxLength: 317
                         whenUnsatisfiable:
-                          description: What happens to a pod that would exceed the skew.
+                          description: Action when scheduling a pod would exceed `maxSkew`.
                           type: string
                           enum:
                           - DoNotSchedule
@@ -886,11 +886,11 @@ spec:
                                 type: object
                                 properties:
                                   key:
-                                    description: The label.
+                                    description: Label key.
                                     type: string
                                     maxLength: 317
                                   operator:
-                                    description: The comparison.
+                                    description: Relationship between the label and `values`.
                                     type: string
                                     enum:
                                     - In
@@ -942,13 +942,12 @@ spec:
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   priorityClassName:
-                    description: The PriorityClass.
+                    description: Name of the pods' PriorityClass.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   securityContext:
                     description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
                       requires.
@@ -979,11 +978,11 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
               service:
-                description: The Kubernetes Service with the gRPC and health ports.
+                description: Settings of the Kubernetes Service that exposes the gRPC and health ports.
                 type: object
                 properties:
                   type:
-                    description: 'Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`.'
+                    description: 'Type of the Service. Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`.'
                     type: string
                     enum:
                     - ClusterIP
@@ -1001,21 +1000,20 @@ spec:
                         && !key.startsWith("forebay.dev/"))
                       message: has an invalid or reserved key; use Kubernetes annotations other than forebay.dev/*
               listeners:
-                description: Where it listens.
+                description: Network listeners.
                 type: object
                 properties:
                   grpc:
-                    description: Where gRPC is served.
+                    description: gRPC API listener.
                     type: object
                     properties:
                       address:
-                        description: 'Address to listen on. Left out: 127.0.0.1 without TLS, every address with it.'
+                        description: Address to listen on. Defaults to 127.0.0.1 without TLS, and to all addresses with TLS.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give an IP address or a host name, as 127.0.0.1 or ::; the port has a field
-                            of its own
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
                         description: Port to listen on.
                         type: integer
@@ -1025,17 +1023,16 @@ spec:
                     default:
                       port: 7672
                   health:
-                    description: Where health and metrics are shown, in plain HTTP.
+                    description: Plain HTTP listener for health checks and metrics.
                     type: object
                     properties:
                       address:
-                        description: 'Address to listen on. Left out: 127.0.0.1 without TLS, every address with it.'
+                        description: Address to listen on. Defaults to 127.0.0.1 without TLS, and to all addresses with TLS.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
-                          message: does not fit; give an IP address or a host name, as 127.0.0.1 or ::; the port has a field
-                            of its own
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
                         description: Port to listen on.
                         type: integer
@@ -1047,7 +1044,7 @@ spec:
                 x-kubernetes-validations:
                 - rule: '!(has(self.health) && has(self.health.port) && has(self.grpc) && has(self.grpc.port)) || self.health.port
                     != self.grpc.port'
-                  message: is the same as grpc.port; name another
+                  message: must differ from grpc.port; change one of them
                   fieldPath: .health.port
                 default:
                   grpc:
@@ -1055,13 +1052,13 @@ spec:
                   health:
                     port: 9672
               tls:
-                description: 'The certificate that gRPC is served with, and whose clients are let in beside ours. Left out:
-                  the operator issues one; without a cluster the command line names the files.'
+                description: Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of
+                  the operator's CA. If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead.
                 type: object
                 properties:
                   secretRef:
-                    description: A Secret as cert-manager makes it, with the keys `tls.crt`, `tls.key` and `ca.crt`. Used
-                      in a cluster alone.
+                    description: Secret with the keys `tls.crt`, `tls.key` and `ca.crt`, as created by cert-manager. Only
+                      used in Kubernetes.
                     type: object
                     properties:
                       name:
@@ -1070,14 +1067,14 @@ spec:
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                          message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                            ends
+                          message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
+                            digit
                     required:
                     - name
                 required:
                 - secretRef
               storage:
-                description: Space on disk.
+                description: Disk storage settings.
                 type: object
                 properties:
                   storageClassName:
@@ -1087,10 +1084,9 @@ spec:
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                      message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both
-                        ends
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   size:
-                    description: Size of the volume in a cluster.
+                    description: Size of the volume in Kubernetes.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1100,10 +1096,11 @@ spec:
                     - rule: 'type(self) == int ? self >= 1073741824 && self <= 70368744177664 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1073741824''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''70368744177664''))'
-                      message: does not fit; give 1GiB to 64TiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 1GiB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 20GiB
                   freeLimit:
-                    description: Free space on the disk below which an alarm is raised and publishers wait. Consumers go on.
+                    description: Free disk space below which an alarm is raised and publishers are blocked. Consumers are
+                      not affected.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1113,11 +1110,11 @@ spec:
                     - rule: 'type(self) == int ? self >= 67108864 && self <= 1099511627776 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''67108864''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
-                      message: does not fit; give 64MiB to 1TiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 64MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 512MiB
                   detachedRetention:
-                    description: How long the messages of a StoreQueue that has left the configuration are retained. Only
-                      time during which the service runs is counted.
+                    description: Retention period for the messages of a StoreQueue that was removed from the configuration.
+                      Only time during which the service runs is counted.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1126,7 +1123,7 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 31536000000
-                      message: does not fit; give 1s to 365d, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 1s to 365d, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 7d
                 x-kubernetes-validations:
                 - rule: '!(has(self.freeLimit) && has(self.size) && (type(self.freeLimit) == int || isQuantity(self.freeLimit.replace(''iB'',
@@ -1135,20 +1132,20 @@ spec:
                     : quantity(self.freeLimit.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.size)
                     == int ? quantity(''0'').add(self.size) : quantity(self.size.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'',
                     '''')))) <= 0'
-                  message: is above size; lower it, or raise size
+                  message: must not exceed size; lower it or raise size
                   fieldPath: .freeLimit
                 default:
                   size: 20GiB
                   freeLimit: 512MiB
                   detachedRetention: 7d
               fsync:
-                description: When a message is confirmed.
+                description: Disk sync policy, which determines when a message is confirmed.
                 type: object
                 properties:
                   mode:
-                    description: '`always`: when it is on disk, which a power loss does not take. `interval`: when it is written,
-                      and on disk every so often. `none`: when it is written, and on disk whenever the operating system puts
-                      it there. The end of the process alone loses nothing that was confirmed.'
+                    description: '`always` confirms a message after it is synced to disk, so it survives a power loss. `interval`
+                      confirms after the write and syncs periodically. `none` confirms after the write and leaves syncing
+                      to the operating system. In every mode, confirmed messages survive a process crash.'
                     type: string
                     enum:
                     - always
@@ -1156,7 +1153,7 @@ spec:
                     - none
                     default: always
                   interval:
-                    description: How often what is written is put on disk in the mode `interval`.
+                    description: 'Interval between syncs with `mode: interval`.'
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1165,17 +1162,17 @@ spec:
                         + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
                         >= 1 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                         + '0s').getMilliseconds()) <= 60000
-                      message: does not fit; give 1ms to 1m, as a number with its unit, such as 500ms, 5m or 10d
+                      message: expected 1ms to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 200ms
                 default:
                   mode: always
                   interval: 200ms
               memory:
-                description: Messages in memory.
+                description: Memory limits.
                 type: object
                 properties:
                   limit:
-                    description: Memory that the service may take, as the limit of its container in a cluster.
+                    description: Memory available to the service. In Kubernetes it is also the container's memory limit.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1185,25 +1182,25 @@ spec:
                     - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
-                      message: does not fit; give 128MiB to 1TiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1GiB
                   highWatermark:
-                    description: Part of it that messages may take; beyond it an alarm is raised and publishers wait. At half
-                      of it queues begin to leave messages on disk alone.
+                    description: Fraction of `limit` that messages may use. Above it, an alarm is raised and publishers are
+                      blocked. At half of it, queues start paging messages out to disk.
                     type: number
                     x-kubernetes-validations:
                     - rule: self >= 0.1 && self <= 0.9
-                      message: does not fit; give 0.1 to 0.9
+                      message: expected 0.1 to 0.9
                     default: 0.4
                 default:
                   limit: 1GiB
                   highWatermark: 0.4
               messages:
-                description: What a message may be like.
+                description: Size limits of messages.
                 type: object
                 properties:
                   maxSize:
-                    description: Largest message, its headers included. A larger one is refused.
+                    description: Maximum size of a message, including its headers. Larger messages are refused.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1213,13 +1210,13 @@ spec:
                     - rule: 'type(self) == int ? self >= 1000 && self <= 67108864 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''67108864''))'
-                      message: does not fit; give 1KB to 64MiB, as a number with its unit, such as 10MB or 16MiB
+                      message: expected 1KB to 64MiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 16MiB
                 default:
                   maxSize: 16MiB
               index:
-                description: 'Where the places of messages are kept: in `memory`, or on `disk`, which is slower, for more
-                  messages than memory has room for. A change takes effect at a restart, which the operator does.'
+                description: Storage of the message location index. `disk` is slower than `memory` but supports more messages
+                  than fit in memory. A change requires a restart, which the operator performs.
                 type: string
                 enum:
                 - memory
@@ -1233,28 +1230,29 @@ spec:
                 maximum: 4
                 default: 0
               access:
-                description: 'Who may call what over TLS. Empty: whoever has a certificate of our authority may call everything.'
+                description: Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate
+                  can call every method except `Apply` and `Plan`, which only the operator can call.
                 type: array
                 items:
                   type: object
                   properties:
                     principal:
-                      description: Name in the caller's certificate (a DNS name or URI of its subject alternative names),
-                        or a glob of names.
+                      description: Name or glob matched against the DNS and URI subject alternative names of the caller's
+                        certificate.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
-                        message: does not fit; give a name or a glob of names, as *.feeds.example
+                        message: expected a name or glob, e.g. *.feeds.example
                     methods:
-                      description: 'Methods, or globs of methods: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.'
+                      description: 'Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.'
                       type: array
                       items:
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[A-Za-z0-9_.*?/]+$")
-                          message: does not fit; give a method or a glob of methods, as Offer or OutfeedService/*
+                          message: expected a method name or glob, e.g. Offer or OutfeedService/*
                       maxItems: 100
                       minItems: 1
                       x-kubernetes-list-type: atomic
@@ -1265,77 +1263,77 @@ spec:
                 maxItems: 100
                 x-kubernetes-list-type: atomic
               clients:
-                description: Names for which the operator issues client certificates, each into a Secret.
+                description: Client names. The operator issues a certificate for each and stores it in a Secret.
                 type: array
                 items:
                   type: string
                   maxLength: 63
                   x-kubernetes-validations:
                   - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
-                    message: does not fit; give lower-case letters, digits and '-', with a letter or digit at both ends
+                    message: expected lower-case letters, digits and '-', starting and ending with a letter or digit
                 maxItems: 1000
                 x-kubernetes-list-type: set
             x-kubernetes-validations:
             - rule: '!(has(oldSelf.mirrors) && oldSelf.mirrors > 0) || (has(self.mirrors) && self.mirrors > 0)'
-              message: can't go back to 0, since the pod that would stay may lack messages; give 1 or more, or create another
-                resource
+              message: cannot be reduced to 0 because the remaining pod may be missing messages; use 1 or more, or create
+                a new resource
               reason: FieldValueForbidden
               fieldPath: .mirrors
           status:
-            description: How a Store is.
+            description: Observed state of a Store.
             type: object
             properties:
               observedGeneration:
-                description: Generation of the resource that the rest is about.
+                description: Generation of the resource that this status is based on.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               conditions:
-                description: 'What is so and what is not: Ready, Paused, and others of the kind.'
+                description: 'Current conditions of the resource: Ready, Paused, and others specific to the kind.'
                 type: array
                 items:
                   type: object
                   properties:
                     type:
-                      description: What may be so.
+                      description: Type of the condition.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     status:
-                      description: Whether it is.
+                      description: 'Status of the condition: True, False or Unknown.'
                       type: string
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
-                      description: Generation of the resource that this was seen of.
+                      description: Generation of the resource that the condition is based on.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992
                     lastTransitionTime:
-                      description: Since when the status is so.
+                      description: Time at which the status last changed.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
-                        message: does not fit; give a time as 2026-01-31T12:00:00Z
+                        message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                     reason:
-                      description: Why, in a word.
+                      description: Machine-readable reason for the status, in CamelCase.
                       type: string
                       maxLength: 256
                       x-kubernetes-validations:
                       - rule: self.matches("^[A-Z][A-Za-z0-9]*$")
-                        message: does not fit; give a word that begins with a capital
+                        message: expected a word that starts with a capital letter
                     message:
-                      description: Why, and what to do.
+                      description: Human-readable explanation, with a remedy if there is one.
                       type: string
                       maxLength: 4096
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00]*$")
-                        message: does not fit; give text
+                        message: expected text
                   required:
                   - type
                   - status
@@ -1347,14 +1345,14 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               queues:
-                description: Queues that are running, of all.
+                description: Running queues and total queues, e.g. 2/3.
                 type: string
                 maxLength: 32
                 x-kubernetes-validations:
                 - rule: self.matches("^[0-9]+/[0-9]+$")
-                  message: does not fit; give running and all, as 2/3
+                  message: expected running/total, e.g. 2/3
               messages:
-                description: Messages in its queues, those that consumers hold among them.
+                description: Number of messages in all queues, including unacknowledged ones.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
@@ -1364,7 +1362,7 @@ spec:
                 maxLength: 253
                 x-kubernetes-validations:
                 - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                  message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both ends
+                  message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
               members:
                 description: The in-sync replicas, the primary first. Each holds every confirmed message and can take over.
                 type: array
@@ -1373,23 +1371,22 @@ spec:
                   maxLength: 253
                   x-kubernetes-validations:
                   - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
-                    message: does not fit; give lower-case letters, digits, '-' and '.', with a letter or digit at both ends
+                    message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                 maxItems: 16
                 x-kubernetes-list-type: atomic
               inSync:
-                description: How many of its pods those are, of all.
+                description: In-sync replicas and total pods, e.g. 2/3.
                 type: string
                 maxLength: 32
                 x-kubernetes-validations:
                 - rule: self.matches("^[0-9]+/[0-9]+$")
-                  message: does not fit; give in sync and all, as 2/3
+                  message: expected in-sync/total, e.g. 2/3
               revision:
-                description: Revision of its configuration that was written last.
+                description: Revision of the most recently written service configuration.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
         x-kubernetes-validations:
         - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
-          message: does not fit; give lower-case letters, digits and '-', with a letter or digit at both ends, at most 40
-            of them
+          message: expected lower-case letters, digits and '-', starting and ending with a letter or digit, at most 40 characters
           fieldPath: .metadata.name

@@ -88,4 +88,4 @@ def _choices(kind: Any) -> list[str]:
         return list(get_args(kind))
     if isinstance(kind, type) and issubclass(kind, StrEnum):
         return [str(member) for member in kind]
-    raise TypeError(f"{kind} has no structural schema; give it a type of forebay.api.values")
+    raise TypeError(f"{kind} has no structural schema; annotate it with a type from forebay.api.values")

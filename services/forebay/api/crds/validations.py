@@ -49,18 +49,18 @@ class Validation(NamedTuple):
 def of_value(value: Value) -> Iterator[Validation]:
     """What a schema alone can't say of a single value, or not in words that help."""
     if isinstance(value, Text) and not value.secret:
-        yield Validation(cel.matches("self", value.pattern), f"does not fit; give {value.form}")
+        yield Validation(cel.matches("self", value.pattern), f"expected {value.form}")
     elif isinstance(value, Size):
-        remedy = "as a number with its unit, such as 10MB or 16MiB"
-        yield Validation(cel.size_within(value), f"does not fit; give {value.bounds}, {remedy}")
+        remedy = "as a number with a unit, e.g. 10MB or 16MiB"
+        yield Validation(cel.size_within(value), f"expected {value.bounds}, {remedy}")
     elif isinstance(value, Span):
-        remedy = "as a number with its unit, such as 500ms, 5m or 10d"
-        yield Validation(cel.span_within(value), f"does not fit; give {value.bounds}, {remedy}")
+        remedy = "as a number with a unit, e.g. 500ms, 5m or 10d"
+        yield Validation(cel.span_within(value), f"expected {value.bounds}, {remedy}")
     elif isinstance(value, Number):
         # The bounds of a schema fail here: Kubernetes holds a whole number against the whole part of each.
-        yield Validation(cel.number_within(value), f"does not fit; give {value.bounds}")
+        yield Validation(cel.number_within(value), f"expected {value.bounds}")
     elif isinstance(value, Texts):
-        yield Validation(cel.keys_fit(value), f"does not fit; give {value.form}")
+        yield Validation(cel.keys_fit(value), f"expected {value.form}")
     elif isinstance(value, StringMap) and value.reserved:
         # Selectors are nested in lists, where this rule would cost too much.
         yield Validation(cel.keys_allowed(value), f"has an invalid or reserved key; use {value.bounds}")
@@ -75,7 +75,7 @@ def of_model(model: type[Model]) -> Iterator[Validation]:
         value = held_by(field).value
         if isinstance(value, Text) and value.secret:
             rule = f"!{cel.given(name)} || {cel.matches(f'self.{name}', value.pattern)}"
-            yield Validation(rule, f"does not fit; give {value.form}", name)
+            yield Validation(rule, f"expected {value.form}", name)
 
 
 @singledispatch

@@ -1,4 +1,4 @@
-"""Announcer: a service that answers BitTorrent announces and passes them on to other trackers."""
+"""The Announcer resource: a BitTorrent tracker that forwards announces to upstream trackers."""
 
 from datetime import timedelta
 from enum import StrEnum
@@ -25,13 +25,13 @@ from forebay.api.v1alpha1.workload import ServiceOptions, ServiceSpec, VolumeOpt
 from forebay.api.values import Flag, Number, ParsedText, Size, Span, Text, Whole
 
 MOST_LISTED = 10_000
-"""Info hashes of an access list."""
+"""Maximum number of info hashes in an allow or deny list."""
 InfoHash = Annotated[str, Text(r"^[0-9A-Fa-f]{40}$", "an info hash as 40 hexadecimal digits", longest=40)]
 Network = Annotated[
     str,
     ParsedText(
         r"^([0-9]{1,3}(\.[0-9]{1,3}){3}(/[0-9]{1,2})?|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*(/[0-9]{1,3})?)$",
-        "an address or a network, as 10.0.0.0/8 or fd00::/8",
+        "an address or a network, e.g. 10.0.0.0/8 or fd00::/8",
         longest=49,
         parse=partial(ip_network, strict=False),
     ),
@@ -39,32 +39,32 @@ Network = Annotated[
 
 
 class AnnouncerGrpcListener(GrpcListener):
-    """Where gRPC is served."""
+    """gRPC API listener."""
 
     port: Port = 7969
     """Port to listen on."""
 
 
 class AnnouncerHealthListener(HealthListener):
-    """Where health and metrics are shown, in plain HTTP."""
+    """Plain HTTP listener for health checks and metrics."""
 
     port: Port = 9969
     """Port to listen on."""
 
 
 class TrackerListener(Model):
-    """Where clients announce by one of the two protocols."""
+    """A listener for BitTorrent clients, over HTTP or UDP."""
 
     enabled: Flag = True
-    """Whether clients can announce by this protocol."""
+    """Whether clients can announce over this protocol."""
     address: BindAddress | None = None
-    """Address to listen on; `::` takes IPv4 too. Left out: 127.0.0.1; in a cluster every address."""
+    """Address to listen on; `::` also accepts IPv4. Defaults to 127.0.0.1, or to all addresses in Kubernetes."""
     port: Port = 6969
-    """Port to listen on. UDP and HTTP may have the same."""
+    """Port to listen on. The HTTP and UDP listeners may use the same port."""
 
 
 class AnnouncerListeners(Model):
-    """Where an Announcer listens."""
+    """Network listeners of an Announcer."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Differ("health.port", "grpc.port"),
@@ -73,167 +73,181 @@ class AnnouncerListeners(Model):
     )
 
     http: TrackerListener = TrackerListener()
-    """Where clients announce over HTTP: `/announce`, `/scrape`, and `/stats` for people."""
+    """HTTP tracker listener. Serves `/announce`, `/scrape` and the `/stats` page."""
     udp: TrackerListener = TrackerListener()
-    """Where clients announce over UDP."""
+    """UDP tracker listener."""
     grpc: AnnouncerGrpcListener = AnnouncerGrpcListener()
-    """Where gRPC is served."""
+    """gRPC API listener."""
     health: AnnouncerHealthListener = AnnouncerHealthListener()
-    """Where health and metrics are shown, in plain HTTP."""
+    """Plain HTTP listener for health checks and metrics."""
 
 
 class ClientSettings(Model):
-    """What clients are told, and how many are served."""
+    """Values returned to BitTorrent clients, and limits on them."""
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("minInterval", "interval"), NotAbove("numwant", "maxNumwant"))
 
     interval: Annotated[timedelta, Span("10s", "24h")] = timedelta(minutes=30)
-    """Time from one announce of a client to the next."""
+    """Announce interval returned to clients."""
     min_interval: Annotated[timedelta, Span("0s", "24h")] = timedelta(minutes=15)
-    """Time that a client has to let pass between announces. Told over HTTP only."""
+    """Minimum announce interval returned to clients. HTTP only."""
     numwant: Annotated[int, Whole(0, 1000, "peers")] = 50
-    """Peers that a client gets which does not say how many it wants."""
+    """Number of peers returned to a client that does not request a number."""
     max_numwant: Annotated[int, Whole(1, 1000, "peers")] = 200
-    """Most peers that a client gets at once. Over UDP no answer is above 1400 octets, whatever this says."""
-    tracker_id: Annotated[str, Text(r"^[!-~]*$", "printable ASCII without blanks", longest=64)] = ""
-    """What clients send back with their next announces. Empty: nothing. Told over HTTP only."""
+    """Maximum number of peers in one response. UDP responses are also limited to 1400 bytes."""
+    tracker_id: Annotated[str, Text(r"^[!-~]*$", "printable ASCII without spaces", longest=64)] = ""
+    """Tracker ID that clients send back in later announces. Not sent if empty. HTTP only."""
     max_connections: Annotated[int, Whole(1, 1_000_000, "connections")] = 20_000
-    """Connections of HTTP at a time; more are closed as they come."""
+    """Maximum number of concurrent HTTP connections. Further connections are closed immediately."""
     trusted_proxies: Annotated[Items[Network], Field(max_length=100)] = ()
-    """Networks of proxies whose `X-Forwarded-For` tells the address of the client. Empty: nobody's does."""
+    """Networks of proxies whose `X-Forwarded-For` header is trusted for the client address.
+
+    If empty, the header is ignored.
+    """
 
 
 class SwarmSettings(Model):
-    """What is remembered of who has what."""
+    """Retention and size limits of the swarm table, which lists the peers of each torrent."""
 
     peer_age: Annotated[timedelta, Span("1m", "7d")] = timedelta(minutes=180)
-    """Time after which a client that has not announced again is forgotten."""
+    """Time after its last announce at which a peer is removed."""
     max_peers: Annotated[int, Whole(1000, 100_000_000, "peers")] = 1_000_000
-    """Most peers of all torrents, about 300 octets of memory each. New clients beyond it are told to come back."""
+    """Maximum number of peers across all torrents, at about 300 bytes of memory each.
+
+    At the limit, new clients are asked to retry later.
+    """
     max_swarms: Annotated[int, Whole(100, 10_000_000, "torrents")] = 250_000
-    """Most torrents, about 1500 octets of memory each."""
+    """Maximum number of torrents, at about 1500 bytes of memory each."""
     snapshot_interval: Annotated[timedelta, Span("10s", "24h")] = timedelta(minutes=1)
-    """How often all of it is written to disk, so that it is there after a restart."""
+    """Interval between snapshots of the swarms to disk. The latest snapshot is loaded after a restart."""
 
 
 class Listing(StrEnum):
-    """What being on the list means."""
+    """Interpretation of the torrent list."""
 
     OFF = "off"
-    """Nothing: all torrents are tracked."""
+    """Track all torrents."""
     ALLOW = "allow"
-    """Only the listed ones are tracked."""
+    """Track only the listed torrents."""
     DENY = "deny"
-    """The listed ones are not tracked."""
+    """Track all torrents except the listed ones."""
 
 
 class TorrentList(Model):
-    """Which torrents are tracked."""
+    """Allow list or deny list of torrents."""
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("infoHashes"),)
 
     mode: Listing = Listing.OFF
-    """`off`: all torrents are tracked. `allow`: only the listed ones. `deny`: all but the listed ones."""
+    """`off` tracks all torrents, `allow` only the listed ones, and `deny` all except the listed ones."""
     info_hashes: Annotated[Items[InfoHash], Field(max_length=MOST_LISTED)] = ()
-    """Info hashes, as 40 hexadecimal digits each."""
+    """Info hashes of the listed torrents, each as 40 hexadecimal digits."""
 
 
 class QueueOverflow(StrEnum):
-    """What happens to jobs for which the job queue has no room."""
+    """Action taken when the job queue is full."""
 
     DROP = "drop"
-    """A client's first announce is refused with a time to retry, a later one is not passed on."""
+    """Refuse a client's first announce with a retry time; do not forward later ones."""
     SPILL = "spill"
-    """The job waits in the Spill."""
+    """Queue the job in the Spill."""
 
 
 class Forwarding(Model):
-    """How announces are passed on: queue, workers, limits and retries."""
+    """Queue, worker, rate limit and retry settings for forwarding announces."""
 
     queue_size: Annotated[int, Whole(10, 1_000_000, "jobs")] = 10_000
-    """Most jobs that wait in memory for a worker."""
+    """Maximum number of forwarding jobs queued in memory."""
     workers: Annotated[int, Whole(1, 1000, "workers")] = 10
-    """Workers that always run. Each carries out one job at a time."""
+    """Number of permanent workers. Each runs one job at a time."""
     max_workers: Annotated[int, Whole(1, 2000, "workers")] | None = None
-    """Most workers while the queue is long. Left out: twice `workers`."""
+    """Maximum number of workers under load. Defaults to twice `workers`."""
     scale_threshold: Annotated[int, Whole(1, 100, "%")] = 60
-    """Fill of the queue at which another worker starts, one a second. Below 40 % one leaves."""
+    """Queue utilization at which workers are added, one per second. Extra workers are removed below 40%."""
     rate_limit_threshold: Annotated[int, Whole(1, 100, "%")] = 80
-    """Fill of the queue at which first announces of clients are limited to a rate."""
+    """Queue utilization at which clients' first announces are rate limited."""
     rate_limit_per_second: Annotated[float, Number(0.1, 100_000, "")] = 100.0
-    """First announces a second while they are limited."""
+    """First announces accepted per second while rate limiting is active."""
     rate_limit_burst: Annotated[int, Whole(1, 1_000_000, "announces")] = 200
-    """First announces that may come at once while they are limited."""
+    """Burst of first announces accepted while rate limiting is active."""
     throttle_threshold: Annotated[int, Whole(1, 100, "%")] = 60
-    """Fill of the queue at which an announce goes to `throttleTop` forwarders only."""
+    """Queue utilization at which each announce is sent to at most `throttleTop` forwarders."""
     throttle_top: Annotated[int, Whole(0, 10_000, "forwarders")] = 20
-    """Forwarders, drawn at random, that get an announce while the queue is long. 0: no such limit."""
+    """Number of randomly chosen forwarders that receive an announce while throttling is active. 0 disables
+    throttling.
+    """
     max_forwarders: Annotated[int, Whole(1, 10_000, "forwarders")] = 100
-    """Forwarders, drawn at random, that get an announce at any time."""
+    """Maximum number of forwarders that receive one announce, chosen at random."""
     retry_period: Annotated[timedelta, Span("1m", "24h")] = timedelta(minutes=5)
-    """When a client comes back whose first announce was refused. It is told in minutes."""
+    """Retry time returned to a client whose first announce is refused. It is sent in whole minutes."""
     suspension: Annotated[timedelta, Span("1s", "24h")] = timedelta(minutes=5)
-    """How long a forwarder rests that answers 429, unless it says itself how long."""
+    """Time for which a forwarder is suspended after an HTTP 429 response that specifies no retry time."""
     attempts: Annotated[int, Whole(1, 20, "requests")] = 5
-    """How often a request is sent that fails for a reason which may pass."""
+    """Maximum number of attempts for a request that fails with a transient error."""
     retry_base: Annotated[timedelta, Span("10ms", "1m")] = timedelta(milliseconds=500)
-    """The n-th repetition waits this long times 2 to the power of n."""
+    """Base of the exponential backoff: retry n waits this long multiplied by 2^n."""
     fail_threshold: Annotated[int, Whole(0, 1000, "requests")] = 10
-    """Requests that failed in a row, all attempts of each, after which a forwarder is disabled. 0: never."""
+    """Number of consecutive requests that fail all their attempts before a forwarder is disabled. 0 means never."""
     overflow: QueueOverflow = QueueOverflow.DROP
-    """What happens to jobs for which the queue has no room. `drop`: a client's first announce is refused with a time to
-    retry, a later one is not passed on. `spill`: they wait in the Spill, in order."""
+    """Action when the job queue is full.
+
+    `drop` refuses a client's first announce with a retry time and does not forward later ones. `spill` queues jobs in
+    the Spill, in order.
+    """
 
 
 class AnnouncerStorage(VolumeOptions):
-    """Space on disk."""
+    """Disk storage settings."""
 
     size: Annotated[int, Size("1GiB", "1TiB")] = GIBIBYTE
-    """Size of the volume in a cluster. A snapshot takes about 100 octets a peer."""
+    """Size of the volume in Kubernetes. A snapshot uses about 100 bytes per peer."""
 
 
 class AnnouncerSpec(ServiceSpec):
-    """An announcer service."""
+    """Desired state of an Announcer."""
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("clients"), GivenFor("spillRef", "forwarding.overflow", ("spill",)))
-    transitions: ClassVar[tuple[Transition, ...]] = (Kept("spillRef", "the jobs that wait lie there"),)
+    transitions: ClassVar[tuple[Transition, ...]] = (Kept("spillRef", "pending jobs are stored in that Spill"),)
 
     listeners: AnnouncerListeners = AnnouncerListeners()
-    """Where it listens."""
+    """Network listeners."""
     external_service: ServiceOptions | None = None
-    """The Kubernetes Service `NAME-announce`, for BitTorrent clients."""
+    """Settings of the Kubernetes Service `NAME-announce`, which BitTorrent clients connect to."""
     tls: ServerTls | None = None
-    """The certificate that gRPC is served with, and whose clients are let in beside ours. Left out: the operator issues
-    one; without a cluster the command line names the files."""
+    """Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of the operator's CA.
+    If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead."""
     spill_ref: Reference | None = None
-    """The Spill that keeps scheduled and pending jobs over a restart. Left out: a restart forgets them, and clients'
-    next announces bring them back."""
+    """Spill that persists scheduled and pending jobs across restarts.
+
+    If omitted, a restart discards them and clients' next announces recreate them.
+    """
     storage: AnnouncerStorage = AnnouncerStorage()
-    """Space on disk, for snapshots of the swarms."""
+    """Disk storage for swarm snapshots."""
     memory: Annotated[int, Size("128MiB", "1TiB")] = GIBIBYTE
-    """Memory that the container may take in a cluster."""
+    """Memory limit of the container in Kubernetes."""
     announces: ClientSettings = ClientSettings()
-    """What clients are told, and how many are served."""
+    """Values returned to BitTorrent clients, and limits on them."""
     swarms: SwarmSettings = SwarmSettings()
-    """What is remembered of who has what."""
+    """Retention and size limits of the swarm table, which lists the peers of each torrent."""
     torrents: TorrentList = TorrentList()
-    """Which torrents are tracked."""
+    """Allow list or deny list of torrents."""
     forwarding: Forwarding = Forwarding()
-    """How announces are passed on."""
+    """Queue, worker, rate limit and retry settings for forwarding announces."""
     access: Access = ()
-    """Who may call what over TLS. Empty: whoever has a certificate of our authority may call everything."""
+    """Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate can call every
+    method except `Apply` and `Plan`, which only the operator can call."""
     clients: Items[ClientName] = ()
-    """Names for which the operator issues client certificates, each into a Secret."""
+    """Client names. The operator issues a certificate for each and stores it in a Secret."""
 
 
 class Announcer(Resource):
-    """A service that answers BitTorrent announces and passes them on to other trackers."""
+    """A BitTorrent tracker that answers announces and forwards them to upstream trackers."""
 
     parents: ClassVar[dict[str, str]] = {"spillRef": "Spill"}
 
     kind: Literal["Announcer"] = "Announcer"
-    """What it is."""
+    """Kind of the resource."""
     metadata: ServiceMetadata
-    """Who it is."""
+    """Standard object metadata."""
     spec: AnnouncerSpec
-    """What it is to be."""
+    """Desired state of the resource."""

@@ -1,4 +1,4 @@
-"""Compaction: a Spark job on a Spill or an Outfeed, by a schedule, by size, or once."""
+"""The Compaction resource: a Spark job on a Spill or an Outfeed that runs on a schedule, at a size, or once."""
 
 from datetime import timedelta
 from enum import StrEnum
@@ -17,15 +17,15 @@ RunName = Annotated[
     str,
     Text(
         "^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$",
-        "lower-case letters, digits and '-', with a letter first and a letter or digit last",
+        "lower-case letters, digits and '-', starting with a letter and ending with a letter or digit",
         longest=40,
     ),
 ]
-"""A name that runs are named after: a label of RFC 1035, with room for what they append."""
+"""Prefix of run names: an RFC 1035 label, short enough for a suffix."""
 
 
 def _field(value: str) -> str:
-    """A pattern of one field of a schedule: values, ranges and steps, as many as need be."""
+    """Return the regular expression for one cron field: a list of values, ranges and steps."""
     part = rf"(\*|{value}(-{value})?)(/[1-9][0-9]?)?"
     return f"{part}(,{part})*"
 
@@ -42,20 +42,20 @@ Schedule = Annotated[
     str,
     Text(
         _SCHEDULE,
-        "minute, hour, day of the month, month and day of the week as cron has them, as 30 2 * * *, or @daily",
+        "a cron schedule (minute, hour, day of month, month, day of week), e.g. 30 2 * * * or @daily",
         longest=200,
     ),
 ]
 Zone = Annotated[
-    str, Text("^[A-Za-z0-9_+-]+(/[A-Za-z0-9_+-]+){0,2}$", "a name of IANA's, as Europe/Berlin", longest=64)
+    str, Text("^[A-Za-z0-9_+-]+(/[A-Za-z0-9_+-]+){0,2}$", "an IANA time zone, e.g. Europe/Berlin", longest=64)
 ]
 CoreRequest = Annotated[
-    str, Text(r"^([1-9][0-9]{0,5}m|[1-9][0-9]{0,3}(\.[0-9]{1,3})?)$", "cores, as 100m or 1.5", longest=8)
+    str, Text(r"^([1-9][0-9]{0,5}m|[1-9][0-9]{0,3}(\.[0-9]{1,3})?)$", "a CPU quantity, e.g. 100m or 1.5", longest=8)
 ]
-Folder = Annotated[str, Text("^(/[0-9A-Za-z._-]+)+$", "an absolute path, as /mnt/reports")]
+Folder = Annotated[str, Text("^(/[0-9A-Za-z._-]+)+$", "an absolute path, e.g. /mnt/reports")]
 
 OUTFEED_DATA = "/var/lib/forebay"
-"""Where the volume of an Outfeed is seen."""
+"""Mount path of an Outfeed's volume."""
 DENIED_KEYS = (
     "spark.master",
     "spark.app.name",
@@ -73,122 +73,125 @@ DENIED_KEYS = (
         for secret in ("serviceAccountName", "oauthToken", "oauthTokenFile")
     ),
 )
-"""What Spark operators refuse in a configuration, and what the operator decides itself."""
+"""Spark configuration keys that Spark operators reject or that Forebay's operator sets itself."""
 
 
 class Job(StrEnum):
-    """What is done."""
+    """The Spark job to run."""
 
     COMPACT_SPILL = "compact-spill"
-    """Spilled entries of all services of a Spill: repeats and what is over the limits are dropped."""
+    """Drop duplicate and over-limit entries of all services of a Spill."""
     COMPACT_OUTCOMES = "compact-outcomes"
-    """The outcome log of an Outfeed becomes Parquet."""
+    """Convert an Outfeed's outcome log to Parquet."""
     FEED_REPORT = "feed-report"
-    """A page with plots of that Parquet."""
+    """Render an HTML report with plots from that Parquet data."""
     VERIFY_MESSAGES = "verify-messages"
-    """The articles of an Outfeed on disk are checked."""
+    """Verify the articles that an Outfeed stores on disk."""
 
 
 class TargetKind(StrEnum):
-    """What a job works on."""
+    """Kind of resource that a job operates on."""
 
     SPILL = "Spill"
     OUTFEED = "Outfeed"
 
 
 class Engine(StrEnum):
-    """What runs a job."""
+    """Kubernetes resource that runs a job."""
 
     SPARK_APPLICATION = "SparkApplication"
-    """A Spark operator, with executors in pods of their own."""
+    """A SparkApplication, run by a Spark operator with separate executor pods."""
     JOB = "Job"
-    """A Job of Kubernetes, with one pod that does all."""
+    """A Kubernetes Job that runs Spark in a single pod."""
 
 
 class Concurrency(StrEnum):
-    """What happens when a run is due while another is active."""
+    """Action taken when a run is due while another is active."""
 
     FORBID = "Forbid"
-    """The active one goes on, and the other is left out."""
+    """Skip the new run."""
     REPLACE = "Replace"
-    """The active one is ended."""
+    """Cancel the active run."""
 
 
 class TargetReference(Model):
-    """A resource of the same namespace, of any of these kinds."""
+    """Reference to a Spill or an Outfeed in the same namespace."""
 
     kind: TargetKind
-    """Its kind."""
+    """Kind of the target."""
     name: Name
-    """Its name."""
+    """Name of the target."""
 
 
 class Threshold(Model):
-    """A size that starts a run."""
+    """Backlog size that triggers a run."""
 
     size: Annotated[int, Size("1MB", "1TB")]
-    """A run starts when what is spilled for one peer has this size. An entry has about 70 octets."""
+    """Size of one peer's spilled entries at which a run starts. An entry uses about 70 bytes."""
     gap: Annotated[timedelta, Span("1m", "30d")] = timedelta(minutes=15)
-    """Time between the start of any run and one by size, at least: what is still wanted stays, however large."""
+    """Minimum time from the start of any run to a size-triggered run.
+
+    This prevents continuous runs, since entries that are still needed stay however large they are.
+    """
 
 
 class SpillLimits(Model):
-    """What is dropped beside repeats."""
+    """Limits that compaction enforces in addition to dropping duplicates."""
 
     max_age: Annotated[timedelta, Span("1m", "365d")] | None = None
-    """Entries of articles that arrived longer ago are dropped. Left out: none."""
+    """Maximum age of an entry, measured from the article's arrival. Older entries are dropped. Unlimited if omitted."""
     max_size: Annotated[int, Size("4KB", "1TB")] | None = None
-    """Size of one peer's entries beyond which the oldest are dropped. Left out: none."""
+    """Maximum size of one peer's entries. The oldest entries beyond it are dropped. Unlimited if omitted."""
 
 
 class SparkDriver(Model):
-    """The pod that leads a run; with the engine Job, the one that does it all."""
+    """Resources of the Spark driver pod."""
 
     cores: Annotated[int, Whole(1, 64, "cores")] = 1
-    """Tasks at once where it does them itself, as with the engine Job."""
+    """Number of concurrent tasks when the driver runs them itself, as with `engine: Job`."""
     core_request: CoreRequest = "100m"
-    """Processor time that is reserved for it."""
+    """CPU request of the driver pod."""
     memory: Annotated[int, Size("512MiB", "1TiB")] = GIBIBYTE
-    """Its Java heap. The pod gets two fifths more, and 384 MiB at least, for Python."""
+    """Java heap size of the driver. The pod gets 40% more, and at least 384 MiB more, for Python."""
 
 
 class SparkExecutor(Model):
-    """The pods that do the work of a run."""
+    """Resources of the Spark executor pods."""
 
     instances: Annotated[int, Whole(1, 1000, "pods")] = 1
-    """How many there are."""
+    """Number of executor pods."""
     cores: Annotated[int, Whole(1, 64, "cores")] = 1
-    """Tasks at once in each."""
+    """Number of concurrent tasks per executor."""
     core_request: CoreRequest = "100m"
-    """Processor time that is reserved for each."""
+    """CPU request of each executor pod."""
     memory: Annotated[int, Size("512MiB", "1TiB")] = GIBIBYTE
-    """Java heap of each. The pod gets two fifths more, and 384 MiB at least, for Python."""
+    """Java heap size of each executor. The pod gets 40% more, and at least 384 MiB more, for Python."""
 
 
 class ClaimVolume(Model):
-    """A PersistentVolumeClaim that driver and executors see."""
+    """A PersistentVolumeClaim mounted in the driver and executors."""
 
     claim: Name
-    """Its name."""
+    """Name of the PersistentVolumeClaim."""
     path: Folder
-    """Where they see it."""
+    """Mount path."""
     read_only: Flag = False
-    """Whether they may only read it."""
+    """Whether the volume is mounted read-only."""
 
 
 class RunHistory(Model):
-    """Runs that stay to be looked at, with their pods."""
+    """Retention of finished runs and their pods."""
 
     succeeded: Annotated[int, Whole(0, 100, "runs")] = 3
-    """How many of those that went well."""
+    """Number of successful runs to retain."""
     failed: Annotated[int, Whole(0, 100, "runs")] = 3
-    """How many of those that did not."""
+    """Number of failed runs to retain."""
     keep: Annotated[timedelta, Span("1h", "365d")] = timedelta(days=7)
-    """How long they stay at most."""
+    """Maximum time to retain a finished run."""
 
 
 class CompactionSpec(Model):
-    """What is done to what, when, and by what."""
+    """Desired state of a Compaction."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Paired(
@@ -207,68 +210,81 @@ class CompactionSpec(Model):
     )
 
     job: Job
-    """What is done: `compact-spill`, `compact-outcomes`, `feed-report` (of what compact-outcomes has made) or
-    `verify-messages`."""
+    """Job to run: `compact-spill`, `compact-outcomes`, `feed-report` (reads the output of `compact-outcomes`) or
+    `verify-messages`.
+    """
     target_ref: TargetReference
-    """What it is done to."""
+    """Spill or Outfeed that the job operates on."""
     schedule: Schedule | None = None
-    """When runs start, as cron has it. Left out: by `threshold`; without either, once for each change of this spec."""
+    """Schedule in cron format.
+
+    If omitted, runs are triggered by `threshold`. If both are omitted, the job runs once for each change of this spec.
+    """
     time_zone: Zone = "Etc/UTC"
-    """The time zone of the schedule."""
+    """Time zone of the schedule."""
     suspend: Flag = False
-    """Start no runs. One that is active goes on, and what is due meanwhile is left out."""
+    """Whether to stop starting new runs. An active run continues, and runs that become due meanwhile are skipped."""
     concurrency: Concurrency = Concurrency.FORBID
-    """When a run is due while another is active: `Forbid` leaves it out, `Replace` ends the active one."""
+    """Action when a run is due while another is active.
+
+    `Forbid` skips the new run; `Replace` cancels the active one.
+    """
     threshold: Threshold | None = None
-    """A size that starts a run, beside the schedule. For compact-spill alone. Left out: none does."""
+    """Backlog size that triggers a run, in addition to the schedule. Only for `compact-spill`."""
     limits: SpillLimits | None = None
-    """What is dropped beside repeats. For compact-spill alone. Left out: nothing."""
+    """Age and size limits to enforce. Only for `compact-spill`. If omitted, only duplicates are dropped."""
     output: Folder = f"{OUTFEED_DATA}/reports"
-    """Folder of the Parquet and of the page that the jobs of an Outfeed write; by default on its own volume. It may lie
-    on one of `volumes`."""
+    """Directory for the Parquet files and the report of jobs on an Outfeed.
+
+    The default is on the Outfeed's volume; it can also be on one of `volumes`.
+    """
     volumes: Annotated[Items[ClaimVolume], Field(max_length=20)] = ()
-    """PersistentVolumeClaims that driver and executors see beside that of the Outfeed, which is at
-    `/var/lib/forebay`."""
+    """Additional PersistentVolumeClaims to mount in the driver and executors.
+
+    The Outfeed's volume is mounted at `/var/lib/forebay`.
+    """
     engine: Engine = Engine.SPARK_APPLICATION
-    """What runs it: `SparkApplication`, for a Spark operator, or `Job`, one pod of Kubernetes' own."""
-    image: Annotated[str, Text(WORD, "the name of a container image", longest=512)] | None = None
-    """Container image with Spark and Forebay's jobs. Left out: that of the operator's settings."""
-    spark_version: Annotated[str, Text(r"^[0-9]+\.[0-9]+\.[0-9]+$", "three numbers, as 4.3.0", longest=20)] | None = (
-        None
-    )
-    """Version of Spark in that image. Left out: that of the operator's settings."""
+    """Resource that runs the job: `SparkApplication`, which requires a Spark operator, or `Job`, a single-pod
+    Kubernetes Job.
+    """
+    image: Annotated[str, Text(WORD, "a container image name", longest=512)] | None = None
+    """Container image with Spark and Forebay's jobs. Defaults to the operator's setting."""
+    spark_version: (
+        Annotated[str, Text(r"^[0-9]+\.[0-9]+\.[0-9]+$", "a three-part version, e.g. 4.3.0", longest=20)] | None
+    ) = None
+    """Spark version of the image. Defaults to the operator's setting."""
     driver: SparkDriver = SparkDriver()
-    """The pod that leads a run; with the engine Job, the one that does it all."""
+    """Resources of the Spark driver pod. With `engine: Job`, this pod does all the work."""
     executor: SparkExecutor = SparkExecutor()
-    """The pods that do the work of a run. The engine Job has none."""
+    """Resources of the Spark executor pods. Ignored with `engine: Job`."""
     pod: PodOptions | None = None
     """Metadata, placement and identity of the driver and executors. A job on an Outfeed takes `tolerations` and
     `securityContext` from the Outfeed's `spec.pod` unless they are set here."""
     spark_conf: Annotated[dict[str, str], Texts("spark.", DENIED_KEYS, 100, 4096)] = Field(default_factory=dict)
-    """Further configuration of Spark."""
-    retries: Annotated[int, Whole(0, 20, "tries")] = 2
-    """Further tries of a run that failed, with growing waits."""
+    """Additional Spark configuration properties."""
+    retries: Annotated[int, Whole(0, 20, "retries")] = 2
+    """Number of times a failed run is retried, with increasing delays."""
     deadline: Annotated[timedelta, Span("1m", "7d")] = timedelta(hours=6)
-    """Time after which a run is given up, all its tries together."""
+    """Maximum duration of a run, including its retries."""
     history: RunHistory = RunHistory()
-    """Runs that stay to be looked at."""
+    """Retention of finished runs and their pods."""
 
 
 class CompactionMetadata(Metadata):
-    """Who a resource is that runs are named after."""
+    """Metadata of a Compaction, whose name is the prefix of its runs' names."""
 
     name: RunName
-    """Its name, of its own among the resources of its kind and namespace."""
+    """Name of the resource, unique within its kind and namespace."""
 
 
 class Compaction(Resource):
-    """A Spark job on a Spill or an Outfeed."""
+    """A Spark job that compacts a Spill, or compacts, reports on or verifies the data of an Outfeed."""
 
     parents: ClassVar[dict[str, str]] = {"targetRef": ""}
 
     kind: Literal["Compaction"] = "Compaction"
-    """What it is."""
+    """Kind of the resource."""
     metadata: CompactionMetadata
-    """Who it is."""
+    """Standard object metadata."""
     spec: CompactionSpec
-    """What it is to be."""
+    """Desired state of the resource."""

@@ -1,4 +1,4 @@
-"""Where a ConduitNode listens."""
+"""Network listeners of a ConduitNode."""
 
 from typing import Annotated, ClassVar
 
@@ -10,58 +10,58 @@ from forebay.api.values import Text
 _BYTE = "(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
 GroupAddress = Annotated[
     str,
-    Text(rf"^(22[4-9]|23[0-9])(\.{_BYTE}){{3}}$", "an IPv4 address of 224.0.0.0 to 239.255.255.255", longest=15),
+    Text(rf"^(22[4-9]|23[0-9])(\.{_BYTE}){{3}}$", "an IPv4 address from 224.0.0.0 to 239.255.255.255", longest=15),
 ]
 InterfaceAddress = Annotated[
-    str, Text(rf"^{_BYTE}(\.{_BYTE}){{3}}$", "the IPv4 address of an interface, as 192.0.2.7", longest=15)
+    str, Text(rf"^{_BYTE}(\.{_BYTE}){{3}}$", "the IPv4 address of an interface, e.g. 192.0.2.7", longest=15)
 ]
 
 
 class ConduitGrpcListener(GrpcListener):
-    """Where gRPC is served."""
+    """gRPC API listener."""
 
     port: Port = 7449
     """Port to listen on."""
 
 
 class ConduitHealthListener(HealthListener):
-    """Where health and metrics are shown, in plain HTTP."""
+    """Plain HTTP listener for health checks and metrics."""
 
     port: Port = 9449
     """Port to listen on."""
 
 
 class DatagramListener(Model):
-    """Where datagrams of peers come in, and from where datagrams are sent."""
+    """UDP socket on which datagrams are received and sent."""
 
     address: BindAddress | None = None
-    """Address to listen on. Left out: 127.0.0.1; in a cluster every address."""
+    """Address to listen on. Defaults to 127.0.0.1, or to all addresses in Kubernetes."""
     port: Port = 7448
     """Port to listen on."""
 
 
 class StreamListener(Model):
-    """Where streams of peers come in: TCP, each message behind its length."""
+    """TCP listener for peers. Each message has a length prefix."""
 
     address: BindAddress | None = None
-    """Address to listen on. Left out: 127.0.0.1; in a cluster every address."""
+    """Address to listen on. Defaults to 127.0.0.1, or to all addresses in Kubernetes."""
     port: Port = 7448
-    """Port to listen on. It may be that of UDP."""
+    """Port to listen on. May be the same as the UDP port."""
 
 
 class MulticastGroup(Model):
-    """The group over which peers find each other, and get what is for all of them."""
+    """Multicast group used for peer discovery and for messages addressed to all peers."""
 
     group: GroupAddress = "239.255.0.1"
-    """IPv4 address of the group."""
+    """IPv4 address of the multicast group."""
     port: Port = 7447
-    """Port of the group."""
+    """Port of the multicast group."""
     interface: InterfaceAddress | None = None
-    """Interface by which the group is joined and sent to. Left out: the system chooses."""
+    """Address of the interface used to join and send to the group. If omitted, the operating system chooses."""
 
 
 class ConduitListeners(Model):
-    """Where a ConduitNode listens."""
+    """Network listeners of a ConduitNode."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Differ("health.port", "grpc.port"),
@@ -71,13 +71,16 @@ class ConduitListeners(Model):
     )
 
     udp: DatagramListener = DatagramListener()
-    """Where datagrams of peers come in, and from where datagrams are sent."""
+    """UDP socket on which datagrams are received and sent."""
     multicast: MulticastGroup | None = None
-    """The group over which peers find each other, and get what is for all of them. Left out: there is none, and what is
-    for all goes to each peer by itself. Few networks of pods know multicast: give `hostNetwork` too."""
+    """Multicast group used for peer discovery and for messages addressed to all peers.
+
+    If omitted, such messages are sent to each peer individually. Most pod networks do not support multicast, so also
+    set `hostNetwork`.
+    """
     tcp: StreamListener | None = None
-    """Where streams of peers come in. Left out: nowhere, though the node opens some to `tcp/` peers."""
+    """TCP listener for peers. If omitted, the node accepts no TCP connections but still connects to `tcp/` peers."""
     grpc: ConduitGrpcListener = ConduitGrpcListener()
-    """Where gRPC is served."""
+    """gRPC API listener."""
     health: ConduitHealthListener = ConduitHealthListener()
-    """Where health and metrics are shown, in plain HTTP."""
+    """Plain HTTP listener for health checks and metrics."""

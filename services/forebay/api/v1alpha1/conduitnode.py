@@ -1,4 +1,4 @@
-"""ConduitNode: a node of conduit, or several, that exchange samples with peers over networks that lose datagrams."""
+"""The ConduitNode resource: publish/subscribe nodes that exchange samples with peers over lossy networks."""
 
 from datetime import timedelta
 from enum import StrEnum
@@ -21,19 +21,19 @@ from forebay.api.v1alpha1.workload import ServiceOptions, ServiceSpec
 from forebay.api.values import Flag, Size, Span, Text, Whole
 
 MOST_NODES = 16
-"""Nodes that a cluster runs of one resource: each of them is the peer of each."""
+"""Maximum number of replicas of one ConduitNode, which form a full mesh."""
 MOST_CONDUITS = 32
 MOST_KEYS = 8
 _PORT = "[1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]"
 _LETTERS = "A-Za-z0-9_?*-"
 OwnPeerId = Annotated[
-    str, Text(r"^([0-9a-f]{2}){1,15}$", "1 to 15 octets as pairs of hexadecimal digits, as 0a1b2c", longest=30)
+    str, Text(r"^([0-9a-f]{2}){1,15}$", "1 to 15 bytes as pairs of hexadecimal digits, e.g. 0a1b2c", longest=30)
 ]
 PeerPlace = Annotated[
     str,
     Text(
         rf"^(udp|tcp)/([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|\[[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*\]):({_PORT})$",
-        "udp/HOST:PORT or tcp/HOST:PORT, as udp/press.example.com:7448 or tcp/[2001:db8::7]:7448",
+        "udp/HOST:PORT or tcp/HOST:PORT, e.g. udp/press.example.com:7448 or tcp/[2001:db8::7]:7448",
         longest=300,
     ),
 ]
@@ -41,88 +41,94 @@ ResourceUri = Annotated[
     str,
     Text(
         rf"^(\*\*([{_LETTERS}/]*[{_LETTERS}])?|/[{_LETTERS}/]*[{_LETTERS}])$",
-        "a URI as /plant/oven-1/temp: letters, digits, '_', '-' and '/', the last one not '/'; "
-        "'?', '*' and '**' stand for others",
+        "a URI such as /plant/oven-1/temp: letters, digits, '_', '-' and '/', not ending with '/'; "
+        "'?', '*' and '**' are wildcards",
         longest=256,
     ),
 ]
 
 
 class Scouting(Model):
-    """How peers are looked for, in the multicast group and at the places of `peers`."""
+    """Peer discovery, in the multicast group and at the addresses in `peers`."""
 
     enabled: Flag = True
-    """Whether the node looks for peers. Those that look for it are answered in any case."""
+    """Whether the node sends SCOUT messages to discover peers. It always answers those of other nodes."""
     interval: Annotated[timedelta, Span("100ms", "1h")] = timedelta(seconds=3)
-    """Time from one SCOUT to the next."""
+    """Interval between SCOUT messages."""
     count: Annotated[int, Whole(0, 1_000_000, "")] = 0
-    """SCOUTs after which it stops looking. 0: it never stops."""
+    """Number of SCOUT messages after which discovery stops. 0 means never."""
     resolve_interval: Annotated[timedelta, Span("1s", "1h")] = timedelta(seconds=30)
-    """How often host names of `peers` are looked up again. A name stands for all its addresses."""
+    """Interval between DNS lookups of the host names in `peers`. All addresses of a name are used."""
 
 
 class Opening(Model):
-    """How a session is asked for."""
+    """Retry settings for opening a session with a peer."""
 
     interval: Annotated[timedelta, Span("100ms", "5m")] = timedelta(seconds=1)
-    """Time between two OPENs to a peer that does not answer."""
+    """Interval between OPEN messages to a peer that does not respond."""
     tries: Annotated[int, Whole(1, 1000, "")] = 5
-    """OPENs after which such a peer is given up until it is heard of again."""
+    """Number of unanswered OPEN messages after which the node stops trying until it hears from the peer again."""
 
 
 class DatagramKeySource(Model):
-    """Where a key is."""
+    """Source of a datagram authentication key."""
 
     secret_ref: SecretReference
-    """The key of a Secret whose value is the text that datagrams are sealed with, of 16 to 64 octets."""
+    """Secret key whose value, of 16 to 64 bytes, is used to authenticate datagrams."""
 
 
 class DatagramKey(Model):
-    """One key that datagrams are sealed with."""
+    """A key used to authenticate datagrams."""
 
     id: Annotated[int, Whole(0, 255, "")]
-    """Number by which nodes tell keys apart."""
+    """Number that identifies the key on all nodes."""
     key_from: DatagramKeySource
-    """Where the key is."""
+    """Source of the key."""
 
 
 class Authentication(Model):
-    """Datagrams sealed by a keyed hash: what is not is refused. All nodes that are to talk have the keys."""
+    """Datagram authentication with a keyed hash (MAC). All communicating nodes must share the keys."""
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("keys", key="id"),)
 
     keys: Annotated[Items[DatagramKey], Field(min_length=1, max_length=MOST_KEYS)]
-    """The first one seals what is sent; what comes in is sealed with any. To change keys, add the new one at the end
-    everywhere, then move it to the front everywhere, then remove the old one."""
+    """Authentication keys.
+
+    The first signs outgoing datagrams; any is accepted on incoming ones. To rotate keys, append the new key on all
+    nodes, then move it to the front on all nodes, then remove the old key.
+    """
     tolerance: Annotated[timedelta, Span("1s", "1h")] = timedelta(seconds=30)
-    """How far the clocks of two nodes may be apart."""
+    """Maximum clock skew between two nodes."""
 
 
 class CongestionPolicy(StrEnum):
-    """What becomes of samples that the window has no room for."""
+    """Action taken on a sample when the send window is full."""
 
     BLOCK = "block"
-    """They wait until there is."""
+    """Wait until the window has capacity."""
     DROP = "drop"
-    """They are dropped, and counted."""
+    """Drop the sample and count it."""
     ERROR = "error"
-    """Whoever publishes them gets an error."""
+    """Return an error to the publisher."""
     SPILL = "spill"
-    """They wait in the Spill."""
+    """Queue the sample in the Spill."""
 
 
 class CongestionDefault(Model):
-    """What holds for publishers that do not say."""
+    """Congestion handling for publishers that do not specify their own."""
 
     policy: CongestionPolicy = CongestionPolicy.BLOCK
-    """What becomes of samples that the window has no room for. `block`: they wait until there is. `drop`: they are
-    dropped, and counted. `error`: whoever publishes them gets an error. `spill`: they wait in the Spill."""
+    """Action when the send window is full.
+
+    `block` waits for capacity, `drop` drops and counts the sample, `error` returns an error to the publisher, and
+    `spill` queues the sample in the Spill.
+    """
     deadline: Annotated[timedelta, Span("0s", "24h")] = timedelta(0)
-    """How long they wait with `block`, before whoever publishes them gets an error. 0s: for ever."""
+    """Maximum time that `block` waits before the publisher gets an error. `0s` means no limit."""
 
 
 class SampleDurability(StrEnum):
-    """How long samples are kept for those who come later, as the protocol tells it."""
+    """Durability class of a resource. It is advertised and compared, and does not retain samples."""
 
     VOLATILE = "volatile"
     TRANSIENT = "transient"
@@ -130,58 +136,68 @@ class SampleDurability(StrEnum):
 
 
 class DeclaredResource(Model):
-    """A resource that the node declares as it starts."""
+    """A conduit resource that the node declares at startup."""
 
     uri: ResourceUri
-    """Its URI."""
+    """URI of the resource."""
     id: Annotated[int, Whole(1, 2_147_483_647, "")] | None = None
-    """Its number, which all nodes then use for it. Left out: the node takes a free one."""
+    """Numeric ID that all nodes use for the resource. If omitted, the node picks an unused one."""
     reliable: Flag | None = None
-    """Whether its samples may not be lost. Left out: nothing is told, and each publisher says so itself."""
+    """Whether samples of the resource are delivered reliably.
+
+    If omitted, nothing is advertised and each publisher decides.
+    """
     durability: SampleDurability | None = None
-    """How long its samples are kept for those who come later: `volatile`, `transient` or `persistent`. Left out:
-    nothing is told."""
+    """Durability class to advertise: `volatile`, `transient` or `persistent`.
+
+    It is only compared with other declarations of the resource and retains no samples: a late subscriber receives
+    earlier samples only if the publisher sets `history`. If omitted, nothing is advertised.
+    """
     unicast: Flag = False
-    """Whether it has one subscriber at most; others are refused, with a reason."""
+    """Whether the resource allows at most one subscriber. Further subscribers are refused with a reason."""
 
 
 class ConduitLimits(Model):
-    """The most that is taken and kept."""
+    """Limits on peers, declarations and buffers."""
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("pendingDeclarations", "declarations"),)
 
     peers: Annotated[int, Whole(1, 4096, "peers")] = 256
-    """Peers at a time; more are refused."""
+    """Maximum number of concurrent peers. Further peers are refused."""
     conduits: Annotated[int, Whole(1, 255, "conduits")] = 16
-    """Conduits that are received of each peer; what comes over others is ignored."""
+    """Maximum number of conduits received from each peer. Traffic on other conduits is ignored."""
     declarations: Annotated[int, Whole(16, 1_000_000, "declarations")] = 16_384
-    """Declarations that are kept of each peer; more are refused."""
+    """Maximum number of declarations stored per peer. Further declarations are refused."""
     pending_declarations: Annotated[int, Whole(1, 100_000, "declarations")] = 1024
-    """Declarations in one transaction of a peer; more are refused."""
+    """Maximum number of declarations in one transaction of a peer. Further declarations are refused."""
     resources: Annotated[int, Whole(1, 1_000_000, "resources")] = 10_000
-    """Resources and selections that clients declare over gRPC."""
+    """Maximum number of resources and selections that gRPC clients can declare."""
     publishers: Annotated[int, Whole(1, 1_000_000, "publishers")] = 10_000
-    """Publishers that clients declare over gRPC."""
+    """Maximum number of publishers that gRPC clients can declare."""
     subscribers: Annotated[int, Whole(1, 1_000_000, "subscribers")] = 10_000
-    """Subscribers that clients declare over gRPC."""
+    """Maximum number of subscribers that gRPC clients can declare."""
     queries: Annotated[int, Whole(1, 100_000, "queries")] = 1024
-    """Queries of the node that wait for answers."""
+    """Maximum number of this node's queries that are awaiting replies."""
     uri_length: Annotated[int, Whole(16, 4096, "characters")] = 256
-    """Characters of a URI. Programs with zhe take 100, small ones 40."""
+    """Maximum length of a URI. Programs built on zhe accept 100 characters, or 40 in small configurations."""
     queued_samples: Annotated[int, Whole(1, 1_000_000, "samples")] = 16_384
-    """Samples that wait for one subscriber to take them; more stay with their senders."""
+    """Maximum number of samples queued for one gRPC subscriber.
+
+    Beyond it the subscriber's `slow` option applies: `SLOW_END` (the default) ends its stream, `SLOW_DROP` drops the
+    oldest samples, and `SLOW_HOLD` applies backpressure to the senders.
+    """
     pulled_samples: Annotated[int, Whole(1, 100_000, "samples")] = 64
-    """Samples that are kept for each subscriber that pulls, or gets them at times; older ones are dropped."""
+    """Maximum number of samples buffered for each pull or periodic subscriber. Older samples are dropped."""
     history: Annotated[int, Size("1KB", "1GiB")] = MEBIBYTE
-    """Octets that the last samples of one resource have together, that are kept for subscribers which come later."""
+    """Maximum total size of the recent samples of one resource that are retained for late-joining subscribers."""
     aside: Annotated[int, Size("64KiB", "4GiB")] = 16 * MEBIBYTE
-    """Memory for samples of one publisher that wait for the Spill or for room."""
+    """Memory per publisher for samples that are waiting for the Spill or for window capacity."""
     socket_buffer: Annotated[int, Size("64KiB", "256MiB")] = 4 * MEBIBYTE
-    """What the system is asked to keep of datagrams that come in. It may keep less."""
+    """Requested size of the socket receive buffer. The operating system may grant less."""
 
 
 class ConduitNodeSpec(ServiceSpec):
-    """Nodes of conduit."""
+    """Desired state of a ConduitNode."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Distinct("clients"),
@@ -190,76 +206,102 @@ class ConduitNodeSpec(ServiceSpec):
         Distinct("resources", key="uri"),
         GivenFor("spillRef", "congestion.policy", ("spill",)),
     )
-    transitions: ClassVar[tuple[Transition, ...]] = (Kept("spillRef", "the samples that wait lie there"),)
+    transitions: ClassVar[tuple[Transition, ...]] = (Kept("spillRef", "spilled samples are stored in that Spill"),)
 
     peer_id: OwnPeerId | None = None
-    """Id by which peers know the node, over restarts too. In a cluster the first pod has this one, and each other pod
-    has its number behind it as one more octet. Left out: it is made of the resource's uid, and of the pod's number."""
+    """ID by which peers identify the node, including across restarts.
+
+    In Kubernetes the first pod uses this ID and each other pod appends its ordinal as one more byte. If omitted, it is
+    derived from the resource's UID and the pod's ordinal.
+    """
     replicas: Annotated[int, Whole(1, MOST_NODES, "pods")] = 1
-    """Nodes that a cluster runs as pods, each the peer of each. Nodes do not pass samples on for others: peers outside
-    have a session with each, by a Service of its own. Without a cluster there is one, and `peers` names others."""
+    """Number of node pods in Kubernetes, which form a full mesh.
+
+    Nodes do not relay samples, so an external peer needs a session with each pod, through that pod's Service. Outside
+    Kubernetes one node runs, and `peers` lists the others.
+    """
     host_network: Flag = False
-    """In a cluster the pods have the addresses and ports of their hosts, one pod a host, which multicast needs where
-    the network of pods does not know it."""
+    """Whether the pods use the host's network, with at most one pod per host.
+
+    Required for multicast if the pod network does not support it.
+    """
     listeners: ConduitListeners = ConduitListeners()
-    """Where it listens."""
+    """Network listeners."""
     external_service: ServiceOptions | None = None
-    """The Kubernetes Services `NAME-conduit-N`, one for each pod, which exist unless `hostNetwork` is set."""
+    """Settings of the per-pod Kubernetes Services `NAME-conduit-N`, which exist unless `hostNetwork` is set."""
     peers: Annotated[Items[PeerPlace], Field(max_length=256)] = ()
-    """Places of peers that are looked for one by one, beside the pods of this resource and the multicast group. Host
-    names are looked up again and again, and stand for all their addresses."""
+    """Addresses of peers to contact directly, in addition to this resource's pods and the multicast group.
+
+    Host names are resolved periodically, and all their addresses are used.
+    """
     scouting: Scouting = Scouting()
-    """How peers are looked for."""
+    """Peer discovery settings."""
     lease: Annotated[timedelta, Span("0s", "24h")] = timedelta(seconds=5)
-    """How long peers take the node for alive after its last datagram, in steps of 100 ms; it sends one four times as
-    often. 0s: for ever. Each peer is judged by the lease that it tells itself."""
+    """Time after this node's last datagram for which peers consider it alive, in steps of 100 ms.
+
+    The node sends at least four datagrams per lease. `0s` never expires. Each node is held to the lease that it
+    advertises.
+    """
     opening: Opening = Opening()
-    """How a session is asked for."""
+    """Retry settings for opening a session with a peer."""
     numbers: NumberLength = NumberLength.STANDARD
-    """How far samples are counted. `standard`: 14 bits, as all programs with zhe's protocol do. `long`: 28 bits, for
-    networks that delay datagrams for long; peers have to be set so too, or they are refused."""
+    """Width of sequence numbers.
+
+    `standard` is 14 bits, as in all zhe implementations. `long` is 28 bits, for networks with long delays; peers that
+    do not also use `long` are refused.
+    """
     conduits: Annotated[Items[Conduit], Field(min_length=1, max_length=MOST_CONDUITS)] = (Conduit(), Conduit())
-    """The conduits to all peers, by their number from 0; publishers choose one. Each has a window of its own, so what
-    waits in one holds up nothing of another. All nodes should have as many. Left out: two."""
+    """Conduits that send to all peers, numbered from 0.
+
+    Each publisher selects one. Each conduit has its own send window, so congestion on one does not block another. All
+    nodes should have the same number. Defaults to two.
+    """
     unicast: UnicastConduit = UnicastConduit()
-    """The conduit to each peer alone."""
+    """Settings of the unicast conduit to each peer."""
     unicast_by_peer: Annotated[Items[PeerConduit], Field(max_length=256)] = ()
-    """Peers whose conduit is another."""
+    """Unicast conduit settings for specific peers, used instead of `unicast`."""
     extras: Extras = Extras()
-    """What is offered to nodes of our own kind."""
+    """Protocol extensions offered to other Forebay nodes."""
     authentication: Authentication | None = None
-    """Datagrams sealed by a keyed hash, which programs with zhe's protocol alone do not know. Left out: they are not,
-    and whoever reaches the node may take part."""
+    """Datagram authentication with a keyed hash (MAC), which plain zhe peers do not support.
+
+    If omitted, anyone who can reach the node can join.
+    """
     congestion: CongestionDefault = CongestionDefault()
-    """What holds for publishers that do not say."""
+    """Congestion handling for publishers that do not specify their own."""
     spill_ref: Reference | None = None
-    """The Spill that takes samples of publishers with `spill`, and gives them back in order. Left out: none may say
-    so."""
+    """Spill that queues samples of publishers with the `spill` policy and returns them in order.
+
+    If omitted, that policy is refused.
+    """
     resources: Annotated[Items[DeclaredResource], Field(max_length=1000)] = ()
-    """Resources that the node declares as it starts."""
+    """Conduit resources that the node declares at startup."""
     limits: ConduitLimits = ConduitLimits()
-    """The most that is taken and kept."""
+    """Limits on peers, declarations and buffers."""
     offload_replies: Flag = False
-    """Whether acknowledgements and repeats wait for the next round of housekeeping, rather than being sent at once."""
+    """Whether acknowledgements and retransmissions are deferred to the next housekeeping run instead of being sent
+    immediately.
+    """
     memory: Annotated[int, Size("128MiB", "1TiB")] = GIBIBYTE
-    """Memory that the container may take in a cluster."""
+    """Memory limit of the container in Kubernetes."""
     tls: ServerTls | None = None
-    """The certificate that gRPC is served with, and whose clients are let in beside ours. Left out: the operator issues
-    one; without a cluster the command line names the files."""
+    """Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of the operator's CA.
+    If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead."""
     access: Access = ()
-    """Who may call what over TLS. Empty: whoever has a certificate of our authority may call everything."""
+    """Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate can call every
+    method except `Apply` and `Plan`, which only the operator can call."""
     clients: Items[ClientName] = ()
-    """Names for which the operator issues client certificates, each into a Secret."""
+    """Client names. The operator issues a certificate for each and stores it in a Secret."""
 
 
 class ConduitNode(Resource):
-    """Nodes of conduit, that exchange samples with peers over networks that lose datagrams."""
+    """Publish/subscribe nodes that exchange samples with peers over lossy networks."""
 
     parents: ClassVar[dict[str, str]] = {"spillRef": "Spill"}
 
     kind: Literal["ConduitNode"] = "ConduitNode"
-    """What it is."""
+    """Kind of the resource."""
     metadata: ServiceMetadata
-    """Who it is."""
+    """Standard object metadata."""
     spec: ConduitNodeSpec
-    """What it is to be."""
+    """Desired state of the resource."""

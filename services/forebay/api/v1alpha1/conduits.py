@@ -1,4 +1,4 @@
-"""What a ConduitNode sets of its conduits, and of what it offers to nodes of its own kind."""
+"""Conduit and protocol extension settings of a ConduitNode."""
 
 from datetime import timedelta
 from enum import StrEnum
@@ -10,72 +10,75 @@ from forebay.api.v1alpha1.spill import MEBIBYTE
 from forebay.api.values import Flag, Number, Size, Span, Text, Whole
 
 PeerId = Annotated[
-    str, Text(r"^([0-9a-f]{2}){1,16}$", "1 to 16 octets as pairs of hexadecimal digits, as 0a1b2c", longest=32)
+    str, Text(r"^([0-9a-f]{2}){1,16}$", "1 to 16 bytes as pairs of hexadecimal digits, e.g. 0a1b2c", longest=32)
 ]
 
 
 class SynchPace(Model):
-    """How soon a sender asks peers what they have."""
+    """Timing of SYNCH messages, which request acknowledgements from peers."""
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("interval", "longest"),)
 
     interval: Annotated[timedelta, Span("1ms", "1m")] = timedelta(milliseconds=10)
-    """Time after samples were sent and nobody answered."""
+    """Time to wait for an acknowledgement before sending a SYNCH message."""
     longest: Annotated[timedelta, Span("1ms", "5m")] = timedelta(seconds=1)
-    """What that grows to, doubling, while no answer comes."""
+    """Maximum interval. The interval doubles while no acknowledgement arrives."""
 
 
 class Window(Model):
-    """What may be on its way, not acknowledged yet. Whoever has it full waits, or does what `congestion` says."""
+    """Limits on unacknowledged samples. When the window is full, the congestion policy applies."""
 
     size: Annotated[int, Size("256B", "256MiB")] = 16_384
-    """Octets of samples with their headers."""
+    """Maximum size of unacknowledged samples, including their headers."""
     samples: Annotated[int, Whole(1, 1_000_000, "samples")] = 1600
-    """Samples: below 8,192 with standard `numbers`, and so in the conduit to one peer without `extras.longNumbers`."""
+    """Maximum number of unacknowledged samples.
+
+    Must be below 8,192 with `numbers: standard`, and in a unicast conduit without `extras.longNumbers`.
+    """
     drain_to: Annotated[float, Number(0, 1, "")] = 0.0
-    """A window that was full takes samples again once this part of its size is left in it. 0: once it is empty."""
+    """Fraction of its size to which a full window must drain before it accepts samples again. 0 means empty."""
 
 
 class Conduit(Model):
-    """One conduit: its sender's window and pace, and what its receiver keeps."""
+    """Send window, timing and receive buffer of one conduit."""
 
     window: Window = Window()
-    """What may be on its way, not acknowledged yet."""
+    """Send window: limits on unacknowledged samples. When it is full, the congestion policy applies."""
     latency_budget: Annotated[timedelta, Span("0s", "1m")] = timedelta(milliseconds=10)
-    """How long a sample may wait for others to share its datagram. 0s: it goes at once."""
-    packet_size: Annotated[int, Whole(128, 65_507, "octets")] = 1472
-    """Octets of the largest datagram."""
+    """Maximum time that a sample waits to be batched with others in one datagram. `0s` sends immediately."""
+    packet_size: Annotated[int, Whole(128, 65_507, "bytes")] = 1472
+    """Maximum size of a datagram."""
     synch: SynchPace = SynchPace()
-    """How soon the sender asks peers what they have."""
+    """Timing of SYNCH messages, which request acknowledgements from peers."""
     round_trip: Annotated[timedelta, Span("0s", "1m")] = timedelta(milliseconds=1)
-    """Estimate of a round trip: requests and repeats are at least so far apart."""
+    """Estimated round-trip time. Retransmission requests and retransmissions are at least this far apart."""
     reorder_samples: Annotated[int, Whole(0, 8191, "samples")] = 256
-    """Samples that are kept of a peer while one before them is missing. 0: they are asked for again, too."""
+    """Maximum number of out-of-order samples buffered per peer. With 0, they are discarded and requested again."""
 
 
 class UnicastWindow(Window):
-    """What may be on its way to one peer."""
+    """Limits on unacknowledged samples to one peer."""
 
     size: Annotated[int, Size("256B", "256MiB")] = 65_536
-    """Octets of samples with their headers."""
+    """Maximum size of unacknowledged samples, including their headers."""
 
 
 class UnicastConduit(Conduit):
-    """The conduit to one peer alone."""
+    """Settings of the conduit to a single peer."""
 
     window: UnicastWindow = UnicastWindow()
-    """What may be on its way, not acknowledged yet."""
+    """Send window: limits on unacknowledged samples. When it is full, the congestion policy applies."""
 
 
 class PeerConduit(UnicastConduit):
-    """What differs for one peer."""
+    """Unicast conduit settings for a specific peer."""
 
     peer_id: PeerId
-    """Id of the peer, as `forebay conduit peers` shows it."""
+    """ID of the peer, as shown by `forebay conduit peers`."""
 
 
 class NumberLength(StrEnum):
-    """How far samples are counted."""
+    """Width of sequence numbers."""
 
     STANDARD = "standard"
     """14 bits."""
@@ -84,30 +87,30 @@ class NumberLength(StrEnum):
 
 
 class Fragments(Model):
-    """Samples larger than a datagram, which go in pieces to nodes that agree."""
+    """Fragmentation of samples larger than a datagram, for peers that support it."""
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("maxSample", "buffer"),)
 
     enabled: Flag = True
-    """Whether such samples are sent and taken."""
+    """Whether fragmented samples are sent and accepted."""
     max_sample: Annotated[int, Size("1KB", "256MiB")] = 4 * MEBIBYTE
-    """Largest sample that is taken in pieces, and told to others."""
+    """Maximum size of a fragmented sample that the node accepts. Advertised to peers."""
     buffer: Annotated[int, Size("1KB", "1GiB")] = 8 * MEBIBYTE
-    """Memory for samples of one peer that are being put together."""
+    """Reassembly memory per peer."""
     timeout: Annotated[timedelta, Span("100ms", "1h")] = timedelta(seconds=10)
-    """A sample that may be lost is, when its next piece does not come for so long."""
+    """Reassembly timeout. An unreliable sample is dropped if its next fragment does not arrive within this time."""
 
 
 class Extras(Model):
-    """What is offered to nodes of our own kind. Programs with zhe's protocol alone are spoken to without."""
+    """Protocol extensions offered to other Forebay nodes. Sessions with plain zhe peers use none."""
 
     long_numbers: Flag = True
-    """Samples to one peer alone are counted in 28 bits, for fast or slow networks."""
+    """Whether unicast conduits use 28-bit sequence numbers, for high-throughput or high-latency networks."""
     history: Flag = True
-    """Subscribers that come later get the last samples that they ask for."""
+    """Whether late-joining subscribers can request recent samples."""
     liveliness: Flag = True
-    """Tokens that tell who is alive."""
+    """Whether liveliness tokens, which signal that their owner is alive, are supported."""
     queries: Flag = True
-    """Selections, bindings, queries and pulls."""
+    """Whether selections, bindings, queries and pulls are supported."""
     fragments: Fragments = Fragments()
-    """Samples larger than a datagram."""
+    """Fragmentation of samples larger than a datagram."""

@@ -1,4 +1,4 @@
-"""Forwarder: one upstream tracker that an Announcer passes announces on to."""
+"""The Forwarder resource: an upstream tracker that an Announcer forwards announces to."""
 
 from datetime import timedelta
 from ipaddress import ip_address
@@ -14,17 +14,17 @@ TrackerUrl = Annotated[
     str,
     Text(
         rf"^(https?://{_HOST}(:[0-9]{{1,5}})?|udp://{_HOST}:[0-9]{{1,5}})([/?][^{BLANKS}#]*)?$",
-        "http://HOST:PORT/announce, https://HOST/announce or udp://HOST:PORT, with the path and query of the tracker",
+        "http://HOST:PORT/announce, https://HOST/announce or udp://HOST:PORT, with the tracker's path and query",
         longest=2048,
         secret=True,
     ),
 ]
-"""It may hold a passkey: it is not quoted in errors."""
+"""An announce URL. Errors never quote it, because it may contain a passkey."""
 IpAddress = Annotated[
     str,
     ParsedText(
         r"^([0-9]{1,3}(\.[0-9]{1,3}){3}|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$",
-        "an IP address, as 203.0.113.7 or 2001:db8::7",
+        "an IP address, e.g. 203.0.113.7 or 2001:db8::7",
         longest=45,
         parse=ip_address,
     ),
@@ -32,45 +32,59 @@ IpAddress = Annotated[
 
 
 class FailurePolicy(Model):
-    """What of the Announcer's policy on failures differs for this tracker."""
+    """Per-tracker overrides of the Announcer's retry and suspension settings."""
 
     suspension: Annotated[timedelta, Span("1s", "24h")] | None = None
-    """How long it rests after an answer 429, unless it says itself how long. Left out: as the Announcer says."""
+    """Time for which the forwarder is suspended after an HTTP 429 response that specifies no retry time.
+
+    Defaults to the Announcer's setting.
+    """
     attempts: Annotated[int, Whole(1, 20, "requests")] | None = None
-    """How often a request is sent that fails for a reason which may pass. Left out: as the Announcer says."""
+    """Maximum number of attempts for a request that fails with a transient error.
+
+    Defaults to the Announcer's setting.
+    """
     retry_base: Annotated[timedelta, Span("10ms", "1m")] | None = None
-    """The n-th repetition waits this long times 2 to the power of n. Left out: as the Announcer says."""
+    """Base of the exponential backoff: retry n waits this long multiplied by 2^n.
+
+    Defaults to the Announcer's setting.
+    """
     fail_threshold: Annotated[int, Whole(0, 1000, "requests")] | None = None
-    """Requests that failed in a row after which it is disabled. 0: never. Left out: as the Announcer says."""
+    """Number of consecutive failed requests before the forwarder is disabled. 0 means never.
+
+    Defaults to the Announcer's setting.
+    """
 
 
 class ForwarderSpec(Model):
-    """An upstream tracker, and how it is asked."""
+    """Desired state of a Forwarder."""
 
-    transitions: ClassVar[tuple[Transition, ...]] = (Immutable("announcerRef", "its jobs wait there"),)
+    transitions: ClassVar[tuple[Transition, ...]] = (
+        Immutable("announcerRef", "its jobs are queued in that Announcer"),
+    )
 
     announcer_ref: Reference
-    """The Announcer that passes announces on to it."""
+    """Announcer that forwards announces to this tracker."""
     url: TrackerUrl
-    """Its announce URL: http, https or udp, with the path and query as the tracker gave it."""
-    host_header: Annotated[str, Text(WORD, "a host name, with a port if need be", longest=255)] | None = None
-    """The Host header where it is not the URL's host. The URL's host is what is connected to."""
+    """Announce URL of the tracker (http, https or udp), including its path and query."""
+    host_header: Annotated[str, Text(WORD, "a host name with an optional port", longest=255)] | None = None
+    """Value of the HTTP Host header. Defaults to the URL's host, which is always the host that is connected to."""
     external_ip: IpAddress | None = None
-    """The address that the tracker is told to give to peers. Left out: the one that it sees."""
+    """IP address that the tracker is asked to advertise to peers. If omitted, it uses the request's source address."""
     timeout: Annotated[timedelta, Span("1s", "5m")] = timedelta(seconds=30)
-    """Time for a request from its start to the end of the answer."""
+    """Timeout of one request, up to the end of the response."""
     pause: Flag = False
-    """It gets no announces while this is true; jobs that wait for it are retained for up to 3 hours."""
+    """Whether forwarding to this tracker is paused. Its pending jobs are retained for up to 3 hours."""
     failure_policy: FailurePolicy = FailurePolicy()
-    """What of the Announcer's policy on failures differs for this tracker."""
+    """Per-tracker overrides of the Announcer's retry and suspension settings."""
 
 
 class Forwarder(Resource):
-    """One upstream tracker that an Announcer passes announces on to."""
+    """An upstream tracker that an Announcer forwards announces to."""
 
     parents: ClassVar[dict[str, str]] = {"announcerRef": "Announcer"}
 
     kind: Literal["Forwarder"] = "Forwarder"
-    """What it is."""
+    """Kind of the resource."""
     spec: ForwarderSpec
-    """What it is to be."""
+    """Desired state of the resource."""

@@ -1,4 +1,4 @@
-"""What all resources share: their metadata, references, access lists, and the resource itself."""
+"""Types common to all resources: metadata, references, access rules and the base class."""
 
 from typing import Annotated, Any, ClassVar, Literal
 
@@ -11,22 +11,24 @@ ApiVersion = Literal["forebay.dev/v1alpha1"]
 API_VERSION: ApiVersion = "forebay.dev/v1alpha1"
 
 BLANKS = r"\x00-\x20\x7f"
-"""Blanks and control characters, for use within [] of a pattern; the same in Python and in Kubernetes."""
+"""Space and control characters, for a regex character class that means the same in Python and in Kubernetes."""
 WORD = f"^[^{BLANKS}]+$"
-"""A text without blanks."""
+"""Matches a non-empty string without spaces or control characters."""
 LABEL = r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?"
 Name = Annotated[
     str,
-    Text(rf"^{LABEL}(\.{LABEL})*$", "lower-case letters, digits, '-' and '.', with a letter or digit at both ends"),
+    Text(
+        rf"^{LABEL}(\.{LABEL})*$", "lower-case letters, digits, '-' and '.', starting and ending with a letter or digit"
+    ),
 ]
-"""A name of RFC 1123: a subdomain."""
+"""An RFC 1123 subdomain name."""
 ServiceName = Annotated[
     str,
-    Text(f"^{LABEL}$", "lower-case letters, digits and '-', with a letter or digit at both ends", longest=40),
+    Text(f"^{LABEL}$", "lower-case letters, digits and '-', starting and ending with a letter or digit", longest=40),
 ]
-"""A name that Pods and Services are named after: a label of RFC 1123, with room for what they append."""
+"""Prefix of Pod and Service names: an RFC 1123 label, short enough for a suffix."""
 
-# What an API server adds; none of it matters to a service.
+# Metadata fields that the API server adds. Services ignore them.
 SERVER_FIELDS = frozenset(
     {
         "creationTimestamp",
@@ -42,96 +44,98 @@ SERVER_FIELDS = frozenset(
 
 
 class Metadata(Model):
-    """Who a resource is."""
+    """Standard object metadata."""
 
     name: Name
-    """Its name, of its own among the resources of its kind and namespace."""
-    namespace: Annotated[str, Text(f"^{LABEL}$", "a label of RFC 1123, as default")] = "default"
-    """Its namespace."""
+    """Name of the resource, unique within its kind and namespace."""
+    namespace: Annotated[str, Text(f"^{LABEL}$", "an RFC 1123 label, e.g. default")] = "default"
+    """Namespace of the resource."""
     uid: Annotated[str, Text(r"^[0-9A-Za-z-]*$", "letters, digits and '-'", longest=64)] = ""
-    """Its UID; generated if left out. Stored messages belong to the name, not to the UID."""
+    """Unique ID of the resource; generated if omitted. Stored messages belong to the name, not to the UID."""
     generation: Annotated[int, Whole(0, 2**63 - 1, "")] = 0
-    """How often its spec was changed; counted by Kubernetes."""
+    """Sequence number of the spec, incremented by Kubernetes on each change."""
     labels: dict[str, str] = Field(default_factory=dict)
-    """Labels; Forebay's services do not look at them."""
+    """Labels. Forebay's services ignore them."""
     annotations: dict[str, str] = Field(default_factory=dict)
-    """Annotations; Forebay's services do not look at them."""
+    """Annotations. Forebay's services ignore them."""
 
     @model_validator(mode="before")
     @classmethod
     def drop_server_fields(cls, value: Any) -> Any:
-        """Leave out what an API server added."""
+        """Remove the fields that the API server adds."""
         return without(value, SERVER_FIELDS)
 
 
 class ServiceMetadata(Metadata):
-    """Who a resource is that Pods and Services are named after."""
+    """Metadata of a resource whose name is the prefix of Pod and Service names."""
 
     name: ServiceName
-    """Its name, of its own among the resources of its kind and namespace."""
+    """Name of the resource, unique within its kind and namespace."""
 
 
 class Reference(Model):
-    """Another resource of the same namespace."""
+    """Reference to another resource in the same namespace."""
 
     name: Name
-    """Its name."""
+    """Name of the referenced resource."""
 
 
 class NamedSecret(Model):
-    """A Secret of the same namespace."""
+    """Reference to a Secret in the same namespace."""
 
     name: Name
     """Name of the Secret."""
 
 
 class SecretReference(Model):
-    """A key of a Secret of the same namespace."""
+    """Reference to a key of a Secret in the same namespace."""
 
     name: Name
     """Name of the Secret."""
     key: Annotated[str, Text(r"^[-._a-zA-Z0-9]+$", "letters, digits, '-', '_' and '.'")]
-    """The key in its data."""
+    """Key within the Secret's data."""
 
 
 LONGEST_ACCESS = 100
-"""Rules of an access list, and methods in one of them."""
-Method = Annotated[str, Text(r"^[A-Za-z0-9_.*?/]+$", "a method or a glob of methods, as Offer or OutfeedService/*")]
+"""Maximum number of rules in an access list, and of methods in one rule."""
+Method = Annotated[str, Text(r"^[A-Za-z0-9_.*?/]+$", "a method name or glob, e.g. Offer or OutfeedService/*")]
 
 
 class AccessRule(Model):
-    """Allows methods to a principal."""
+    """A rule that allows a principal to call gRPC methods."""
 
-    principal: Annotated[str, Text(WORD, "a name or a glob of names, as *.feeds.example")]
-    """Name in the caller's certificate (a DNS name or URI of its subject alternative names), or a glob of names."""
+    principal: Annotated[str, Text(WORD, "a name or glob, e.g. *.feeds.example")]
+    """Name or glob matched against the DNS and URI subject alternative names of the caller's certificate."""
     methods: Annotated[Items[Method], Field(min_length=1, max_length=LONGEST_ACCESS)] = ("*",)
-    """Methods, or globs of methods: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`."""
+    """Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`."""
 
 
 class Resource(Model):
-    """One resource; `status`, which the operator writes, is left out."""
+    """Base class of all resource kinds. It omits `status`, which the operator writes."""
 
     api_version: ApiVersion = API_VERSION
-    """Group and version."""
+    """API group and version."""
     kind: str
-    """What it is."""
+    """Kind of the resource."""
     metadata: Metadata
-    """Who it is."""
+    """Standard object metadata."""
     spec: Model
-    """What it is to be."""
+    """Desired state of the resource."""
 
     parents: ClassVar[dict[str, str]] = {}
-    """Kinds that the resource must find in its namespace, by the field of the spec that names them; empty where that
-    field names the kind too."""
+    """Kinds of the resources that must exist in the same namespace, by the spec field that refers to them.
+
+    The kind is empty if the field specifies it.
+    """
 
     @model_validator(mode="before")
     @classmethod
     def drop_status(cls, value: Any) -> Any:
-        """Leave out the status."""
+        """Remove the `status` field."""
         return without(value, {"status"})
 
     def manifest(self) -> dict[str, Any]:
-        """The resource as JSON has it, every default filled in."""
+        """Return the resource as JSON-compatible data, with all defaults filled in."""
         return self.model_dump(mode="json", by_alias=True, exclude_none=True)
 
     @property
@@ -141,5 +145,5 @@ class Resource(Model):
 
 
 def without(value: Any, names: frozenset[str] | set[str]) -> Any:
-    """A mapping without some of its keys; anything else as it is."""
+    """Return a copy of a dict without the given keys, or any other value unchanged."""
     return {key: item for key, item in value.items() if key not in names} if isinstance(value, dict) else value

@@ -1,4 +1,4 @@
-"""Outfeed: a service that takes articles in once and feeds them to its peers."""
+"""The Outfeed resource: a service that accepts each article once and feeds it to NNTP peers."""
 
 from datetime import timedelta
 from typing import Annotated, Any, ClassVar, Literal
@@ -25,17 +25,20 @@ from forebay.api.values import Flag, Size, Span, Text
 
 
 class NntpListener(Model):
-    """Where NNTP peers may feed us."""
+    """NNTP listener for incoming articles."""
 
     address: BindAddress | None = None
-    """Address to listen on. NNTP knows nobody: whoever can connect can feed. Left out: 127.0.0.1; in a cluster every
-    address, where a NetworkPolicy lets in only Forebay's own pods of the namespace."""
+    """Address to listen on.
+
+    The listener has no authentication: anyone who can connect can send articles. Defaults to 127.0.0.1. In Kubernetes
+    it defaults to all addresses, and a NetworkPolicy admits only Forebay's pods in the namespace.
+    """
     port: Port = 1119
     """Port to listen on."""
 
 
 class OutfeedListeners(Model):
-    """Where an Outfeed listens."""
+    """Network listeners of an Outfeed."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Differ("nntp.port", "grpc.port"),
@@ -44,107 +47,120 @@ class OutfeedListeners(Model):
     )
 
     grpc: GrpcListener = GrpcListener()
-    """Where gRPC is served."""
+    """gRPC API listener."""
     nntp: NntpListener | None = None
-    """Where NNTP peers may feed us. Left out: nowhere."""
+    """NNTP listener for incoming articles. Disabled if omitted."""
     health: HealthListener = HealthListener()
-    """Where health and metrics are shown, in plain HTTP."""
+    """Plain HTTP listener for health checks and metrics."""
 
 
 class OutfeedStorage(VolumeOptions):
-    """Space on disk."""
+    """Disk storage settings."""
 
     size: Annotated[int, Size("1GiB", "64TiB")] = 20 * GIBIBYTE
-    """Size of the volume in a cluster."""
+    """Size of the volume in Kubernetes."""
     log_limit: Annotated[int, Size("16MiB", "1TiB")] = GIBIBYTE
-    """Size of the feed log, about 100 octets an article, that ends the intake while the spill is away."""
+    """Maximum size of the feed log, at about 100 bytes per article.
+
+    If the log reaches it while the Spill is unavailable, the service stops accepting articles.
+    """
     detached_retention: Annotated[timedelta, Span("1s", "365d")] = timedelta(days=7)
-    """How long the articles of a Peerfeed that has left the configuration are retained. Only time during which the
-    service runs is counted."""
+    """Retention period for the articles of a Peerfeed that was removed from the configuration.
+
+    Only time during which the service runs is counted.
+    """
 
 
 class History(Model):
-    """What is known to have been seen."""
+    """Duplicate detection by message-id."""
 
     remember: Annotated[timedelta, Span("1h", "365d")] = timedelta(days=10)
-    """How long a message-id counts as seen."""
+    """Time for which a message-id is remembered."""
     reject_old: Flag = True
-    """Reject articles dated before what is remembered, since nobody can tell whether they were seen."""
+    """Whether to reject articles dated earlier than the `remember` period, which cannot be checked for duplicates."""
 
 
 class ArticleLimits(Model):
-    """What an article may be like."""
+    """Size limits of articles."""
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("maxHeaderSize", "maxSize"),)
 
     max_size: Annotated[int, Size("1KB", "15MiB")] = 1_000_000
-    """Largest article, in octets on the wire; a gRPC message holds no more than the bound."""
+    """Maximum size of an article in wire format. The upper bound is set by the gRPC message size limit."""
     max_header_size: Annotated[int, Size("1KB", "1MiB")] = 65_536
-    """Largest header of an article, all its lines together."""
+    """Maximum total size of an article's headers."""
 
 
 class NamedPatterns(Model):
-    """Patterns of newsgroups under a name."""
+    """A named list of newsgroup patterns."""
 
     name: Annotated[
-        str, Text(r"^[A-Za-z][A-Za-z0-9_]*$", "letters, digits and '_', beginning with a letter", longest=63)
+        str, Text(r"^[A-Za-z][A-Za-z0-9_]*$", "letters, digits and '_', starting with a letter", longest=63)
     ]
-    """Their name."""
+    """Name of the list."""
     groups: Annotated[Items[Pattern], Field(min_length=1, max_length=100)]
-    """The patterns, one an item."""
+    """Newsgroup patterns, one per item."""
 
 
 class OutfeedSpec(ServiceSpec):
-    """An outfeed service."""
+    """Desired state of an Outfeed."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Distinct("clients"),
         Distinct("patterns", "name"),
         NotWith("service.type", ("NodePort", "LoadBalancer"), "listeners.nntp", "NNTP has no authentication"),
     )
-    transitions: ClassVar[tuple[Transition, ...]] = (Immutable("spillRef", "the backlogs of its peers lie there"),)
+    transitions: ClassVar[tuple[Transition, ...]] = (
+        Immutable("spillRef", "the peers' backlogs are stored in that Spill"),
+    )
 
     spill_ref: Reference
-    """The Spill that takes what peers can't take now."""
+    """Spill that stores the backlogs of slow or unavailable peers."""
     listeners: OutfeedListeners = OutfeedListeners()
-    """Where it listens."""
+    """Network listeners."""
     tls: ServerTls | None = None
-    """The certificate that gRPC is served with, and whose clients are let in beside ours. Left out: the operator issues
-    one; without a cluster the command line names the files."""
+    """Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of the operator's CA.
+    If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead."""
     storage: OutfeedStorage = OutfeedStorage()
-    """Space on disk."""
+    """Disk storage settings."""
     history: History = History()
-    """What is known to have been seen."""
+    """Duplicate detection by message-id."""
     articles: ArticleLimits = ArticleLimits()
-    """What an article may be like."""
+    """Size limits of articles."""
     defaults: PeerDefaults | None = None
-    """What counts for all its peers that do not say otherwise: fields of a Peerfeed, but for those of that peer alone
-    (`outfeedRef`, `hosts`, `target`, `pathIdentity`, `hashfeed`, `pause`). Objects are taken field by field, lists
-    whole."""
-    # More would make the definition too costly for Kubernetes, which reckons with the longest of all lists.
+    """Defaults for all Peerfeeds of this Outfeed.
+
+    Accepts the fields of a Peerfeed spec except `outfeedRef`, `hosts`, `target`, `pathIdentity`, `hashfeed` and
+    `pause`. A Peerfeed overrides objects field by field and replaces lists as a whole.
+    """
+    # Kubernetes estimates CEL cost from maximum list lengths; a higher limit would exceed its budget.
     patterns: Annotated[Items[NamedPatterns], Field(max_length=16)] = ()
-    """Patterns of newsgroups under names. Its Peerfeeds write `$NAME` for them among their `groups` and
-    `requiredGroups`; `!` or `@` before it counts for each."""
+    """Named lists of newsgroup patterns.
+
+    A Peerfeed refers to one as `$NAME` in `groups` or `requiredGroups`. A `!` or `@` before the name applies to each
+    pattern in the list.
+    """
     access: Access = ()
-    """Who may call what over TLS. Empty: whoever has a certificate of our authority may call everything."""
+    """Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate can call every
+    method except `Apply` and `Plan`, which only the operator can call."""
     clients: Items[ClientName] = ()
-    """Names for which the operator issues client certificates, each into a Secret."""
+    """Client names. The operator issues a certificate for each and stores it in a Secret."""
 
 
 class Outfeed(Resource):
-    """A service that takes articles in once and feeds them to its peers."""
+    """A service that accepts each Usenet article once and feeds it to NNTP peers."""
 
     parents: ClassVar[dict[str, str]] = {"spillRef": "Spill"}
 
     kind: Literal["Outfeed"] = "Outfeed"
-    """What it is."""
+    """Kind of the resource."""
     metadata: ServiceMetadata
-    """Who it is."""
+    """Standard object metadata."""
     spec: OutfeedSpec
-    """What it is to be."""
+    """Desired state of the resource."""
 
     def manifest(self) -> dict[str, Any]:
-        """The resource as JSON has it; what the defaults of its peers leave out stays out."""
+        """Return the resource as JSON-compatible data; `spec.defaults` contains only the fields that were set."""
         whole = super().manifest()
         if self.spec.defaults:
             whole["spec"]["defaults"] = self.spec.defaults.given()

@@ -1,4 +1,4 @@
-"""Peerfeed: one peer that an Outfeed sends to, and what it wants."""
+"""The Peerfeed resource: an NNTP peer of an Outfeed, with its article filters and connection settings."""
 
 from typing import Any, ClassVar, Literal
 
@@ -12,24 +12,27 @@ from forebay.api.values import Flag
 
 
 class PeerPlace(Model):
-    """Which peer it is, and what is its alone."""
+    """Fields that identify a peer and cannot be inherited from the Outfeed's defaults."""
 
     outfeed_ref: Reference
-    """The Outfeed that feeds this peer."""
+    """Outfeed that feeds this peer."""
     hosts: Items[Host] = ()
-    """Host names or addresses of the peer, tried in turn."""
+    """Host names or IP addresses of the peer, tried in order."""
     target: Reference | None = None
-    """Another Outfeed as the peer: its NNTP listener."""
+    """Another Outfeed to use as the peer, through its NNTP listener."""
     path_identity: Items[PathIdentity] = ()
-    """Names by which the peer itself stands in Path: articles that have been there are not sent."""
+    """Names that the peer adds to the Path header. Articles that already contain one are not sent."""
     hashfeed: HashRange | None = None
-    """The share of articles that the peer gets, so that several peers divide the feed. Left out: all."""
+    """Share of articles to send, selected by message-id hash, so that several peers can split a feed.
+
+    If omitted, all articles are sent.
+    """
     pause: Flag = False
-    """Send nothing; articles for the peer are kept in its backlog, and no connection is opened."""
+    """Whether the feed is paused. No connections are opened, and articles accumulate in the backlog."""
 
 
 class PeerfeedSpec(PeerTraits, PeerPlace):
-    """A peer: where it is, what it wants, how it is fed."""
+    """Desired state of a Peerfeed."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
         ExactlyOne(("hosts", "target")),
@@ -41,15 +44,15 @@ class PeerfeedSpec(PeerTraits, PeerPlace):
 
 
 class Peerfeed(Resource):
-    """One peer that an Outfeed sends to, and what it wants."""
+    """An NNTP peer that an Outfeed sends articles to."""
 
     parents: ClassVar[dict[str, str]] = {"outfeedRef": "Outfeed", "target": "Outfeed"}
 
     kind: Literal["Peerfeed"] = "Peerfeed"
-    """What it is."""
+    """Kind of the resource."""
     spec: PeerfeedSpec
-    """What it is to be."""
+    """Desired state of the resource."""
 
     def manifest(self) -> dict[str, Any]:
-        """The resource as JSON has it; what its spec leaves out stays out, for its Outfeed's defaults to fill in."""
+        """Return the resource as JSON-compatible data. Unset spec fields are omitted so that they can be inherited."""
         return {**super().manifest(), "spec": self.spec.given()}

@@ -1,4 +1,4 @@
-"""How a peer is reached and fed: its hosts, the login, connections and their times."""
+"""Connection settings of a Peerfeed: hosts, authentication, TLS, scaling, timeouts and socket options."""
 
 from datetime import timedelta
 from enum import StrEnum
@@ -15,167 +15,185 @@ Host = Annotated[
     str,
     Text(
         r"^([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$",
-        "a host name or an IP address; the port has a field of its own",
+        "a host name or IP address without a port",
     ),
 ]
 SourceAddress = Annotated[
     str,
     Text(
         r"^([0-9]{1,3}(\.[0-9]{1,3}){3}|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*)$",
-        "an IP address of this machine, as 192.0.2.1 or 2001:db8::1",
+        "a local IP address, e.g. 192.0.2.1 or 2001:db8::1",
     ),
 ]
 
 
 class PasswordSource(Model):
-    """Where a password is."""
+    """Source of a password."""
 
     secret_ref: SecretReference
-    """The key of a Secret whose value is the password."""
+    """Secret key that contains the password."""
 
 
 class Auth(Model):
-    """How we make ourselves known to the peer: AUTHINFO USER and PASS of RFC 4643."""
+    """Credentials for the peer, sent with AUTHINFO USER and PASS (RFC 4643)."""
 
-    username: Annotated[str, Text(WORD, "a user name without blanks", longest=128)]
-    """The user name."""
+    username: Annotated[str, Text(WORD, "a user name without spaces", longest=128)]
+    """User name."""
     password_from: PasswordSource
-    """Where the password is."""
+    """Source of the password."""
 
 
 class AuthoritiesSource(Model):
-    """Where certificates of authorities are."""
+    """Source of a CA bundle."""
 
     secret_ref: SecretReference
-    """The key of a Secret whose value is the certificates, as PEM."""
+    """Secret key that contains the PEM-encoded CA certificates."""
 
 
 class TlsMode(StrEnum):
-    """When TLS begins."""
+    """Method of starting TLS."""
 
     IMPLICIT = "implicit"
-    """At once."""
+    """Start TLS immediately after connecting."""
     STARTTLS = "starttls"
-    """After STARTTLS; a peer that declines is not fed."""
+    """Upgrade with STARTTLS. A peer that declines is not fed."""
 
 
 class PeerTls(Model):
-    """How connections to the peer are secured."""
+    """TLS settings for connections to the peer."""
 
     mode: TlsMode
-    """When TLS begins: at once, as on port 563 (`implicit`), or after STARTTLS (`starttls`)."""
+    """`implicit` starts TLS immediately after connecting, as on port 563.
+
+    `starttls` upgrades the connection with STARTTLS.
+    """
     server_name: Host | None = None
-    """Name in the peer's certificate. Left out: that of the host."""
+    """Name expected in the peer's certificate. Defaults to the host name."""
     authorities_from: AuthoritiesSource | None = None
-    """Whose certificates are believed. Left out: those that the system believes."""
+    """CA bundle used to verify the peer's certificate. Defaults to the system trust store."""
     verify: Flag = True
-    """Whether the peer's certificate is checked. Without it anyone may stand in the peer's place."""
+    """Whether to verify the peer's certificate. Without verification, anyone can impersonate the peer."""
 
 
 class Growth(StrEnum):
-    """What bounds the number of connections below `max`."""
+    """Method of scaling the number of connections up to `max`."""
 
     FREE = "free"
-    """Nothing."""
+    """Open connections whenever articles are waiting."""
     RATE = "rate"
-    """Articles a second: another connection stays only where more go out for it."""
+    """Keep an additional connection only if it increases throughput."""
     QUEUE = "queue"
-    """How full the queue in memory is."""
+    """Scale with the utilization of the in-memory queue."""
     BOTH = "both"
-    """`queue` as far as the peer takes what it is offered, `rate` as far as it does not."""
+    """Blend `queue` and `rate`, weighting `queue` by the peer's acceptance rate."""
 
 
 class Connections(Model):
-    """Connections to the peer."""
+    """Number and scaling of connections to the peer."""
 
     inherits: ClassVar[bool] = True
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("low", "high"),)
 
     max: Annotated[int, Whole(1, 100, "connections")] = 2
-    """Most at once. While all are busy and articles wait, another is opened each second."""
+    """Maximum number of connections. While all are busy and articles are waiting, one is added per second."""
     initial: Annotated[int, Whole(0, 100, "connections")] = 1
-    """How many are opened at the start though nothing waits, if that many may be. They stay as long as they are needed,
-    as all others do. 0: none before there is something to send."""
+    """Number of connections opened at startup even if no articles are waiting, up to the current limit.
+
+    They are closed when idle, like any other. With 0, none is opened until there is an article to send.
+    """
     growth: Growth = Growth.FREE
-    """What bounds their number below `max`: nothing (`free`), articles a second (`rate`), how full the queue in memory
-    is (`queue`), or `both`, by the share of articles that the peer takes."""
+    """Method of scaling up to `max`.
+
+    `free` adds connections on demand, `rate` only while they increase throughput, and `queue` by the utilization of the
+    in-memory queue. `both` blends `queue` and `rate` by the peer's acceptance rate.
+    """
     low: Annotated[float, Number(0, 100, "%")] = 20.0
-    """Fullness of the queue below which there is one less, where `growth` goes by it."""
+    """Queue utilization below which the connection limit is lowered by one, with `growth` `queue` or `both`."""
     high: Annotated[float, Number(0, 100, "%")] = 50.0
-    """Fullness of the queue above which there may be one more, where `growth` goes by it."""
+    """Queue utilization above which the connection limit is raised by one, with `growth` `queue` or `both`."""
     filter: Annotated[float, Number(0, 0.999, "")] = 0.7
-    """How much of the fullness is that of a second ago; the more, the slower the number follows it."""
+    """Smoothing factor for queue utilization: the weight of the previous second's value.
+
+    Higher values react more slowly.
+    """
     start_delay: Annotated[timedelta, Span("0s", "1h")] = timedelta(0)
-    """How long the first connection waits after the start of the service, or after the peer was added to it."""
+    """Delay before the first connection after the service starts or the peer is added."""
 
 
 class NoCheck(Model):
-    """When articles go out by TAKETHIS without a CHECK before: while the peer takes nearly all."""
+    """No-CHECK mode: while the peer accepts nearly all articles, send TAKETHIS without a preceding CHECK."""
 
     inherits: ClassVar[bool] = True
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("low", "high"),)
 
     enabled: Flag = True
-    """Whether CHECK may be left out."""
+    """Whether no-CHECK mode may be used."""
     high: Annotated[float, Number(0, 100, "%")] = 95.0
-    """Share of articles that the peer takes, above which CHECK is left out."""
+    """Acceptance rate above which CHECK is skipped."""
     low: Annotated[float, Number(0, 100, "%")] = 90.0
-    """Share of articles that the peer takes, below which CHECK comes back."""
-    filter: Annotated[float, Number(1, 10_000, "answers")] = 50.0
-    """How many of the last answers count, about."""
+    """Acceptance rate below which CHECK is used again."""
+    filter: Annotated[float, Number(1, 10_000, "responses")] = 50.0
+    """Approximate number of recent responses over which the acceptance rate is averaged."""
 
 
 class Reconnect(Model):
-    """Waiting before a lost or refused connection is tried again; doubled each time, and shortened by chance."""
+    """Exponential backoff, with jitter, before a lost or refused connection is retried."""
 
     inherits: ClassVar[bool] = True
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("initial", "maximum"),)
 
     initial: Annotated[timedelta, Span("100ms", "1h")] = timedelta(seconds=2)
-    """The first wait."""
+    """Delay before the first retry. It doubles after each failure and is randomly shortened."""
     maximum: Annotated[timedelta, Span("100ms", "1d")] = timedelta(minutes=5)
-    """The longest wait."""
+    """Maximum delay between retries."""
 
 
 class Timeouts(Model):
-    """How long the peer may take."""
+    """Connection timeouts."""
 
     connect: Annotated[timedelta, Span("100ms", "10m")] = timedelta(seconds=10)
-    """For a connection to be made and the greeting to come."""
+    """Timeout for connecting and receiving the greeting."""
     response: Annotated[timedelta, Span("100ms", "1h")] = timedelta(minutes=5)
-    """For the next answer, while one is due."""
+    """Timeout for the next response while a command is outstanding."""
     idle: Annotated[timedelta, Span("1s", "1d")] = timedelta(minutes=10)
-    """How long a connection with nothing to send stays open."""
+    """Time after which an idle connection is closed."""
     lifetime: Annotated[timedelta, Span("1m", "365d")] = timedelta(days=1)
-    """How long a connection lasts at most; for the next one the name is looked up anew."""
+    """Maximum age of a connection. The host name is resolved again for its replacement."""
 
 
 class Family(StrEnum):
-    """Which addresses are used."""
+    """IP address family used to reach the peer."""
 
     ANY = "any"
-    """All."""
+    """IPv4 or IPv6."""
     IPV4 = "ipv4"
-    """Those of IPv4 alone."""
+    """IPv4 only."""
     IPV6 = "ipv6"
-    """Those of IPv6 alone."""
+    """IPv6 only."""
 
 
 class Network(Model):
-    """How connections to the peer are made on our side."""
+    """Socket options for connections to the peer."""
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("bind"),)
 
     bind: Annotated[Items[SourceAddress], Field(max_length=2)] = ()
-    """Addresses of ours that they come from, one of IPv4, one of IPv6 or both. Of a family without one the kernel
-    chooses."""
+    """Local source addresses: one IPv4 address, one IPv6 address, or both.
+
+    The kernel chooses for a family that has none.
+    """
     family: Family = Family.ANY
-    """Which addresses of the peer are used: those of IPv4, of IPv6 or any."""
+    """IP address family used to reach the peer."""
     pacing_rate: Annotated[int, Size("1KB", "4GB")] | None = None
-    """Most octets a second on one connection; the kernel spreads them evenly. Left out: no limit."""
-    congestion_control: Annotated[str, Text(r"^[a-z][a-z0-9_]*$", "a name, as bbr or cubic", longest=15)] | None = None
-    """Algorithm of TCP that the kernel has. Left out: its default."""
+    """Maximum bytes per second on each connection, paced by the kernel. Unlimited if omitted."""
+    congestion_control: (
+        Annotated[str, Text(r"^[a-z][a-z0-9_]*$", "an algorithm name, e.g. bbr or cubic", longest=15)] | None
+    ) = None
+    """TCP congestion control algorithm, which the kernel must provide. Defaults to the kernel's setting."""
     dscp: Annotated[int, Whole(0, 63, "")] | None = None
-    """How routers are to treat what is sent (RFC 2474): 8 is a bulk transfer of low priority. Left out: as all else."""
+    """DSCP value of outgoing packets (RFC 2474); 8 marks low-priority bulk traffic.
+
+    If omitted, packets are not marked.
+    """
     send_buffer: Annotated[int, Size("4KiB", "64MiB")] | None = None
-    """What the kernel keeps of each connection for sending. Left out: as much as it sees fit."""
+    """Size of each connection's socket send buffer. If omitted, the kernel tunes it."""

@@ -1,4 +1,4 @@
-"""When a peer is fed."""
+"""Feed schedule of a Peerfeed."""
 
 from enum import StrEnum
 from typing import Annotated
@@ -8,13 +8,11 @@ from pydantic import Field
 from forebay.api.model import Items, Model
 from forebay.api.values import Text
 
-TimeOfDay = Annotated[
-    str, Text(r"^([01][0-9]|2[0-3]):[0-5][0-9]$", "a time of day between quotes, as '22:30'", longest=5)
-]
+TimeOfDay = Annotated[str, Text(r"^([01][0-9]|2[0-3]):[0-5][0-9]$", "a quoted time of day, e.g. '22:30'", longest=5)]
 
 
 class Weekday(StrEnum):
-    """Days of the week, the first first."""
+    """Day of the week, in order from Monday."""
 
     MONDAY = "Mon"
     TUESDAY = "Tue"
@@ -26,22 +24,22 @@ class Weekday(StrEnum):
 
 
 class FeedWindow(Model):
-    """A time of day on some days."""
+    """A daily time window on selected weekdays."""
 
     days: Annotated[Items[Weekday], Field(max_length=7)] = ()
-    """Days on which it begins. Empty: every day."""
+    """Days on which the window starts. If empty, every day."""
     start: TimeOfDay
-    """When it begins."""
+    """Start time of the window."""
     end: TimeOfDay
-    """When it ends; on the next day where that is not after the start."""
+    """End time of the window. If it is not later than `start`, the window ends on the next day."""
 
 
 class FeedHours(Model):
-    """When a peer may be fed."""
+    """Schedule during which a peer is fed."""
 
     windows: Annotated[Items[FeedWindow], Field(min_length=1, max_length=50)]
-    """Times in any of which it may."""
+    """Time windows during which the peer is fed."""
     zone: Annotated[
-        str, Text(r"^[A-Za-z][A-Za-z0-9_+-]*(/[A-Za-z0-9_+-]+)*$", "a time zone, as UTC or Europe/Berlin", longest=64)
+        str, Text(r"^[A-Za-z][A-Za-z0-9_+-]*(/[A-Za-z0-9_+-]+)*$", "a time zone, e.g. UTC or Europe/Berlin", longest=64)
     ] = "UTC"
-    """Time zone of these times."""
+    """Time zone of the windows."""

@@ -1,4 +1,4 @@
-"""Traits of a peer: all that its Outfeed can say for it."""
+"""Peerfeed settings that can be inherited from the Outfeed's `spec.defaults`."""
 
 from datetime import timedelta
 from typing import Annotated, ClassVar
@@ -27,88 +27,110 @@ TRAIT_RULES: tuple[Rule, ...] = (
 
 
 class PeerTraits(Model):
-    """What a peer wants and how it is fed. What is left out is as the Outfeed's `defaults` say, else as told here."""
+    """Inheritable filter and delivery settings of a peer.
+
+    An unset field takes its value from the Outfeed's `defaults`, and otherwise from the default declared here.
+    """
 
     inherits: ClassVar[bool] = True
     rules: ClassVar[tuple[Rule, ...]] = TRAIT_RULES
 
     port: Port = 119
-    """Port of the hosts. A target is fed on its own port."""
+    """Port of the peer's hosts. Ignored with `target`, whose own NNTP port is used."""
     tls: PeerTls | None = None
-    """How connections are secured. Left out: not at all."""
+    """TLS settings. If omitted, connections are not encrypted."""
     auth: Auth | None = None
-    """How we make ourselves known to the peer. Left out: not at all."""
+    """Credentials for the peer (AUTHINFO USER and PASS). If omitted, none are sent."""
     connections: Connections = Connections()
-    """Connections to the peer."""
+    """Number and scaling of connections to the peer."""
     window: Annotated[int, Whole(1, 10_000, "commands")] = 400
-    """Commands that may be unanswered at once on one connection."""
+    """Maximum number of unanswered commands per connection."""
     compress: Flag = False
-    """Whether connections are compressed (COMPRESS DEFLATE) where the peer offers that. It costs time on both sides."""
+    """Whether to use COMPRESS DEFLATE if the peer offers it. Compression costs CPU time on both sides."""
     streaming: Flag = True
-    """Whether articles go by CHECK and TAKETHIS, many at once; without it, and to a peer that declines MODE STREAM,
-    they go one by one by IHAVE."""
+    """Whether to pipeline articles with CHECK and TAKETHIS. If false, or if the peer declines MODE STREAM, articles are
+    sent one at a time with IHAVE.
+    """
     headfeed: Flag = False
-    """Whether articles go without their bodies (MODE HEADFEED); a Bytes header tells the size that each had."""
+    """Whether to send headers only (MODE HEADFEED). A Bytes header carries the original size of each article."""
     no_check: NoCheck = NoCheck()
-    """When articles go out by TAKETHIS without a CHECK before."""
+    """No-CHECK mode: while the peer accepts nearly all articles, send TAKETHIS without a preceding CHECK."""
     groups: Annotated[Items[Pattern], Field(min_length=1)] = ("*",)
-    """Newsgroups that the peer wants, as uwildmat: the last pattern that matches a group decides. `!` before a pattern
-    leaves the group out, `@` leaves out the whole article."""
+    """Newsgroups to send, as uwildmat patterns.
+
+    The last pattern that matches a group decides. The prefix `!` excludes the group, and `@` excludes any article
+    posted to it.
+    """
     required_groups: Items[Pattern] = ()
-    """Patterns of newsgroups; an article has to be posted to one of these too. Empty: none is required."""
+    """Newsgroup patterns of which an article must also match at least one. Ignored if empty."""
     distributions: Items[Distribution] = ()
-    """Distributions that the peer wants, with `!` before those it does not; with such alone it wants all others.
-    Empty: all. An article without a Distribution header passes."""
+    """Distributions to send.
+
+    The prefix `!` excludes one; a list with only exclusions allows all others. If empty, all are sent. Articles without
+    a Distribution header pass this filter.
+    """
     needs_distribution: Flag = False
-    """Send only articles that have a Distribution header."""
+    """Whether to send only articles that have a Distribution header."""
     exclude_path: Items[PathIdentity] = ()
-    """Articles that passed one of these sites (their Path says so) are not sent."""
+    """Sites to exclude. An article whose Path header contains one of them is not sent."""
     min_size: Annotated[int, Size("1B", "64MiB")] | None = None
-    """Smallest article that the peer wants. Left out: no limit."""
+    """Minimum size of an article to send. No limit if omitted."""
     max_size: Annotated[int, Size("1B", "64MiB")] | None = None
-    """Largest article that the peer wants. Left out: no limit."""
+    """Maximum size of an article to send. No limit if omitted."""
     min_crossposts: Annotated[int, Whole(1, 1000, "newsgroups")] | None = None
-    """Fewest newsgroups of an article that the peer wants. Left out: no limit."""
+    """Minimum number of newsgroups that an article must be posted to. No limit if omitted."""
     max_crossposts: Annotated[int, Whole(1, 1000, "newsgroups")] | None = None
-    """Most newsgroups of an article that the peer wants. Left out: no limit."""
+    """Maximum number of newsgroups that an article may be posted to. No limit if omitted."""
     max_followups: Annotated[int, Whole(0, 1000, "newsgroups")] | None = None
-    """Most newsgroups that a followup would go to; where no Followup-To says otherwise, those of the article. Left out:
-    no limit."""
+    """Maximum number of followup newsgroups: those in Followup-To, or the article's own if it has no such header.
+
+    No limit if omitted.
+    """
     max_spread: Annotated[int, Whole(1, 1_000_000, "")] | None = None
-    """Most that the newsgroups of an article, plus the square of those that a followup would go to, may come to. 30
-    allows 5 newsgroups without a Followup-To, or 29 with one to a single newsgroup. Left out: no limit."""
+    """Maximum of the number of newsgroups plus the square of the number of followup newsgroups.
+
+    For example, 30 allows 5 newsgroups without Followup-To, or 29 with followups to one newsgroup. No limit if omitted.
+    """
     min_hops: Annotated[int, Whole(1, 1000, "sites")] | None = None
-    """Fewest sites in the Path of an article that the peer wants. Left out: no limit."""
+    """Minimum number of sites in an article's Path header. No limit if omitted."""
     max_hops: Annotated[int, Whole(1, 1000, "sites")] | None = None
-    """Most sites in the Path of an article that the peer wants. Left out: no limit."""
+    """Maximum number of sites in an article's Path header. No limit if omitted."""
     article_types: Items[ArticleType] = ()
-    """Kinds of articles that the peer wants, with `!` before those it does not: the last that an article is decides;
-    with such alone it wants all others. `binary` is any of `yenc`, `uuencode`, `base64` and `binhex`, `text` none of
-    them; `approved` has an Approved header, as all in moderated groups. Empty: all."""
+    """Article types to send.
+
+    The prefix `!` excludes a type, and the last matching entry decides; a list with only exclusions allows all other
+    types. `binary` is any of `yenc`, `uuencode`, `base64` and `binhex`, and `text` is none of them. `approved` matches
+    articles with an Approved header, as in moderated groups. If empty, all types are sent.
+    """
     originators: Originators | None = None
-    """Who may have injected an article. Left out: anyone."""
+    """Filter on the site that injected an article. If omitted, all originators are allowed."""
     delay: Annotated[timedelta, Span("0s", "30d")] = timedelta(0)
-    """How long an article rests after its arrival before it goes to the peer, which may have got it elsewhere by then.
-    Until then it is in the feed log of the Outfeed, whose `storage.logLimit` it counts against."""
+    """Time to hold an article after its arrival, during which the peer may receive it from elsewhere.
+
+    Held articles stay in the Outfeed's feed log and count against its `storage.logLimit`.
+    """
     queue: Queue = Queue()
-    """Articles that wait in memory."""
+    """In-memory queue of articles for the peer."""
     backlog: PeerBacklog = PeerBacklog()
-    """Articles that wait on Redis."""
+    """Backlog of articles for the peer, stored in the Spill."""
     deferral: Deferral = Deferral()
-    """What the peer put off."""
+    """Retry settings for articles that the peer defers."""
     dead_letter: DeadLetter = DeadLetter()
-    """Articles that the peer answers with an error."""
+    """Retry limit for articles that the peer answers with an error."""
     reconnect: Reconnect = Reconnect()
-    """Waiting before a lost or refused connection is tried again."""
+    """Backoff before a lost or refused connection is retried."""
     timeouts: Timeouts = Timeouts()
-    """How long the peer may take."""
+    """Connection timeouts."""
     network: Network = Network()
-    """How connections to the peer are made on our side."""
-    max_rate: Annotated[float, Number(0.001, 1_000_000, "articles a second")] | None = None
-    """Most articles that go to the peer, over all its connections. Left out: no limit."""
+    """Socket options for connections to the peer."""
+    max_rate: Annotated[float, Number(0.001, 1_000_000, "articles per second")] | None = None
+    """Maximum rate at which articles are sent, across all connections. No limit if omitted."""
     hours: FeedHours | None = None
-    """When the peer may be fed; at other times articles for it are kept in its backlog. Left out: always."""
+    """Schedule during which the peer is fed.
+
+    Outside it, articles accumulate in the backlog. If omitted, the peer is always fed.
+    """
 
 
 class PeerDefaults(PeerTraits):
-    """What counts for all peers of an Outfeed that do not say otherwise."""
+    """Default settings for all Peerfeeds of an Outfeed."""

@@ -1,4 +1,4 @@
-"""Where articles for a peer wait: in memory, on Redis, and what was put off or given up."""
+"""Queueing settings of a Peerfeed: in-memory queue, backlog, deferrals and dead letters."""
 
 from datetime import timedelta
 from typing import Annotated, ClassVar
@@ -9,53 +9,61 @@ from forebay.api.values import Flag, Number, Size, Span, Whole
 
 
 class Queue(Model):
-    """Articles that wait in memory."""
+    """In-memory queue of articles for a peer."""
 
     size: Annotated[int, Whole(10, 1_000_000, "articles")] = 2000
-    """Most articles."""
+    """Maximum number of articles in the queue."""
     spill_fraction: Annotated[float, Number(0.05, 1, "")] = 0.5
-    """Part of a full queue, the oldest, that goes to the backlog at once."""
+    """Fraction of a full queue that is moved to the backlog at once, oldest first."""
 
 
 class PeerBacklog(Model):
-    """Articles that wait on Redis."""
+    """Backlog of articles for a peer, stored in the Spill."""
 
     enabled: Flag = True
-    """Whether there is one. Without it, what the queue in memory can't take is dropped and counted, the oldest first;
-    what the peer put off rests on Redis all the same."""
+    """Whether the peer has a backlog.
+
+    If false, the oldest articles are dropped and counted when the in-memory queue overflows. Deferred articles are
+    stored in the Spill either way.
+    """
     first: Flag = False
-    """Whether it goes before what comes in, so that the peer gets all in order but for what it put off. That needs
-    `connections.max: 1`. Left out: what comes in goes first, and the backlog when there is room."""
+    """Whether the backlog is sent before new articles, so that the peer receives all but deferred articles in order.
+
+    Ordering requires `connections.max: 1`. By default new articles go first, and the backlog uses spare capacity.
+    """
     rotate_bytes: Annotated[int, Size("1KB", "1GB")] = 10_000_000
-    """A stream of this size is closed and another opened, if it was open for `rotateAge`."""
+    """Size at which a backlog stream is closed and a new one started, provided that it is older than `rotateAge`."""
     rotate_age: Annotated[timedelta, Span("1s", "1d")] = timedelta(minutes=5)
-    """How long a stream stays open at least."""
+    """Minimum time for which a backlog stream stays open."""
     max_bytes: Annotated[int, Size("4KB", "1TB")] | None = None
-    """Limit of all streams; the oldest entries are dropped. Left out: none. An entry has about 70 octets."""
+    """Maximum total size of the backlog, at about 70 bytes per entry.
+
+    The oldest entries beyond it are dropped. No limit if omitted.
+    """
     max_age: Annotated[timedelta, Span("1m", "365d")] | None = None
-    """Age of an article beyond which it is not sent any more. Left out: none."""
+    """Maximum age of an article in the backlog. Older articles are not sent. No limit if omitted."""
 
 
 class Deferral(Model):
-    """What the peer put off."""
+    """Retry settings for articles that the peer defers."""
 
     inherits: ClassVar[bool] = True
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("minAge", "longest"),)
 
     min_age: Annotated[timedelta, Span("1s", "1d")] = timedelta(seconds=30)
-    """How long put-off articles rest before they are offered again."""
+    """Delay before deferred articles are offered again."""
     factor: Annotated[float, Number(1, 100, "")] = 1.0
-    """What the rest is multiplied with each time that the same articles are put off again, as long as no others are."""
+    """Multiplier applied to the delay each time the same articles are deferred again and no others are."""
     longest: Annotated[timedelta, Span("1s", "1d")] = timedelta(hours=1)
-    """The longest rest that `factor` leads to."""
-    max_tries: Annotated[int, Whole(1, 65_535, "tries")] | None = None
-    """Times an article is put off before it is given up as a dead letter. Left out: no end."""
+    """Maximum delay that `factor` can produce."""
+    max_tries: Annotated[int, Whole(1, 65_535, "attempts")] | None = None
+    """Number of deferrals after which an article is dead-lettered. No limit if omitted."""
     max_age: Annotated[timedelta, Span("1m", "365d")] | None = None
-    """Age of an article at which it is given up as a dead letter when it is put off once more. Left out: no end."""
+    """Age after which an article is dead-lettered on its next deferral. No limit if omitted."""
 
 
 class DeadLetter(Model):
-    """Articles that the peer answers with an error."""
+    """Retry limit for articles that the peer answers with an error."""
 
-    max_tries: Annotated[int, Whole(1, 1000, "tries")] = 3
-    """Errors about one article before it is given up as a dead letter."""
+    max_tries: Annotated[int, Whole(1, 1000, "attempts")] = 3
+    """Number of error responses after which an article is dead-lettered."""

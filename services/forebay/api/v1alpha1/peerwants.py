@@ -1,4 +1,4 @@
-"""What a peer wants: newsgroups, distributions, kinds of articles, shares of all."""
+"""Article filters of a Peerfeed: newsgroups, distributions, article types, originators and hash ranges."""
 
 from enum import StrEnum
 from typing import Annotated, ClassVar
@@ -13,64 +13,70 @@ from forebay.api.values import Flag, Text, Whole
 Pattern = Annotated[
     str,
     Text(
-        # One way alone to match any text, or a long one could take for ever.
+        # The alternatives must not overlap, or a long input could backtrack exponentially.
         rf"^[!@]?(\\[^{BLANKS}]|\[\^?(\]|[^\]{BLANKS},^])[^\]{BLANKS},]*\]|[^{BLANKS},\\\[!@])+$",
-        "one pattern an item, as misc.*, !misc.jobs or @*.binaries, each [ with its ]",
+        "one pattern per item, with balanced brackets, e.g. misc.*, !misc.jobs or @*.binaries",
         longest=512,
     ),
 ]
-Distribution = Annotated[str, Text(rf"^!?[^{BLANKS},!@/]+$", "one distribution an item, as world or !local")]
+Distribution = Annotated[str, Text(rf"^!?[^{BLANKS},!@/]+$", "one distribution per item, e.g. world or !local")]
 ArticleType = Annotated[
     str,
     Text(
         r"^!?(all|approved|binary|base64|binhex|cancel|control|html|mime|multipart|partial|pgp|postscript|text|uuencode|yenc)$",
         "all, text, binary, yenc, uuencode, base64, binhex, mime, multipart, partial, html, pgp, postscript, control, "
-        "cancel or approved; ! before what is not wanted",
+        "cancel or approved, with an optional ! prefix to exclude it",
     ),
 ]
-PathIdentity = Annotated[str, Text(r"^[0-9A-Za-z._:-]+$", "a path identity, as news.example.com")]
+PathIdentity = Annotated[str, Text(r"^[0-9A-Za-z._:-]+$", "a path identity, e.g. news.example.com")]
 
 
 class Originators(Model):
-    """Who may have injected an article: the first word of its Injection-Info header, else of X-Trace."""
+    """Filter on the site that injected an article: the first word of Injection-Info, or else of X-Trace."""
 
     rules: ClassVar[tuple[Rule, ...]] = (SomePositive("patterns"),)
 
     patterns: Annotated[Items[Pattern], Field(min_length=1)]
-    """Patterns of names, as uwildmat: the last that matches decides, and with `!` or `@` before it, it leaves out."""
+    """Uwildmat patterns matched against the first word of the Injection-Info header, or else of X-Trace.
+
+    The last match decides, and the prefix `!` or `@` excludes.
+    """
     unnamed: Flag = False
-    """Whether articles that tell no originator are sent too."""
+    """Whether to also send articles that name no originator."""
 
 
 class HashMethod(StrEnum):
-    """How a message-id is hashed."""
+    """Hash function applied to a message-id."""
 
     MD5 = "md5"
-    """32 bits of its MD5."""
+    """32 bits of the MD5 digest."""
     SUM = "sum"
-    """The sum of its octets, as old servers have it, whose shares are uneven."""
+    """The sum of the bytes, as used by old servers. It distributes articles unevenly."""
 
 
 class HashShare(Model):
-    """A share of all articles, by their message-ids: those whose hash modulo `modulus`, plus one, is in a range."""
+    """A share of articles: those for which `hash(message-id) % modulus + 1` is between `first` and `last`."""
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("first", "last"), NotAbove("last", "modulus"))
 
     first: Annotated[int, Whole(1, 1_000_000, "")]
-    """First of the range."""
+    """First bucket of the range. An article's bucket is its message-id hash modulo `modulus`, plus one."""
     last: Annotated[int, Whole(1, 1_000_000, "")]
-    """Last of the range."""
+    """Last bucket of the range, inclusive."""
     modulus: Annotated[int, Whole(1, 1_000_000, "")]
-    """How many there are."""
-    offset: Annotated[int, Whole(0, 12, "octets")] = 0
-    """Which 32 bits of the MD5 of the message-id are the hash: the lowest, or those so many octets higher."""
+    """Total number of buckets."""
+    offset: Annotated[int, Whole(0, 12, "bytes")] = 0
+    """Byte offset of the 32 bits taken from the MD5 digest, counted from the least significant end."""
     method: HashMethod = HashMethod.MD5
-    """What is hashed how: 32 bits of the MD5 of the message-id (`md5`), or the sum of its octets (`sum`), with which
-    shares are uneven, for peers that share with servers of old."""
+    """Hash function.
+
+    `md5` uses 32 bits of the message-id's MD5 digest. `sum` adds its bytes, which distributes unevenly; use it only to
+    split a feed with old servers.
+    """
 
 
 class HashRange(HashShare):
-    """A share of all articles, by their message-ids, and further ones."""
+    """One or more shares of articles, selected by message-id hash."""
 
     further: Annotated[Items[HashShare], Field(max_length=50)] = ()
-    """Shares that the peer gets too."""
+    """Additional shares to send to the peer."""

@@ -1,4 +1,4 @@
-"""Router: one router, or several, of a domain, that pass messages on between threads by their names."""
+"""The Router resource: the routers of one domain, which deliver messages between named threads."""
 
 from datetime import timedelta
 from typing import Annotated, ClassVar, Literal
@@ -22,15 +22,15 @@ from forebay.api.v1alpha1.workload import ServiceOptions, ServiceSpec
 from forebay.api.values import Size, Span, Text, Whole
 
 MOST_PEERS = 64
-"""Routers of one domain: each of them is linked to each."""
+"""Maximum number of routers in one domain, which form a full mesh."""
 MOST_RULES, MOST_NAMES = 200, 20
-"""Rules of an access list, and names in one of them. An API server bounds what it takes to look at all of them."""
+"""Maximum rules per access list and names per rule, to stay within the API server's CEL cost budget."""
 _PORT = "[1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]"
 Domain = Annotated[
     str,
     Text(
         r"^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$",
-        "lower-case letters, digits, '.' and '-', with a letter or digit at both ends",
+        "lower-case letters, digits, '.' and '-', starting and ending with a letter or digit",
         longest=63,
     ),
 ]
@@ -38,167 +38,192 @@ RouterAddress = Annotated[
     str,
     Text(
         rf"^([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|\[[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*\]):({_PORT})$",
-        "HOST:PORT of a router, as chat.example.com:7720 or [2001:db8::7]:7720",
+        "HOST:PORT of a router, e.g. chat.example.com:7720 or [2001:db8::7]:7720",
         longest=300,
     ),
 ]
-Principal = Annotated[str, Text(WORD, "a name or a glob of names, as *.chat.example")]
-ThreadGlob = Annotated[str, Text(r"^[A-Za-z0-9_.:/+*?\[\]!-]+$", "a thread's name or a glob of names, as chat.*")]
-DomainGlob = Annotated[str, Text(r"^[a-z0-9.*?\[\]!-]+$", "a domain or a glob of domains, as *.example", longest=63)]
+Principal = Annotated[str, Text(WORD, "a name or glob, e.g. *.chat.example")]
+ThreadGlob = Annotated[str, Text(r"^[A-Za-z0-9_.:/+*?\[\]!-]+$", "a thread name or glob, e.g. chat.*")]
+DomainGlob = Annotated[str, Text(r"^[a-z0-9.*?\[\]!-]+$", "a domain or glob, e.g. *.example", longest=63)]
 
 
 class RouterGrpcListener(GrpcListener):
-    """Where processes attach and routers link, over gRPC."""
+    """gRPC listener for processes and for links from other routers."""
 
     port: Port = 7720
     """Port to listen on."""
 
 
 class RouterHealthListener(HealthListener):
-    """Where health and metrics are shown, in plain HTTP."""
+    """Plain HTTP listener for health checks and metrics."""
 
     port: Port = 9720
     """Port to listen on."""
 
 
 class KeySource(Model):
-    """Where a key is."""
+    """Source of a datagram authentication key."""
 
     secret_ref: SecretReference
-    """The key of a Secret whose value is the text that seals datagrams, of 16 to 64 octets."""
+    """Secret key whose value, of 16 to 64 bytes, is used to authenticate datagrams."""
 
 
 class UdpListener(Model):
-    """Links over UDP, those that this router makes and those that others make to it."""
+    """UDP socket for incoming and outgoing links."""
 
     key_from: KeySource
-    """Where the key is that seals datagrams. All routers that link so have the same."""
+    """Source of the datagram authentication key. All routers linked over UDP must share it."""
     address: BindAddress | None = None
-    """Address to listen on. Left out: 127.0.0.1; in a cluster every address."""
+    """Address to listen on. Defaults to 127.0.0.1, or to all addresses in Kubernetes."""
     port: Port = 7720
-    """Port to listen on, from which it calls others, too. It may be that of gRPC."""
+    """Port to listen on, also used as the source port of outgoing links. May be the same as the gRPC port."""
 
 
 class RouterListeners(Model):
-    """Where a Router listens."""
+    """Network listeners of a Router."""
 
     rules: ClassVar[tuple[Rule, ...]] = (Differ("health.port", "grpc.port"),)
 
     grpc: RouterGrpcListener = RouterGrpcListener()
-    """Where processes attach and routers link, over gRPC."""
+    """gRPC listener for processes and for links from other routers."""
     udp: UdpListener | None = None
-    """Links over UDP, those that this router makes and those that others make to it. Left out: there are none."""
+    """UDP socket for incoming and outgoing links. If omitted, UDP links are disabled."""
     health: RouterHealthListener = RouterHealthListener()
-    """Where health and metrics are shown, in plain HTTP."""
+    """Plain HTTP listener for health checks and metrics."""
 
 
 class Heartbeat(Model):
-    """Signs of life of processes and of linked routers."""
+    """Failure detection for processes and linked routers."""
 
     interval: Annotated[timedelta, Span("100ms", "1m")] = timedelta(seconds=1)
-    """Time between two signs of life, either way. Processes are told of it as they attach."""
+    """Interval between heartbeats, in both directions. Processes receive this value when they attach."""
     missed: Annotated[int, Whole(2, 100, "heartbeats")] = 3
-    """How many have to fail before a process counts as crashed, whose threads' names are then told to all domains."""
+    """Number of missed heartbeats after which a process is considered crashed.
+
+    All domains are then notified of its threads' names.
+    """
 
 
 class RouterQueues(Model):
-    """What may wait in memory to be written to one process, or to one linked router."""
+    """Limits of the in-memory send queue of each process and each linked router."""
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("low", "high"), NotAbove("high", "limit"))
 
     high: Annotated[int, Size("4KB", "1GiB")] = 8 * MEBIBYTE
-    """From here on those who send there are told to wait. What they send all the same is taken."""
+    """High watermark. At this size, senders are asked to pause (xoff). Messages that they still send are accepted."""
     low: Annotated[int, Size("1KB", "1GiB")] = 4 * MEBIBYTE
-    """Below this they go on."""
+    """Low watermark. Below this size, senders are asked to resume (xon)."""
     limit: Annotated[int, Size("4KB", "4GiB")] = 64 * MEBIBYTE
-    """From here on nothing more is kept in memory. It goes to the Spill; without one, messages that a sender keeps
-    until they have arrived are sent again later, and others are dropped, which is counted."""
+    """Hard limit.
+
+    Further messages go to the Spill. Without a Spill, messages that the sender retains until delivery are resent later,
+    and others are dropped and counted.
+    """
 
 
 class LinkRetry(Model):
-    """What makes up for messages that a link loses."""
+    """Retransmission settings of a link."""
 
     attempts: Annotated[int, Whole(1, 100, "attempts")] = 5
-    """How often what has no acknowledgement is sent again before it goes another way or, where there is none, is
-    dropped with the notice skal-drop-no-network."""
+    """Number of retransmissions of an unacknowledged message before it is rerouted.
+
+    If there is no other route, it is dropped with the notice `skal-drop-no-network`.
+    """
     interval: Annotated[timedelta, Span("10ms", "1m")] = timedelta(milliseconds=500)
-    """Time from one attempt to the next. Attempts times interval is also how long a link that broke is waited for."""
+    """Interval between attempts. A broken link has `attempts` times `interval` to recover."""
 
 
 class NameAccess(Model):
-    """Names of threads that a principal may use."""
+    """A rule that allows a principal to register thread names."""
 
     principal: Principal
-    """Name in the process's certificate (a DNS name or URI of its subject alternative names), or a glob of names. `*`
-    stands for processes without a certificate, too."""
+    """Name or glob matched against the DNS and URI subject alternative names of the process's certificate.
+
+    `*` also matches processes without a certificate.
+    """
     names: Annotated[Items[ThreadGlob], Field(min_length=1, max_length=MOST_NAMES)]
-    """Names of threads, without their domain, or globs of names."""
+    """Allowed thread names or globs, without the domain."""
 
 
 class DomainAccess(Model):
-    """Principals whose routers may link for a domain."""
+    """A rule that allows principals to link as routers of a domain."""
 
     domain: DomainGlob
-    """The domain that the other router says it is of, or a glob of domains."""
+    """Domain or glob matched against the domain that the remote router claims."""
     principals: Annotated[Items[Principal], Field(min_length=1, max_length=MOST_NAMES)] = ("*",)
-    """Names in the other router's certificate, or globs of names. `*` stands for routers without a certificate, too, as
-    all are that link over UDP."""
+    """Names or globs matched against the remote router's certificate.
+
+    `*` also matches routers without a certificate, which includes all that link over UDP.
+    """
 
 
 class RouterSpec(ServiceSpec):
-    """Routers of a domain."""
+    """Desired state of a Router."""
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("clients"), Distinct("peers"))
-    transitions: ClassVar[tuple[Transition, ...]] = (Kept("spillRef", "the messages that wait lie there"),)
+    transitions: ClassVar[tuple[Transition, ...]] = (Kept("spillRef", "spilled messages are stored in that Spill"),)
 
     domain: Domain = "local"
-    """The domain: what stands after the `@` in the names of its threads. A change takes effect at a restart, which the
-    operator does."""
+    """Domain name: the part after `@` in thread names. A change requires a restart, which the operator performs."""
     replicas: Annotated[int, Whole(1, 32, "pods")] = 1
-    """Routers of the domain that a cluster runs as pods, each linked to each. Processes may attach to any of them.
-    Without a cluster there is one, and `peers` names others."""
+    """Number of router pods in Kubernetes, which form a full mesh.
+
+    A process can attach to any of them. Outside Kubernetes one router runs, and `peers` lists the others.
+    """
     peers: Annotated[Items[RouterAddress], Field(max_length=MOST_PEERS)] = ()
-    """Other routers of the same domain, beside those pods. Its own address may be among them: one list for all."""
+    """Addresses of other routers of the same domain, in addition to this resource's pods.
+
+    The list may include the router's own address, so that all routers can share it.
+    """
     listeners: RouterListeners = RouterListeners()
-    """Where it listens."""
+    """Network listeners."""
     external_service: ServiceOptions | None = None
-    """The Kubernetes Service `NAME-links`, which exists if `listeners.udp` is set."""
+    """Settings of the Kubernetes Service `NAME-links`, which exists if `listeners.udp` is set."""
     tls: ServerTls | None = None
-    """The certificate that gRPC is served with, that the router shows where it links, and whose clients are let in
-    beside ours. Left out: the operator issues one; without a cluster the command line names the files."""
+    """Custom certificate for the gRPC server and outgoing links.
+
+    Clients of its CA are trusted in addition to those of the operator's CA. If omitted, the operator issues a
+    certificate. Outside Kubernetes, use `--tls` instead.
+    """
     heartbeat: Heartbeat = Heartbeat()
-    """Signs of life of processes and of linked routers."""
+    """Failure detection for processes and linked routers."""
     queues: RouterQueues = RouterQueues()
-    """What may wait in memory to be written to one process, or to one linked router."""
+    """Limits of the in-memory send queue of each process and each linked router."""
     spill_ref: Reference | None = None
-    """The Spill that takes what there is no memory for, and gives it back in order. Left out: senders keep it."""
+    """Spill that stores messages beyond `queues.limit` and returns them in order. If omitted, see `queues.limit`."""
     memory: Annotated[int, Size("128MiB", "1TiB")] = GIBIBYTE
-    """Memory that the container may take in a cluster."""
+    """Memory limit of the container in Kubernetes."""
     max_processes: Annotated[int, Whole(1, 100_000, "processes")] = 10_000
-    """Most processes attached to one router; more are told to attach to another."""
+    """Maximum number of processes attached to one router. Further processes are asked to attach to another."""
     max_threads: Annotated[int, Whole(1, 10_000_000, "threads")] = 1_000_000
-    """Most threads of the domain, about 500 octets of memory each."""
+    """Maximum number of threads in the domain, at about 500 bytes of memory each."""
     retry: LinkRetry = LinkRetry()
-    """What makes up for losses between the routers of the domain, and on links that others make to it."""
+    """Retransmission settings for links within the domain and for incoming links."""
     names: Annotated[Items[NameAccess], Field(max_length=MOST_RULES)] = ()
-    """Which principals may use which names for their threads. Empty: everyone every name."""
+    """Rules that restrict which thread names each principal can register. If empty, all names are allowed."""
     domains: Annotated[Items[DomainAccess], Field(max_length=MOST_RULES)] = ()
-    """Which routers may link to it, by domain, its own among them. Empty: every router whose certificate is good."""
+    """Rules that restrict which routers can link to this one, by domain, including its own.
+
+    If empty, any router with a valid certificate can link.
+    """
     access: Access = ()
-    """Who may call what over TLS: `Attach` lets processes in, `Link` routers. Empty: whoever has a certificate of our
-    authority may call everything."""
+    """Authorization rules for gRPC calls over TLS. Processes need `Attach` and routers need `Link`.
+
+    If empty, any client with a trusted certificate can call every method except `Apply` and `Plan`, which only the
+    operator can call.
+    """
     clients: Items[ClientName] = ()
-    """Names for which the operator issues client certificates, each into a Secret."""
+    """Client names. The operator issues a certificate for each and stores it in a Secret."""
 
 
 class Router(Resource):
-    """Routers of a domain, that pass messages on between threads by their names."""
+    """The routers of one domain, which deliver messages between named threads."""
 
     parents: ClassVar[dict[str, str]] = {"spillRef": "Spill"}
 
     kind: Literal["Router"] = "Router"
-    """What it is."""
+    """Kind of the resource."""
     metadata: ServiceMetadata
-    """Who it is."""
+    """Standard object metadata."""
     spec: RouterSpec
-    """What it is to be."""
+    """Desired state of the resource."""

@@ -1,4 +1,4 @@
-"""RouterLink: a link that a Router makes to the routers of another domain."""
+"""The RouterLink resource: an outgoing link from a Router to the routers of another domain."""
 
 from enum import StrEnum
 from typing import Annotated, ClassVar, Literal
@@ -13,54 +13,58 @@ from forebay.api.values import Flag, Text, Whole
 
 
 class LinkTransport(StrEnum):
-    """What carries a link."""
+    """Transport protocol of a link."""
 
     GRPC = "grpc"
-    """A stream of gRPC over TCP, with mutual TLS where the Router has TLS."""
+    """A gRPC stream, with mutual TLS if the Router uses TLS."""
     UDP = "udp"
-    """Datagrams, each sealed by a keyed hash, which anyone on the way can read: for networks that lose or delay much,
-    and that are private or encrypt by themselves."""
+    """Authenticated but unencrypted datagrams, for lossy or high-latency networks that are private or encrypted."""
 
 
 class LinkTls(Model):
-    """What differs about TLS on this link."""
+    """TLS overrides for a link."""
 
     server_name: Annotated[str, Text(r"^[0-9A-Za-z]([0-9A-Za-z.-]*[0-9A-Za-z])?$", "a host name", longest=253)]
-    """Name that the certificate of the other router must have, where it is not the host of its address."""
+    """Name expected in the remote router's certificate, if it differs from the host in its address."""
 
 
 class RouterLinkSpec(Model):
-    """A link to the routers of another domain."""
+    """Desired state of a RouterLink."""
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("addresses"), OnlyFor("tls", "transport", ("grpc",)))
-    transitions: ClassVar[tuple[Transition, ...]] = (Immutable("routerRef", "its messages wait there"),)
+    transitions: ClassVar[tuple[Transition, ...]] = (Immutable("routerRef", "its messages are queued in that Router"),)
 
     router_ref: Reference
-    """The Router that makes the link. The other side needs no resource for it."""
+    """Router that opens the link. The remote side needs no RouterLink."""
     domain: Domain
-    """The domain at the other end. A router that says it is of another one is not linked."""
+    """Remote domain. A router that claims a different domain is refused."""
     addresses: Annotated[Items[RouterAddress], Field(min_length=1, max_length=32)]
-    """Routers of that domain, tried in turn; one of them is linked at a time. A Service of several is fine."""
+    """Addresses of the remote domain's routers, tried in order.
+
+    One is connected at a time. An address can be a Service that fronts several routers.
+    """
     transport: LinkTransport = LinkTransport.GRPC
-    """`grpc`: a stream over TCP, with mutual TLS where the Router has TLS. `udp`: datagrams, each sealed by the key
-    of the Router's `listeners.udp` and readable by whoever is on the way, for networks that lose or delay much."""
+    """Transport protocol.
+
+    `grpc` uses a TCP stream, with mutual TLS if the Router uses TLS. `udp` suits lossy or high-latency networks; its
+    datagrams are authenticated with the key in the Router's `listeners.udp` but are not encrypted.
+    """
     retry: LinkRetry = LinkRetry()
-    """What makes up for messages that the link loses."""
+    """Retransmission settings of the link."""
     cost: Annotated[int, Whole(1, 1_000_000, "")] = 1
-    """Messages take the way to a domain with the lowest sum of costs, of all ways that are up."""
+    """Routing cost. Messages take the available route with the lowest total cost."""
     tls: LinkTls | None = None
-    """What differs about TLS on this link. Left out: nothing. The authorities that are trusted are in `ca.crt` of the
-    Router's certificate."""
+    """TLS overrides for this link. The trusted CAs are those in `ca.crt` of the Router's certificate."""
     suspended: Flag = False
-    """The link is not made while this is true, and is ended if it is up; messages take another way."""
+    """Whether the link is suspended. A suspended link is closed and not reopened, and messages take another route."""
 
 
 class RouterLink(Resource):
-    """A link that a Router makes to the routers of another domain."""
+    """An outgoing link from a Router to the routers of another domain."""
 
     parents: ClassVar[dict[str, str]] = {"routerRef": "Router"}
 
     kind: Literal["RouterLink"] = "RouterLink"
-    """What it is."""
+    """Kind of the resource."""
     spec: RouterLinkSpec
-    """What it is to be."""
+    """Desired state of the resource."""

@@ -15,7 +15,7 @@ Labels = Annotated[dict[str, str], StringMap()]
 
 
 class LabelOperator(StrEnum):
-    """How a label is compared with values."""
+    """Operator of a label requirement."""
 
     IN = "In"
     NOT_IN = "NotIn"
@@ -24,7 +24,7 @@ class LabelOperator(StrEnum):
 
 
 class NodeOperator(StrEnum):
-    """How a node's label or field is compared with values."""
+    """Operator of a node requirement."""
 
     IN = "In"
     NOT_IN = "NotIn"
@@ -38,9 +38,9 @@ class LabelRequirement(Model):
     """A condition on a label."""
 
     key: Key
-    """The label."""
+    """Label key."""
     operator: LabelOperator
-    """The comparison."""
+    """Relationship between the label and `values`."""
     values: Items[Word] = ()
     """The values to compare with."""
 
@@ -58,9 +58,9 @@ class NodeRequirement(Model):
     """A condition on a label or field of a node."""
 
     key: Key
-    """The label or field."""
+    """Label key or field name."""
     operator: NodeOperator
-    """The comparison."""
+    """Relationship between the label or field and `values`."""
     values: Items[Word] = ()
     """The values to compare with."""
 
@@ -78,25 +78,25 @@ class NodeSelector(Model):
     """Selects the nodes that match any term."""
 
     node_selector_terms: Items[NodeSelectorTerm]
-    """The alternatives."""
+    """Node selector terms, of which at least one must match."""
 
 
 class PreferredNodes(Model):
     """Nodes that the scheduler prefers."""
 
     weight: Weight
-    """The strength of the preference."""
+    """Weight of this preference relative to the others."""
     preference: NodeSelectorTerm
-    """The nodes."""
+    """Selector of the preferred nodes."""
 
 
 class NodeAffinity(Model):
     """Rules about nodes."""
 
     required_during_scheduling_ignored_during_execution: NodeSelector | None = None
-    """Nodes that the pod must run on."""
+    """Selector of the nodes that the pod must run on."""
     preferred_during_scheduling_ignored_during_execution: Items[PreferredNodes] = ()
-    """Nodes that it should run on."""
+    """Nodes that the scheduler prefers for the pod."""
 
 
 class PodAffinityTerm(Model):
@@ -105,11 +105,11 @@ class PodAffinityTerm(Model):
     topology_key: Key
     """The node label that defines a domain."""
     label_selector: LabelSelector | None = None
-    """The pods."""
+    """Selector of the pods that this term refers to."""
     namespaces: Items[Word] = ()
-    """Their namespaces, by name."""
+    """Names of the namespaces in which pods are selected."""
     namespace_selector: LabelSelector | None = None
-    """Their namespaces, by label."""
+    """Selector of the namespaces in which pods are selected."""
     match_label_keys: Items[Key] = ()
     """Labels whose values must equal those of this pod."""
     mismatch_label_keys: Items[Key] = ()
@@ -120,9 +120,9 @@ class WeightedPodAffinityTerm(Model):
     """A preference about other pods."""
 
     weight: Weight
-    """The strength of the preference."""
+    """Weight of this preference relative to the others."""
     pod_affinity_term: PodAffinityTerm
-    """The pods and their domains."""
+    """Pods and topology domain that this preference refers to."""
 
 
 class PodAffinity(Model):
@@ -146,14 +146,14 @@ class Affinity(Model):
 
 
 class TolerationOperator(StrEnum):
-    """How a taint's value is compared."""
+    """Operator of a toleration."""
 
     EQUAL = "Equal"
     EXISTS = "Exists"
 
 
 class TaintEffect(StrEnum):
-    """What a taint does to pods that do not tolerate it."""
+    """Effect of a taint on pods that do not tolerate it."""
 
     ANY = ""
     NO_SCHEDULE = "NoSchedule"
@@ -167,17 +167,17 @@ class Toleration(Model):
     key: Key | None = None
     """The key of the taint. Default: any."""
     operator: TolerationOperator | None = None
-    """The comparison. Default: `Equal`."""
+    """Relationship between the taint's value and `value`. Default: `Equal`."""
     value: Word | None = None
     """The value of the taint."""
     effect: TaintEffect | None = None
     """The effect of the taint. Default: any."""
     toleration_seconds: Annotated[int, Whole(0, 2**31 - 1, "seconds")] | None = None
-    """How long the pod stays on a node with a `NoExecute` taint. Default: forever."""
+    """Time for which the pod stays on a node with a `NoExecute` taint. Default: forever."""
 
 
 class UnsatisfiableAction(StrEnum):
-    """What happens to a pod that would violate a spread constraint."""
+    """Action taken on a pod that would violate a spread constraint."""
 
     DO_NOT_SCHEDULE = "DoNotSchedule"
     SCHEDULE_ANYWAY = "ScheduleAnyway"
@@ -198,7 +198,7 @@ class TopologySpreadConstraint(Model):
     topology_key: Key
     """The node label that defines a domain."""
     when_unsatisfiable: UnsatisfiableAction
-    """What happens to a pod that would exceed the skew."""
+    """Action when scheduling a pod would exceed `maxSkew`."""
     label_selector: LabelSelector | None = None
     """The pods to count. Default: those of this resource."""
     match_label_keys: Items[Key] = ()

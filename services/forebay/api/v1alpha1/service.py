@@ -1,4 +1,4 @@
-"""What the kinds of services share: where they listen, their certificates, who may call them."""
+"""Settings common to all service kinds: listeners, certificates and authorization."""
 
 from typing import Annotated
 
@@ -13,37 +13,38 @@ BindAddress = Annotated[
     str,
     Text(
         r"^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$",
-        "an IP address or a host name, as 127.0.0.1 or ::; the port has a field of its own",
+        "an IP address or host name without a port, e.g. 127.0.0.1 or ::",
     ),
 ]
 Access = Annotated[Items[AccessRule], Field(max_length=LONGEST_ACCESS)]
-"""Who may call what over TLS."""
+"""Authorization rules for gRPC calls over TLS."""
 ClientName = Annotated[
-    str, Text(f"^{LABEL}$", "lower-case letters, digits and '-', with a letter or digit at both ends", longest=63)
+    str,
+    Text(f"^{LABEL}$", "lower-case letters, digits and '-', starting and ending with a letter or digit", longest=63),
 ]
 """A name for which the operator issues a client certificate."""
 
 
 class GrpcListener(Model):
-    """Where gRPC is served."""
+    """gRPC API listener."""
 
     address: BindAddress | None = None
-    """Address to listen on. Left out: 127.0.0.1 without TLS, every address with it."""
+    """Address to listen on. Defaults to 127.0.0.1 without TLS, and to all addresses with TLS."""
     port: Port = 7119
     """Port to listen on."""
 
 
 class HealthListener(Model):
-    """Where health and metrics are shown, in plain HTTP."""
+    """Plain HTTP listener for health checks and metrics."""
 
     address: BindAddress | None = None
-    """Address to listen on. Left out: 127.0.0.1 without TLS, every address with it."""
+    """Address to listen on. Defaults to 127.0.0.1 without TLS, and to all addresses with TLS."""
     port: Port = 9119
     """Port to listen on."""
 
 
 class ServerTls(Model):
-    """Certificates of a service that are not the operator's own."""
+    """A custom certificate, used instead of one issued by the operator."""
 
     secret_ref: NamedSecret
-    """A Secret as cert-manager makes it, with the keys `tls.crt`, `tls.key` and `ca.crt`. Used in a cluster alone."""
+    """Secret with the keys `tls.crt`, `tls.key` and `ca.crt`, as created by cert-manager. Only used in Kubernetes."""

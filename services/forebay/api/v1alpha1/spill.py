@@ -1,4 +1,4 @@
-"""Spill: the Redis or Valkey that spill queues live on."""
+"""The Spill resource: the Redis or Valkey server that stores overflow queues."""
 
 from datetime import timedelta
 from enum import StrEnum
@@ -20,18 +20,17 @@ URL_PATTERN = (
 )
 URL_FORM = (
     "redis://HOST:PORT/DB, redis+sentinel://HOST:PORT,HOST:PORT/SERVICE/DB, redis+cluster://HOST:PORT,HOST:PORT, each "
-    "with rediss for TLS, or unix:///PATH, and no password: a URL with one belongs into a Secret that urlFrom names"
-    ", as does one with options"
+    "with rediss for TLS, or unix:///PATH; put a URL with a password or options in a Secret and set urlFrom"
 )
 
 
 class Durability(StrEnum):
-    """When an append counts as done."""
+    """Point at which an append is considered complete."""
 
     EVERYSEC = "everysec"
-    """When Redis has it."""
+    """Complete when Redis acknowledges it."""
     ALWAYS = "always"
-    """When Redis has it on its disk."""
+    """Complete when Redis has synced it to disk."""
 
 
 class Persistence(StrEnum):
@@ -47,7 +46,7 @@ class PemSource(Model):
     """The location of PEM data."""
 
     secret_ref: SecretReference
-    """The key of a Secret that holds the PEM text."""
+    """Secret key that contains the PEM data."""
 
 
 class ClientCertificate(Model):
@@ -56,7 +55,7 @@ class ClientCertificate(Model):
     certificate_from: PemSource
     """The certificate, followed by any intermediate certificates."""
     key_from: PemSource
-    """Its unencrypted private key."""
+    """Unencrypted private key of the certificate."""
 
 
 class SpillTls(Model):
@@ -69,58 +68,64 @@ class SpillTls(Model):
 
 
 class UrlSource(Model):
-    """Where the URL is."""
+    """Source of a Redis URL."""
 
     secret_ref: SecretReference
-    """The key of a Secret whose value is the URL, with user and password if need be."""
+    """Secret key that contains the URL, which may include a user name and password."""
 
 
 class ManagedSpill(VolumeOptions):
-    """A Valkey that is run for this Spill."""
+    """A Valkey server that Forebay runs for this Spill."""
 
     storage: Annotated[int, Size("1GiB", "64TiB")] = 8 * GIBIBYTE
-    """Size of its volume in a cluster."""
+    """Size of the server's volume in Kubernetes."""
     memory: Annotated[int, Size("64MiB", "1TiB")] = 512 * MEBIBYTE
-    """Memory for the spilled entries. When it is full, appends fail, and what was to be spilled stays on disk here."""
-    image: Annotated[str, Text(WORD, "the name of a container image", longest=512)] | None = None
-    """Container image of the server in a cluster. Left out: the image of Forebay itself."""
+    """Memory for spilled entries.
+
+    When it is full, appends fail and the services keep the entries on their own disks.
+    """
+    image: Annotated[str, Text(WORD, "a container image name", longest=512)] | None = None
+    """Container image of the server in Kubernetes. Defaults to Forebay's image."""
     pod: PodOptions | None = None
-    """Metadata, placement and identity of its pod in a cluster. A change restarts it."""
+    """Metadata, placement and identity of the server's pod in Kubernetes. A change restarts the pod."""
 
 
 class SpillSpec(Model):
-    """The server, given or run, and its durability."""
+    """Desired state of a Spill."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
         ExactlyOne(("managed", "url", "urlFrom")),
         Paired("durability", "persistence", (("optional", "everysec"),)),
     )
-    transitions: ClassVar[tuple[Transition, ...]] = (Settled("managed", "the backlogs would stay where they are"),)
+    transitions: ClassVar[tuple[Transition, ...]] = (Settled("managed", "the backlogs would remain on the old server"),)
 
     url: Annotated[str, Text(URL_PATTERN, URL_FORM, longest=2048, secret=True)] | None = None
-    """URL of a Redis or Valkey, 7.2 or later, without a password."""
+    """URL of an existing Redis or Valkey server, version 7.2 or later. Must not contain a password."""
     url_from: UrlSource | None = None
-    """Where the URL is, when it holds a password."""
+    """Source of the URL of an existing server. Use it instead of `url` if the URL contains a password or options."""
     managed: ManagedSpill | None = None
-    """A Valkey is run for this Spill: a StatefulSet in a cluster, an embedded server without one."""
+    """Runs a Valkey server for this Spill: a StatefulSet in Kubernetes, or an embedded server otherwise."""
     durability: Durability = Durability.EVERYSEC
-    """When an append counts as done: `everysec`, when Redis has it (a power loss may take the last second, which the
-    service then queues again), or `always`, when Redis has it on its disk, which is slower."""
+    """Point at which an append is complete.
+
+    With `everysec`, when Redis acknowledges it; a power loss can lose the last second, which the service then queues
+    again. With `always`, when Redis has synced it to disk, which is slower.
+    """
     persistence: Persistence = Persistence.REQUIRED
     """Set to `optional` to accept a server without an append-only file, such as a hosted Redis. If it restarts, an
     Outfeed rebuilds its backlogs from disk, but other services lose what was stored only there."""
     tls: SpillTls | None = None
     """A private CA and a client certificate. Requires a URL whose scheme starts with `rediss`."""
     detached_retention: Annotated[timedelta, Span("0s", "365d")] = timedelta(days=7)
-    """In a cluster: how long the keys of a deleted service are retained before a Job purges them."""
+    """Retention period for the keys of a deleted service, after which a Job purges them. Only used in Kubernetes."""
 
 
 class Spill(Resource):
-    """The Redis or Valkey that spill queues live on."""
+    """A Redis or Valkey server that stores the backlogs and overflow queues of services."""
 
     kind: Literal["Spill"] = "Spill"
-    """What it is."""
+    """Kind of the resource."""
     metadata: ServiceMetadata
-    """Who it is."""
+    """Standard object metadata."""
     spec: SpillSpec
-    """What it is to be."""
+    """Desired state of the resource."""

@@ -1,4 +1,4 @@
-"""What the operator writes about a resource: its conditions, and the figures that matter most."""
+"""The `status` of each resource kind, as written by the operator: conditions and key statistics."""
 
 from typing import Annotated, Any, ClassVar, Literal
 
@@ -10,225 +10,231 @@ from forebay.api.v1alpha1.metadata import Name
 from forebay.api.values import Facts, Text, Whole
 
 Count = Annotated[int, Whole(0, 2**53, "")]
-Kind = Annotated[str, Text(r"^[A-Z][A-Za-z]*$", "a word that begins with a capital", longest=63)]
+Kind = Annotated[str, Text(r"^[A-Z][A-Za-z]*$", "a word that starts with a capital letter", longest=63)]
 
 
 Failure = Annotated[str, Text(r"^[^\x00]*$", "text", longest=4096)]
-Moment = Annotated[str, Text(r"^[0-9-]{10}T[0-9:.]{8,15}Z$", "a time as 2026-01-31T12:00:00Z")]
+Moment = Annotated[str, Text(r"^[0-9-]{10}T[0-9:.]{8,15}Z$", "a UTC timestamp, e.g. 2026-01-31T12:00:00Z")]
 
 
 class Condition(Model):
-    """One thing that is so or not, as Kubernetes has conditions."""
+    """A standard Kubernetes status condition."""
 
     type: Kind
-    """What may be so."""
+    """Type of the condition."""
     status: Literal["True", "False", "Unknown"]
-    """Whether it is."""
+    """Status of the condition: True, False or Unknown."""
     observed_generation: Count | None = None
-    """Generation of the resource that this was seen of."""
+    """Generation of the resource that the condition is based on."""
     last_transition_time: Moment
-    """Since when the status is so."""
-    reason: Annotated[str, Text(r"^[A-Z][A-Za-z0-9]*$", "a word that begins with a capital", longest=256)]
-    """Why, in a word."""
+    """Time at which the status last changed."""
+    reason: Annotated[str, Text(r"^[A-Z][A-Za-z0-9]*$", "a word that starts with a capital letter", longest=256)]
+    """Machine-readable reason for the status, in CamelCase."""
     message: Annotated[str, Text(r"^[^\x00]*$", "text", longest=4096)]
-    """Why, and what to do."""
+    """Human-readable explanation, with a remedy if there is one."""
 
 
 class Status(Model):
-    """What all resources have."""
+    """Status fields common to all kinds."""
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("conditions", key="type"),)
 
     observed_generation: Count | None = None
-    """Generation of the resource that the rest is about."""
+    """Generation of the resource that this status is based on."""
     conditions: Annotated[Items[Condition], Field(max_length=16)] = ()
-    """What is so and what is not: Ready, Paused, and others of the kind."""
+    """Current conditions of the resource: Ready, Paused, and others specific to the kind."""
 
 
 class SpillUser(Model):
     """A service that has keys on a Spill."""
 
     kind: Kind
-    """Kind of its resource."""
+    """Kind of the service."""
     name: Name
-    """Name of its resource."""
+    """Name of the service."""
     uid: Annotated[str, Text(r"^[0-9A-Za-z-]+$", "letters, digits and '-'", longest=64)]
-    """Identity of its resource; its keys carry it."""
+    """UID of the service, which is part of its Redis keys."""
     detached_at: Moment | None = None
-    """When its resource was found to be deleted. Its keys are purged `spec.detachedRetention` later."""
+    """Time at which the service was found to be deleted. Its keys are purged `spec.detachedRetention` later."""
 
 
 class SpillStatus(Status):
-    """How a Spill is."""
+    """Observed state of a Spill."""
 
     rules: ClassVar[tuple[Rule, ...]] = (*Status.rules, Distinct("services", key="uid"))
 
     services: Items[SpillUser] = ()
-    """Services that have keys there; one that was deleted stays until its keys are gone."""
+    """Services that have keys in the Spill. A deleted service is listed until its keys are purged."""
     service_count: Count | None = None
-    """How many they are."""
+    """Number of entries in `services`."""
     backlog: Count | None = None
-    """Articles of all of them that wait there."""
+    """Number of articles queued in the Spill, across all services."""
 
 
 class OutfeedStatus(Status):
-    """How an Outfeed is."""
+    """Observed state of an Outfeed."""
 
-    peers: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "connected and all, as 2/3", longest=32)] | None = None
-    """Peers that are connected, of all."""
+    peers: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "connected/total, e.g. 2/3", longest=32)] | None = None
+    """Connected peers and total peers, e.g. 2/3."""
     backlog: Count | None = None
-    """Articles that wait for its peers."""
+    """Number of articles queued for all peers."""
     revision: Count | None = None
-    """Revision of its configuration that was written last."""
+    """Revision of the most recently written service configuration."""
 
 
 class PeerfeedStatus(Status):
-    """How a Peerfeed is."""
+    """Observed state of a Peerfeed."""
 
     connections: Count | None = None
-    """Connections that are open."""
+    """Number of open connections."""
     backlog: Count | None = None
-    """Articles that wait for the peer."""
+    """Number of articles queued for the peer."""
 
 
 class StoreStatus(Status):
-    """How a Store is."""
+    """Observed state of a Store."""
 
-    queues: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "running and all, as 2/3", longest=32)] | None = None
-    """Queues that are running, of all."""
+    queues: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "running/total, e.g. 2/3", longest=32)] | None = None
+    """Running queues and total queues, e.g. 2/3."""
     messages: Count | None = None
-    """Messages in its queues, those that consumers hold among them."""
+    """Number of messages in all queues, including unacknowledged ones."""
     primary: Name | None = None
     """The primary pod of a Store with mirrors; absent while there is none."""
     members: Annotated[Items[Name], Field(max_length=16)] = ()
     """The in-sync replicas, the primary first. Each holds every confirmed message and can take over."""
-    in_sync: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "in sync and all, as 2/3", longest=32)] | None = None
-    """How many of its pods those are, of all."""
+    in_sync: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "in-sync/total, e.g. 2/3", longest=32)] | None = None
+    """In-sync replicas and total pods, e.g. 2/3."""
     revision: Count | None = None
-    """Revision of its configuration that was written last."""
+    """Revision of the most recently written service configuration."""
 
 
 class StoreQueueStatus(Status):
-    """How a StoreQueue is."""
+    """Observed state of a StoreQueue."""
 
     ready: Count | None = None
-    """Messages that may be delivered."""
+    """Number of messages ready for delivery."""
     unacknowledged: Count | None = None
-    """Messages that consumers hold."""
+    """Number of messages delivered but not yet acknowledged."""
     consumers: Count | None = None
-    """Consumers."""
+    """Number of consumers."""
 
 
 class AnnouncerStatus(Status):
-    """How an Announcer is."""
+    """Observed state of an Announcer."""
 
     peers: Count | None = None
-    """Clients that announce, of all torrents."""
+    """Number of peers across all torrents."""
     torrents: Count | None = None
-    """Torrents that have any."""
-    forwarders: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "enabled and all, as 2/3", longest=32)] | None = None
-    """Forwarders that get announces, of all."""
+    """Number of torrents with at least one peer."""
+    forwarders: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "enabled/total, e.g. 2/3", longest=32)] | None = None
+    """Enabled Forwarders and total Forwarders, e.g. 2/3."""
     queued: Count | None = None
-    """Jobs that wait for a worker."""
+    """Number of jobs waiting for a worker."""
     fill: Annotated[int, Whole(0, 100, "%")] | None = None
-    """How full the job queue is."""
+    """Utilization of the job queue, in percent."""
     revision: Count | None = None
-    """Revision of its configuration that was written last."""
+    """Revision of the most recently written service configuration."""
 
 
 class ForwarderStatus(Status):
-    """How a Forwarder is."""
+    """Observed state of a Forwarder."""
 
     state: Literal["Enabled", "Suspended", "Disabled", "Paused"] | None = None
-    """Whether it gets announces: not while it is suspended, which time ends, nor while it is disabled, which a call or
-    a change of its spec ends, nor while its spec pauses it."""
+    """State of the forwarder.
+
+    Only `Enabled` receives announces. `Suspended` ends after a timeout, `Disabled` when it is enabled through the API
+    or its spec changes, and `Paused` when `spec.pause` is cleared.
+    """
     answers: Count | None = None
-    """Answers since the Announcer was started."""
+    """Number of responses since the Announcer started."""
     mean_milliseconds: Count | None = None
-    """Mean time of an answer, the last ones above all."""
+    """Mean response time in milliseconds, weighted towards recent responses."""
 
 
 class RouterStatus(Status):
-    """How a Router is."""
+    """Observed state of a Router."""
 
     threads: Count | None = None
-    """Threads of its domain."""
+    """Number of threads in the domain."""
     processes: Count | None = None
-    """Processes attached to its pods."""
-    links: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "up and all, as 2/3", longest=32)] | None = None
-    """RouterLinks that are up, of all."""
+    """Number of processes attached to all pods."""
+    links: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "up/total, e.g. 2/3", longest=32)] | None = None
+    """Connected RouterLinks and total RouterLinks, e.g. 2/3."""
     alarms: Count | None = None
-    """Alarms that are on."""
+    """Number of active alarms."""
     revision: Count | None = None
-    """Revision of its configuration that was written last."""
+    """Revision of the most recently written service configuration."""
 
 
 class RouterLinkStatus(Status):
-    """How a RouterLink is."""
+    """Observed state of a RouterLink."""
 
     state: Literal["Up", "Down", "Suspended"] | None = None
-    """Whether messages can take it: `Down` is tried again and again, `Suspended` is not."""
+    """State of the link. A `Down` link is retried periodically; a `Suspended` link is not."""
     router: Annotated[str, Text(r"^[^\x00]*$", "text", longest=300)] | None = None
-    """The router at the other end."""
+    """Name of the remote router."""
     waiting: Count | None = None
-    """Octets that wait to be written to it."""
+    """Number of bytes queued for the link."""
 
 
 class ConduitNodeStatus(Status):
-    """How a ConduitNode is."""
+    """Observed state of a ConduitNode."""
 
     peers: Count | None = None
-    """Peers of all its pods, each counted once; its own pods are not among them."""
+    """Number of distinct peers of all pods, excluding this resource's own pods."""
     resources: Count | None = None
-    """Resources that are known."""
+    """Number of known conduit resources."""
     undelivered: Count | None = None
-    """Samples that were dropped, or whose time to wait was over, since the pods were started."""
+    """Number of samples dropped or timed out since the pods started."""
     revision: Count | None = None
-    """Revision of its configuration that was written last."""
+    """Revision of the most recently written service configuration."""
 
 
 class RunStatus(Model):
-    """One run of a Compaction."""
+    """Observed state of one run of a Compaction."""
 
     name: Name
-    """Name of its SparkApplication or Job."""
+    """Name of the run's SparkApplication or Job."""
     trigger: Literal["Schedule", "Threshold", "Change"]
-    """What started it: the schedule, a size, or a change of the spec."""
+    """Cause of the run: the schedule, the size threshold, or a change of the spec."""
     generation: Count
-    """Generation of the spec that it was started by."""
+    """Generation of the spec that started the run."""
     due: Moment
-    """The time of the schedule that it is for; without one, when it was started."""
-    state: Annotated[str, Text("^[A-Z][A-Za-z]*$", "a word that begins with a capital", longest=63)]
-    """How far it is: Pending, Starting, Running, Retrying, SubmissionFailed, Suspended or Unknown, and in the end
-    Succeeded, Failed, DeadlineExceeded or Cancelled."""
+    """Scheduled time of the run, or the time at which it was triggered if it was not scheduled."""
+    state: Annotated[str, Text("^[A-Z][A-Za-z]*$", "a word that starts with a capital letter", longest=63)]
+    """State of the run.
+
+    Active states are Pending, Starting, Running, Retrying, SubmissionFailed, Suspended and Unknown. Final states are
+    Succeeded, Failed, DeadlineExceeded and Cancelled.
+    """
     attempts: Count = 0
-    """Tries so far."""
+    """Number of attempts so far."""
     created: Moment
-    """When it was made."""
+    """Time at which the run was created."""
     started: Moment | None = None
-    """When it was begun."""
+    """Time at which the run started."""
     ended: Moment | None = None
-    """When it had ended."""
+    """Time at which the run finished."""
     message: Annotated[str, Text(r"^[^\x00]*$", "text", longest=4096)] = ""
-    """Why it failed, or what keeps it."""
+    """Reason that the run failed or is blocked."""
     figures: Annotated[dict[str, Any], Facts()] = Field(default_factory=dict)
-    """What it did, as the job tells it: entries and octets in and out, what was dropped by reason, seconds."""
+    """Statistics reported by the job: entries and bytes read and written, drops by reason, and duration."""
     failures: Annotated[Items[Failure], Field(max_length=100)] = ()
-    """What a job that failed in part did not do, and why: as many as it had room for."""
+    """Errors of a partially failed job. The list may be truncated."""
     failures_left: Count = 0
-    """How many more of those there are."""
+    """Number of errors omitted from `failures`."""
 
 
 class CompactionStatus(Status):
-    """How a Compaction is."""
+    """Observed state of a Compaction."""
 
     last_run: RunStatus | None = None
-    """The newest run."""
+    """Most recent run."""
     earlier_runs: Annotated[Items[RunStatus], Field(max_length=10)] = ()
-    """Those before it, the newest first."""
+    """Previous runs, newest first."""
     next_run: Moment | None = None
-    """When the schedule starts the next one."""
+    """Start time of the next scheduled run."""
     schedule: Annotated[str, Text(r"^[^\x00]*$", "text", longest=300)] | None = None
-    """The schedule that is in force, with its time zone."""
+    """Schedule currently applied, with its time zone."""
     scheduled_until: Moment | None = None
-    """Up to when the times of that schedule are dealt with."""
+    """Time up to which the schedule has been processed."""

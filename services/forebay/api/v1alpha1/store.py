@@ -1,4 +1,4 @@
-"""Store: a service that keeps messages in queues until they are acknowledged."""
+"""The Store resource: a message broker whose queues keep messages until they are acknowledged."""
 
 from datetime import timedelta
 from enum import StrEnum
@@ -14,129 +14,139 @@ from forebay.api.values import Number, Size, Span, Whole
 
 
 class StoreGrpcListener(GrpcListener):
-    """Where gRPC is served."""
+    """gRPC API listener."""
 
     port: Port = 7672
     """Port to listen on."""
 
 
 class StoreHealthListener(HealthListener):
-    """Where health and metrics are shown, in plain HTTP."""
+    """Plain HTTP listener for health checks and metrics."""
 
     port: Port = 9672
     """Port to listen on."""
 
 
 class StoreListeners(Model):
-    """Where a Store listens."""
+    """Network listeners of a Store."""
 
     rules: ClassVar[tuple[Rule, ...]] = (Differ("health.port", "grpc.port"),)
 
     grpc: StoreGrpcListener = StoreGrpcListener()
-    """Where gRPC is served."""
+    """gRPC API listener."""
     health: StoreHealthListener = StoreHealthListener()
-    """Where health and metrics are shown, in plain HTTP."""
+    """Plain HTTP listener for health checks and metrics."""
 
 
 class StoreStorage(VolumeOptions):
-    """Space on disk."""
+    """Disk storage settings."""
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("freeLimit", "size"),)
 
     size: Annotated[int, Size("1GiB", "64TiB")] = 20 * GIBIBYTE
-    """Size of the volume in a cluster."""
+    """Size of the volume in Kubernetes."""
     free_limit: Annotated[int, Size("64MiB", "1TiB")] = 512 * MEBIBYTE
-    """Free space on the disk below which an alarm is raised and publishers wait. Consumers go on."""
+    """Free disk space below which an alarm is raised and publishers are blocked. Consumers are not affected."""
     detached_retention: Annotated[timedelta, Span("1s", "365d")] = timedelta(days=7)
-    """How long the messages of a StoreQueue that has left the configuration are retained. Only time during which the
-    service runs is counted."""
+    """Retention period for the messages of a StoreQueue that was removed from the configuration.
+
+    Only time during which the service runs is counted.
+    """
 
 
 class FsyncMode(StrEnum):
-    """When what is written counts as kept."""
+    """Policy for syncing writes to disk before they are confirmed."""
 
     ALWAYS = "always"
-    """When it is on disk; those who wait at the same time share a sync."""
+    """Confirm after fsync. Concurrent writes share one sync (group commit)."""
     INTERVAL = "interval"
-    """When it is written; it is on disk every so often. A power loss takes what came since."""
+    """Confirm after the write and sync periodically. A power loss loses the writes since the last sync."""
     NONE = "none"
-    """When it is written; the operating system puts it on disk in its own time."""
+    """Confirm after the write and leave syncing to the operating system."""
 
 
 class Fsync(Model):
-    """When a message is confirmed."""
+    """Disk sync policy, which determines when a message is confirmed."""
 
     mode: FsyncMode = FsyncMode.ALWAYS
-    """`always`: when it is on disk, which a power loss does not take. `interval`: when it is written, and on disk every
-    so often. `none`: when it is written, and on disk whenever the operating system puts it there. The end of the
-    process alone loses nothing that was confirmed."""
+    """`always` confirms a message after it is synced to disk, so it survives a power loss.
+
+    `interval` confirms after the write and syncs periodically. `none` confirms after the write and leaves syncing to
+    the operating system. In every mode, confirmed messages survive a process crash.
+    """
     interval: Annotated[timedelta, Span("1ms", "1m")] = timedelta(milliseconds=200)
-    """How often what is written is put on disk in the mode `interval`."""
+    """Interval between syncs with `mode: interval`."""
 
 
 class StoreMemory(Model):
-    """Messages in memory."""
+    """Memory limits of a Store."""
 
     limit: Annotated[int, Size("128MiB", "1TiB")] = GIBIBYTE
-    """Memory that the service may take, as the limit of its container in a cluster."""
+    """Memory available to the service. In Kubernetes it is also the container's memory limit."""
     high_watermark: Annotated[float, Number(0.1, 0.9, "")] = 0.4
-    """Part of it that messages may take; beyond it an alarm is raised and publishers wait. At half of it queues begin
-    to leave messages on disk alone."""
+    """Fraction of `limit` that messages may use.
+
+    Above it, an alarm is raised and publishers are blocked. At half of it, queues start paging messages out to disk.
+    """
 
 
 class MessageLimits(Model):
-    """What a message may be like."""
+    """Size limits of messages."""
 
     max_size: Annotated[int, Size("1KB", "64MiB")] = 16 * MEBIBYTE
-    """Largest message, its headers included. A larger one is refused."""
+    """Maximum size of a message, including its headers. Larger messages are refused."""
 
 
 class IndexPlace(StrEnum):
-    """Where the places of messages are kept."""
+    """Storage of the index that maps messages to their locations on disk."""
 
     MEMORY = "memory"
     DISK = "disk"
 
 
 class StoreSpec(ServiceSpec):
-    """A store service."""
+    """Desired state of a Store."""
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("clients"),)
     transitions: ClassVar[tuple[Transition, ...]] = (
-        StaysPositive("mirrors", "the pod that would stay may lack messages"),
+        StaysPositive("mirrors", "the remaining pod may be missing messages"),
     )
 
     listeners: StoreListeners = StoreListeners()
-    """Where it listens."""
+    """Network listeners."""
     tls: ServerTls | None = None
-    """The certificate that gRPC is served with, and whose clients are let in beside ours. Left out: the operator issues
-    one; without a cluster the command line names the files."""
+    """Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of the operator's CA.
+    If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead."""
     storage: StoreStorage = StoreStorage()
-    """Space on disk."""
+    """Disk storage settings."""
     fsync: Fsync = Fsync()
-    """When a message is confirmed."""
+    """Disk sync policy, which determines when a message is confirmed."""
     memory: StoreMemory = StoreMemory()
-    """Messages in memory."""
+    """Memory limits."""
     messages: MessageLimits = MessageLimits()
-    """What a message may be like."""
+    """Size limits of messages."""
     index: IndexPlace = IndexPlace.MEMORY
-    """Where the places of messages are kept: in `memory`, or on `disk`, which is slower, for more messages than memory
-    has room for. A change takes effect at a restart, which the operator does."""
+    """Storage of the message location index.
+
+    `disk` is slower than `memory` but supports more messages than fit in memory. A change requires a restart, which the
+    operator performs.
+    """
     mirrors: Annotated[int, Whole(0, 4, "pods")] = 0
     """Additional pods that replicate the Store, one of which takes over when the primary stops. A message is confirmed
     once every in-sync replica has stored it. Requires Kubernetes."""
     access: Access = ()
-    """Who may call what over TLS. Empty: whoever has a certificate of our authority may call everything."""
+    """Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate can call every
+    method except `Apply` and `Plan`, which only the operator can call."""
     clients: Items[ClientName] = ()
-    """Names for which the operator issues client certificates, each into a Secret."""
+    """Client names. The operator issues a certificate for each and stores it in a Secret."""
 
 
 class Store(Resource):
-    """A service that keeps messages in queues until they are acknowledged."""
+    """A message broker whose queues keep messages until they are acknowledged."""
 
     kind: Literal["Store"] = "Store"
-    """What it is."""
+    """Kind of the resource."""
     metadata: ServiceMetadata
-    """Who it is."""
+    """Standard object metadata."""
     spec: StoreSpec
-    """What it is to be."""
+    """Desired state of the resource."""

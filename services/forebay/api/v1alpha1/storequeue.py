@@ -1,4 +1,4 @@
-"""StoreQueue: one queue of a Store, what it takes and what becomes of that."""
+"""The StoreQueue resource: a queue of a Store, with its bindings, limits and dead-letter policy."""
 
 from datetime import timedelta
 from enum import StrEnum
@@ -12,28 +12,28 @@ from forebay.api.values import Flag, Size, Span, Text, Whole
 ADDRESS_WORD = rf"[^{BLANKS}.*#]+"
 BINDING_WORD = rf"({ADDRESS_WORD}|\*|#)"
 Address = Annotated[
-    str, Text(rf"^{ADDRESS_WORD}(\.{ADDRESS_WORD})*$", "words separated by dots, as orders.eu.new, without '*' and '#'")
+    str, Text(rf"^{ADDRESS_WORD}(\.{ADDRESS_WORD})*$", "dot-separated words without '*' or '#', e.g. orders.eu.new")
 ]
-"""Where a message goes."""
+"""The address that a message is published to."""
 Binding = Annotated[
     str,
     Text(
         rf"^{BINDING_WORD}(\.{BINDING_WORD})*$",
-        "words separated by dots, as orders.eu.new, orders.*.new or orders.#: '*' for one word, '#' for any number",
+        "dot-separated words, e.g. orders.eu.new, orders.*.new or orders.# ('*' matches one word, '#' any number)",
     ),
 ]
 """A pattern of addresses."""
 Implementation = Annotated[
     str,
-    Text(r"^[a-z]([-a-z0-9]*[a-z0-9])?$", "lower-case letters, digits and '-', beginning with a letter", longest=63),
+    Text(r"^[a-z]([-a-z0-9]*[a-z0-9])?$", "lower-case letters, digits and '-', starting with a letter", longest=63),
 ]
 
 
 class Overflow(StrEnum):
-    """What happens when a queue is full."""
+    """Action taken when a queue is full."""
 
     DROP_HEAD = "DropHead"
-    """The oldest message of the lowest priority makes room; it is dead-lettered where there are dead letters."""
+    """Drop the oldest message of the lowest priority, and dead-letter it if `deadLetter` is set."""
     REJECT_PUBLISH = "RejectPublish"
     """The new message is refused."""
     REJECT_PUBLISH_DEAD_LETTER = "RejectPublishDeadLetter"
@@ -41,10 +41,10 @@ class Overflow(StrEnum):
 
 
 class DeadLetterAddress(Model):
-    """Where dead letters go."""
+    """Destination of dead-lettered messages."""
 
     address: Address
-    """The address that they are published to; queues of the same Store that are bound to it get them."""
+    """Address to which dead letters are published. Queues of the same Store that are bound to it receive them."""
 
 
 class Redelivery(Model):
@@ -59,64 +59,77 @@ class Redelivery(Model):
 
 
 class StoreQueueSpec(Model):
-    """A queue: what it takes, how long it keeps it, and what becomes of what nobody takes."""
+    """Desired state of a StoreQueue."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Distinct("bindings"),
         GivenFor("deadLetter", "overflow", (Overflow.REJECT_PUBLISH_DEAD_LETTER,)),
     )
     transitions: ClassVar[tuple[Transition, ...]] = (
-        Immutable("storeRef", "its messages lie there"),
-        Immutable("durable", "its messages are kept in one way or the other"),
-        Immutable("maxPriority", "its messages lie in a place for each priority"),
-        Immutable("implementation", "its messages are kept in its way"),
+        Immutable("storeRef", "its messages are stored in that Store"),
+        Immutable("durable", "durable and transient queues are stored differently"),
+        Immutable("maxPriority", "each priority is stored separately"),
+        Immutable("implementation", "each implementation has its own storage format"),
     )
 
     store_ref: Reference
-    """The Store that keeps its messages."""
+    """Store that hosts the queue."""
     durable: Flag = True
-    """It keeps its messages over a restart, but for those that were published as transient."""
+    """Whether messages survive a restart. Messages published as transient never do."""
     bindings: Items[Binding] = ()
-    """Addresses whose messages it gets, as patterns: `*` stands for one word, `#` for any number of words. Empty: the
-    address that is its name."""
+    """Address patterns whose messages the queue receives.
+
+    `*` matches one word and `#` any number of words. If empty, the queue is bound to its own name.
+    """
     ttl: Annotated[timedelta, Span("0s", "3650d")] | None = None
-    """How long a message may wait; then it expires. The shorter of this and the message's own counts. `0s`: delivered
-    at once or never. Left out: no limit."""
+    """Time to live of a message in the queue.
+
+    If the message has its own TTL, the shorter one applies. With `0s`, a message expires unless it can be delivered
+    immediately. No limit if omitted.
+    """
     expires: Annotated[timedelta, Span("1s", "3650d")] | None = None
-    """How long it may be unused, without a consumer or a call of Get, before it is emptied. Left out: for ever."""
+    """Time without a consumer or a Get call after which the queue is emptied. If omitted, it never is."""
     max_length: Annotated[int, Whole(1, 10**12, "messages")] | None = None
-    """Most messages. Left out: no limit."""
+    """Maximum number of messages. No limit if omitted."""
     max_length_bytes: Annotated[int, Size("1KB", "64TiB")] | None = None
-    """Most octets of all messages. Left out: no limit."""
+    """Maximum total size of all messages. No limit if omitted."""
     overflow: Overflow = Overflow.DROP_HEAD
-    """What happens when it is full. `DropHead`: the oldest message of the lowest priority makes room, and is
-    dead-lettered where there are dead letters. `RejectPublish`: the new message is refused. `RejectPublishDeadLetter`:
-    it is refused and dead-lettered."""
+    """Action when the queue is full.
+
+    `DropHead` drops the oldest message of the lowest priority, and dead-letters it if `deadLetter` is set.
+    `RejectPublish` refuses the new message. `RejectPublishDeadLetter` refuses and dead-letters it.
+    """
     count_unacknowledged: Flag = False
-    """The limits count the messages that consumers hold too, not only those that are ready."""
+    """Whether unacknowledged messages count towards the length limits, in addition to ready ones."""
     max_priority: Annotated[int, Whole(0, 255, "")] = 0
-    """Highest priority that it tells apart; a message above it counts as that. 0: all messages are alike."""
+    """Highest priority level. Higher message priorities are treated as this value. 0 disables priorities."""
     dead_letter: DeadLetterAddress | None = None
-    """Where messages go that expire, are rejected, make room or were delivered too often. Left out: nowhere."""
+    """Destination of messages that expire, are rejected, overflow or exceed `deliveryLimit`.
+
+    If omitted, they are discarded.
+    """
     delivery_limit: Annotated[int, Whole(1, 65_535, "deliveries")] | None = None
-    """Deliveries of a message after which it is dead-lettered in place of another. Left out: no limit."""
+    """Maximum number of deliveries of a message, after which it is dead-lettered instead of redelivered.
+
+    No limit if omitted.
+    """
     ack_timeout: Annotated[timedelta, Span("1s", "7d")] | None = None
     """Time that a consumer has to settle its oldest delivery. After that it is disconnected and its messages return to
     the queue. Default: no timeout."""
     redelivery: Redelivery | None = None
     """Delays a message that was requeued or whose consumer failed. Default: it is redelivered immediately."""
     single_active_consumer: Flag = False
-    """One consumer gets all messages, in order; another takes over when it is gone."""
+    """Whether one consumer at a time receives all messages, in order. Another takes over when it disconnects."""
     implementation: Implementation = "variable"
-    """How its messages are kept: the name of an entry point in the group `forebay.backing_queues`."""
+    """Storage backend of the queue: the name of an entry point in the group `forebay.backing_queues`."""
 
 
 class StoreQueue(Resource):
-    """One queue of a Store."""
+    """A queue of a Store."""
 
     parents: ClassVar[dict[str, str]] = {"storeRef": "Store"}
 
     kind: Literal["StoreQueue"] = "StoreQueue"
-    """What it is."""
+    """Kind of the resource."""
     spec: StoreQueueSpec
-    """What it is to be."""
+    """Desired state of the resource."""

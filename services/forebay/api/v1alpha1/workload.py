@@ -50,13 +50,13 @@ class PodOptions(Model):
     topology_spread_constraints: Items[TopologySpreadConstraint] | None = None
     """Spread constraints, as in a Pod. One without `labelSelector` counts the pods of this resource."""
     priority_class_name: Name | None = None
-    """The PriorityClass."""
+    """Name of the pods' PriorityClass."""
     security_context: PodSecurityContext | None = None
     """Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift requires."""
 
 
 class ServiceType(StrEnum):
-    """How a Kubernetes Service is exposed."""
+    """Type of a Kubernetes Service."""
 
     CLUSTER_IP = "ClusterIP"
     NODE_PORT = "NodePort"
@@ -67,7 +67,7 @@ class ServiceOptions(Model):
     """Settings of a Kubernetes Service."""
 
     type: ServiceType | None = None
-    """Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`."""
+    """Type of the Service. Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`."""
     annotations: Annotations | None = None
     """Annotations of the Service, such as those that configure a load balancer."""
 
@@ -85,4 +85,4 @@ class ServiceSpec(Model):
     pod: PodOptions | None = None
     """Metadata, placement and identity of the pods in a cluster. A change restarts them."""
     service: ServiceOptions | None = None
-    """The Kubernetes Service with the gRPC and health ports."""
+    """Settings of the Kubernetes Service that exposes the gRPC and health ports."""
