@@ -9,8 +9,8 @@ from forebay.lifecycle.children import child_specs
 from forebay.lifecycle.manager import Backend, Desired
 from forebay.outfeed.configuration import Selection
 from forebay.outfeed.misconfigured import misconfigured_options
+from forebay.outfeed.peer_manager import Peers
 from forebay.outfeed.peering.peeroptions import PeerOptions
-from forebay.outfeed.peers import Peers
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldViolation
 

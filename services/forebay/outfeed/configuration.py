@@ -7,7 +7,7 @@ from forebay.api import Reading, complete, read_objects
 from forebay.api.v1alpha1 import Outfeed, Peerfeed, Spill, SpillSpec, TlsMode
 from forebay.outfeed.errors import PatternError
 from forebay.outfeed.peering.peeroptions import PeerOptions, Place, options, rules
-from forebay.outfeed.sending.login import Login, argument_problem
+from forebay.outfeed.sending.handshake import Login, argument_problem
 from forebay.outfeed.sending.peertls import TlsSettings, context_of
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldError, FieldViolation

@@ -1,7 +1,7 @@
 """The outfeed service: what the runtime hosts, put together from a configuration."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 
@@ -16,14 +16,14 @@ from forebay.backup.servicer import BackupServicer
 from forebay.lifecycle.manager import LifecycleManager
 from forebay.lifecycle.servicer import LifecycleServicer
 from forebay.outfeed.catalogbackend import PeerBackend, PeerConfiguration
+from forebay.outfeed.components import Rooms
 from forebay.outfeed.configuration import Identity, Selection, Selector, Surroundings
 from forebay.outfeed.incoming.article import ArticleLimits
-from forebay.outfeed.incoming.feeder import ListenerSettings
-from forebay.outfeed.incoming.listener import Listener
+from forebay.outfeed.incoming.feeder import Listener, ListenerSettings
 from forebay.outfeed.masterfeed import Masterfeed
 from forebay.outfeed.pages.statuspage import PATH, StatusPage
+from forebay.outfeed.peer_manager import Peers
 from forebay.outfeed.peering.peerstatus import backlog_sample
-from forebay.outfeed.peers import Peers
 from forebay.outfeed.servicemetrics import service_metrics
 from forebay.outfeed.servicer import OutfeedServicer
 from forebay.outfeed.storeroom import UNAUDITED, Storeroom
@@ -49,16 +49,6 @@ TIDY_POLLS = 10
 SAMPLE_POLLS = 60
 GRACE = 5.0
 """Seconds that articles in flight have to be answered when the service stops."""
-
-
-@dataclass(frozen=True)
-class Rooms:
-    """Everything that exists once the service is configured."""
-
-    storeroom: Storeroom
-    masterfeed: Masterfeed
-    spill: Spill
-    peers: Peers
 
 
 class OutfeedService(ResourceService):

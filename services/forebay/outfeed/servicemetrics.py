@@ -2,21 +2,18 @@
 
 from collections.abc import Iterable
 from itertools import chain
-from typing import TYPE_CHECKING
 
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
-from forebay.outfeed.incoming.listener import Listener
+from forebay.outfeed.components import Rooms
+from forebay.outfeed.incoming.feeder import Listener
 from forebay.outfeed.masterfeed import IntakeCounts
 from forebay.outfeed.peering.peermetrics import peer_metrics
 from forebay.outfeed.storeroom import Storeroom
 from forebay.spill import Spill
 
-if TYPE_CHECKING:
-    from forebay.outfeed.service import Rooms
 
-
-def service_metrics(rooms: "Rooms", listener: Listener | None, now: float) -> Iterable[Metric]:
+def service_metrics(rooms: Rooms, listener: Listener | None, now: float) -> Iterable[Metric]:
     """Everything, all of one moment; `now` is the time of the wall clock in seconds."""
     return chain(
         peer_metrics(rooms.peers, now),

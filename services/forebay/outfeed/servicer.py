@@ -10,10 +10,10 @@ import grpc
 from forebay.outfeed.errors import IntakeFullError
 from forebay.outfeed.incoming.intake import Judged, Verdict
 from forebay.outfeed.masterfeed import Masterfeed
+from forebay.outfeed.peer_manager import Peers
 from forebay.outfeed.peering import deadletters
 from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.peering.peerstatus import peer_refusals, peer_status
-from forebay.outfeed.peers import Peers
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceServicer
 from forebay.runtime.clock import Clock

@@ -11,7 +11,7 @@ import structlog
 from forebay.api.v1alpha1 import Outfeed
 from forebay.backup.export import BackupSource
 from forebay.msgstore import DiskFullError, MessageStore, RealDisk, StoreSettings
-from forebay.outfeed.bodies import Bodies
+from forebay.outfeed.body_cache import Bodies
 from forebay.outfeed.incoming.history import History
 from forebay.outfeed.log.feedlog import FeedLog, FeedLogSettings
 from forebay.outfeed.log.outcomefiles import FOLDER as OUTCOMES

@@ -5,10 +5,13 @@ from functools import partial
 from struct import Struct
 from typing import NamedTuple
 
+import structlog
+
 from forebay.feedlog.messagekey import message_key as message_key
 
 _HEAD = Struct(">QQIH")
 MAX_TRIES = 0xFFFF
+log = structlog.stdlib.get_logger(__name__)
 
 
 class Token(NamedTuple):
@@ -64,3 +67,12 @@ def decode_all(entries: Sequence[bytes]) -> list[Token]:
     message_ids = [entry[_HEAD.size :] for entry in entries]
     columns = zip(*map(_HEAD.unpack_from, entries), strict=True)
     return list(map(_token, zip(message_ids, map(message_key, message_ids), *columns, strict=True)))
+
+
+def read_token(data: bytes) -> Token | None:
+    """The token in an entry; None, and a line in the log, when it is none."""
+    try:
+        return decode(data)
+    except ValueError as error:
+        log.error("an entry of the backlog is left out", reason=str(error))
+        return None

@@ -8,14 +8,12 @@ from types import SimpleNamespace
 
 from forebay.outfeed.log.feedlog import FeedLog
 from forebay.outfeed.masterfeed import Front
-from forebay.outfeed.peering.backlog import Backlog
-from forebay.outfeed.peering.breaks import Breaks
-from forebay.outfeed.peering.custody import Custodian
-from forebay.outfeed.peering.deferralrest import DeferralRest
+from forebay.outfeed.peering.backlog import Backlog, DeferralRest
 from forebay.outfeed.peering.flow import FlowSettings, Shared
 from forebay.outfeed.peering.peerfeed import Peerfeed
 from forebay.outfeed.peering.peerqueue import PeerQueue
-from forebay.outfeed.peering.poison import GivingUp, PoisonTest
+from forebay.outfeed.peering.poison import Breaks, GivingUp, PoisonTest
+from forebay.outfeed.peering.spool_supervisor import Custodian
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.token import decode
 from forebay.spill import Entry, Kind, SpillFullError, Spool, SpoolSettings

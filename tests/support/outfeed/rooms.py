@@ -4,9 +4,9 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+from forebay.outfeed.components import Rooms
 from forebay.outfeed.masterfeed import Masterfeed
-from forebay.outfeed.peers import Peers
-from forebay.outfeed.service import Rooms
+from forebay.outfeed.peer_manager import Peers
 from forebay.runtime.tasks import Supervisor
 from support.common.fakeclock import FakeClock, settle
 from support.common.manifests import peer_options

@@ -15,7 +15,7 @@ import grpc
 
 from forebay.outfeed import service
 from forebay.outfeed.configuration import Surroundings
-from forebay.outfeed.peering import custody
+from forebay.outfeed.peering import spool_supervisor
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceStub
 from support.common.eventually import eventually
@@ -228,7 +228,7 @@ async def requests(articles: Sequence[Article], batch: int) -> AsyncIterator[pb.
 
 def _create(data: Path, grace: float, short_timers: bool) -> service.OutfeedService:
     if short_timers:
-        service.POLL_SECONDS, service.GRACE, custody.RETRY_SECONDS = 0.25, grace, 1.25
+        service.POLL_SECONDS, service.GRACE, spool_supervisor.RETRY_SECONDS = 0.25, grace, 1.25
     return service.OutfeedService(IDENTITY, data, Surroundings(lambda _: "", lambda _: "127.0.0.1"))
 
 

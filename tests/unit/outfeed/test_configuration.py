@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.outfeed.configuration import Selector, Surroundings
-from forebay.outfeed.sending.login import Login
+from forebay.outfeed.sending.handshake import Login
 from forebay.outfeed.sending.peertls import TlsSettings
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.secret import Secret

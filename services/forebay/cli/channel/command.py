@@ -46,8 +46,8 @@ def channel(
     """
     import uvloop
 
+    from forebay.cli.channel.channel_feeder import Connect, offer_article, run_channel
     from forebay.cli.channel.newsspool import NewsSpool
-    from forebay.cli.channel.running import Connect, offer_article, run_channel
     from forebay.runtime import configure_logs
 
     configure_logs("warning")

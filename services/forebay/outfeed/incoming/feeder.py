@@ -1,6 +1,7 @@
 """One connection of a feeder: reads in bulk, has articles taken, and answers in the order of the commands."""
 
 import asyncio
+import ssl
 from collections import Counter, deque
 from dataclasses import dataclass, field
 from functools import partial
@@ -9,10 +10,10 @@ from typing import cast
 import structlog
 
 from forebay.outfeed.errors import IntakeFullError
-from forebay.outfeed.incoming.arriving import Arriving
 from forebay.outfeed.incoming.intake import Intake, Judged
 from forebay.outfeed.incoming.nntpinput import CommandReader
-from forebay.outfeed.incoming.nntpserver import NntpServer, Turn
+from forebay.outfeed.incoming.nntpserver import Arriving, NntpServer, Turn
+from forebay.runtime.dualstack import dualstack_socket
 
 PENDING_OCTETS = 4 << 20
 """Octets of articles of one connection that may wait for their verdicts before it is read from again."""
@@ -197,3 +198,59 @@ class Feeder(asyncio.Protocol):
         else:
             self.end(f"no command for {settings.idle_seconds:g} s")
             self._idle = self._loop.call_later(settings.idle_seconds, self.cut)
+
+
+class Listener:
+    """Serves feeders until it is drained."""
+
+    def __init__(self, intake: Intake, settings: ListenerSettings, tls: ssl.SSLContext | None = None) -> None:
+        self.port = settings.port
+        """The port listened on, once started."""
+        self._shared = Shared(intake, settings)
+        self._tls = tls
+        self._server: asyncio.Server | None = None
+
+    @property
+    def connected(self) -> int:
+        """Feeders that are connected."""
+        return len(self._shared.feeders)
+
+    @property
+    def counts(self) -> ListenerCounts:
+        """What was seen since the start."""
+        return self._shared.counts
+
+    async def start(self) -> None:
+        """Listen. Raises `OSError` when the address is taken."""
+        shared, loop = self._shared, asyncio.get_running_loop()
+        address = shared.settings.address
+        if made := dualstack_socket(address, self.port):
+            self._server = await loop.create_server(lambda: Feeder(shared), sock=made, ssl=self._tls)
+        else:
+            self._server = await loop.create_server(lambda: Feeder(shared), address, self.port, ssl=self._tls)
+        self.port = self._server.sockets[0].getsockname()[1]
+
+    def apply(self, settings: ListenerSettings) -> None:
+        """Serve by other settings, connections that are open too; address and port stay as they were."""
+        self._shared.settings = settings
+        for feeder in self._shared.feeders:
+            feeder.reader.article_octets = settings.article_octets
+
+    async def drain(self, reason: str) -> None:
+        """Take no connection and no command any more, answer what was taken, then end each connection with 400.
+
+        Returns when all have ended and every article is settled. Cancelled, it cuts off those that do not read.
+        """
+        if self._server is None:
+            return
+        self._server.close()
+        feeders = list(self._shared.feeders)
+        for feeder in feeders:
+            feeder.end(reason)
+        try:
+            await asyncio.gather(
+                *(feeder.gone.wait() for feeder in feeders), *self._shared.takes, return_exceptions=True
+            )
+        finally:
+            for feeder in feeders:
+                feeder.cut()

@@ -2,11 +2,10 @@
 
 import re
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 from importlib.metadata import version
 
-from forebay.outfeed.incoming.arriving import Arriving
 from forebay.outfeed.incoming.article import MESSAGE_ID_OCTETS, message_id_problem
 from forebay.outfeed.incoming.intake import Intake, Judged, Verdict, Want
 from forebay.outfeed.incoming.nntpinput import Command, CommandReader
@@ -27,6 +26,44 @@ _ID_HEADER = re.compile(rb"(?i)(?:\A|\r\n)message-id:(?:[ \t]|\r\n[ \t])*(<[^\r]
 _ID_HEADER_OCTETS = len(b"Message-ID: ")
 _UNPRINTABLE = re.compile(rb"[^ -~]")
 _TEXT_OCTETS = 200
+_LIMIT = 65_536
+_PATIENCE = 5.0
+
+
+class Arriving:
+    """A bounded set of promised message-ids, each of one owner; a promise lapses after a time.
+
+    When it is full the oldest promise goes, which at worst lets an article be sent twice. Times are in seconds of one
+    monotonic clock.
+    """
+
+    def __init__(self, limit: int = _LIMIT, patience: float = _PATIENCE) -> None:
+        self._limit = limit
+        self._patience = patience
+        self._promised: dict[bytes, tuple[Hashable, float]] = {}
+
+    def __len__(self) -> int:
+        return len(self._promised)
+
+    def claim(self, message_id: bytes, owner: Hashable, now: float) -> bool:
+        """Promise a message-id to an owner; False while it is promised to another."""
+        promise = self._promised.pop(message_id, None)
+        if promise is not None and promise[0] is not owner and promise[1] > now:
+            self._promised[message_id] = promise
+            return False
+        if len(self._promised) >= self._limit:
+            del self._promised[next(iter(self._promised))]
+        self._promised[message_id] = (owner, now + self._patience)
+        return True
+
+    def release(self, message_ids: Iterable[bytes]) -> None:
+        """These have arrived."""
+        for message_id in message_ids:
+            self._promised.pop(message_id, None)
+
+    def forget(self, owner: Hashable) -> None:
+        """The owner is gone, and its promises with it."""
+        self._promised = {key: promise for key, promise in self._promised.items() if promise[0] is not owner}
 
 
 @dataclass(slots=True)

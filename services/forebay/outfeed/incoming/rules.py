@@ -6,8 +6,7 @@ from typing import NamedTuple
 
 from forebay.outfeed.incoming.article import Article
 from forebay.outfeed.incoming.hashfeed import HashShare
-from forebay.outfeed.incoming.kinds import ALL, wanted
-from forebay.outfeed.incoming.traits import Traits
+from forebay.outfeed.incoming.traits import ALL, Traits, wanted
 from forebay.outfeed.incoming.wildmat import Match, Wildmat, compile_wildmat
 
 _TOLD_GROUPS = 5

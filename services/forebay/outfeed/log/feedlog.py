@@ -7,26 +7,34 @@ clean                         there while the log is closed
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Collection, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from typing import TypeVar
 
 from forebay.feedlog.logsegment import SEGMENT_BITS, SLOT_MASK, LogRecord
+from forebay.feedlog.releases import state
 from forebay.msgstore.committer import Committer
 from forebay.msgstore.disk import Disk
-from forebay.msgstore.errors import DiskFullError
+from forebay.msgstore.errors import DiskFullError, StoreFailedError
+from forebay.outfeed.errors import LogFullError
+from forebay.outfeed.log.diskfiles import FULL
+from forebay.outfeed.log.logfiles import LogFiles
 from forebay.outfeed.log.logrecovery import Recovered, leave_mark, recover
-from forebay.outfeed.log.logroom import LogRoom
-from forebay.outfeed.log.logthread import LogThread
-from forebay.outfeed.log.logupkeep import LogUpkeep
 from forebay.outfeed.log.logwriter import Batch, LogWriter
-from forebay.outfeed.log.ownership import Pending
-from forebay.outfeed.log.ownershipjournal import changes
+from forebay.outfeed.log.ownership import Ownership, Pending
+from forebay.outfeed.log.ownershipjournal import OwnershipJournal, changes
 from forebay.outfeed.token import Token, message_key
 
 MAX_PENDING = 1 << 16
 """Records handed to `append` and not yet written; further callers wait."""
 FORGET_BATCH = 1024
 """Bits of a removed peer that are cleared at once."""
+T = TypeVar("T")
+COMPACT_BELOW = 4
+"""A segment is rewritten when fewer than one in so many of its records are needed."""
+SMALL_SEGMENT = 4096
+"""Octets; rewriting a smaller one would free no block of the disk."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +45,116 @@ class FeedLogSettings:
     """Octets of records that some peer's checkpoint has not passed; when they are more, nothing is appended."""
     reserve: int = 8 << 20
     """Octets of free disk below which nothing is appended, so that releases, which free the disk, still can be."""
+
+
+class LogThread:
+    """Runs work while the event loop goes on."""
+
+    def __init__(self) -> None:
+        self._pool = ThreadPoolExecutor(1, "feedlog-files")
+
+    async def run(self, work: Callable[[], T]) -> T:
+        """What `work` returns. Raises `DiskFullError` when the disk had no room, `StoreFailedError` when it failed."""
+        try:
+            return await asyncio.get_running_loop().run_in_executor(self._pool, work)
+        except OSError as error:
+            if error.errno in FULL:
+                raise DiskFullError("feed log: the disk is full; free some of it") from error
+            raise StoreFailedError(f"feed log: {error}; restart after checking the disk") from error
+
+    def close(self) -> None:
+        """Wait for what is at work, and end."""
+        self._pool.shutdown()
+
+
+class LogRoom:
+    """Measured at each flush; what is appended since is added."""
+
+    def __init__(self, limit: int, files: LogFiles, ownership: Ownership, writer: LogWriter) -> None:
+        self.limit = limit
+        """Octets that `backlog` may grow to."""
+        self._files = files
+        self._ownership = ownership
+        self._writer = writer
+        self._measured = 0
+        self._measured_at = 0
+        self.measure()
+
+    @property
+    def backlog(self) -> int:
+        """Octets of records that some peer's checkpoint had not passed at the last flush, and of those since."""
+        return self._measured + self._writer.octets - self._measured_at
+
+    @property
+    def is_full(self) -> bool:
+        """The backlog is over the limit: nothing is appended until a checkpoint moves."""
+        return self.backlog > self.limit
+
+    def check(self) -> None:
+        """Raise `LogFullError` while it is full."""
+        if self.is_full:
+            raise LogFullError(
+                f"feed log: {self.backlog} octets wait for peers or for Redis, the limit is {self.limit}"
+            )
+
+    def measure(self) -> None:
+        """Look where the slowest checkpoint is."""
+        self._measured_at = self._writer.octets
+        front = self._ownership.front()
+        self._measured = 0 if front is None else self._files.octets_from(front >> SEGMENT_BITS, front & SLOT_MASK)
+
+
+class LogUpkeep:
+    """Called by the feed log alone, one method at a time. All raise `DiskFullError`, and `StoreFailedError`."""
+
+    def __init__(self, files: LogFiles, ownership: Ownership, journal: OwnershipJournal, thread: LogThread) -> None:
+        self._files = files
+        self._ownership = ownership
+        self._journal = journal
+        self._thread = thread
+
+    async def delete_dead(self, history_mark: int) -> None:
+        """Delete segments that nobody needs. The history on disk has everything up to `history_mark`, a seq."""
+        segments = self._ownership.segments
+        dead = [number for number in self._settled(history_mark) if segments[number].dead]
+        if dead:
+            await self._thread.run(lambda: self._files.delete(dead))
+            for number in dead:
+                del segments[number]
+            self._ownership.touched.difference_update(dead)
+
+    async def compact_sparse(self, history_mark: int) -> None:
+        """Rewrite segments of which little is needed."""
+        segments, touched = self._ownership.segments, self._ownership.touched
+        for number in self._settled(history_mark):
+            live = segments[number].live()
+            if not live:
+                continue  # it died just now, and is deleted next time
+            touched.discard(number)
+            if len(live) * COMPACT_BELOW < len(segments[number]) and self._files.indexes[number].size > SMALL_SEGMENT:
+                await self._compact(number, live)
+
+    async def _compact(self, number: int, live: list[int]) -> None:
+        try:
+            await self._thread.run(lambda: self._files.compact(number, frozenset(live)))
+        except DiskFullError:
+            self._ownership.touched.add(number)
+            raise
+        # Bits may have been cleared meanwhile, but none was set.
+        self._ownership.segments[number] = self._ownership.segments[number].keep(live)
+
+    async def shorten_journal(self) -> None:
+        """Have the journal say what it says in fewer words, once it has grown."""
+        if self._journal.grown:
+            segments = [segment.copy() for segment in self._ownership.segments.values()]
+            checkpoints = dict(self._ownership.checkpoints)
+            await self._thread.run(lambda: self._journal.replace(state(segments, checkpoints)))
+
+    def _settled(self, history_mark: int) -> list[int]:
+        """Segments with cleared bits that are appended to no more and whose articles are in the history on disk."""
+        newest = max(self._ownership.segments, default=-1)
+        end = history_mark + 1 >> SEGMENT_BITS
+        return sorted(number for number in self._ownership.touched if number < min(newest, end))
 
 
 class FeedLog:

@@ -8,9 +8,9 @@ from pathlib import Path
 import yaml
 
 from forebay.outfeed.errors import MigrationError
+from forebay.outfeed.migration.draft import Note, Place
 from forebay.outfeed.migration.innfeedconf import InnfeedConf, read_innfeed_conf
 from forebay.outfeed.migration.newsfeeds import Newsfeeds, read_newsfeeds
-from forebay.outfeed.migration.notes import Note, Place
 from forebay.outfeed.migration.peermanifests import Manifest, PeerManifest, outfeed_manifests, peer_manifests
 from forebay.outfeed.migration.translation import Translator
 

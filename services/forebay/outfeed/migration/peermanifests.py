@@ -7,8 +7,7 @@ from typing import Any, NamedTuple
 from forebay.api import Violation, read_objects
 from forebay.api.v1alpha1 import API_VERSION
 from forebay.api.violations import Path
-from forebay.outfeed.migration.draft import Draft
-from forebay.outfeed.migration.notes import Note
+from forebay.outfeed.migration.draft import Draft, Note
 
 Manifest = dict[str, Any]
 

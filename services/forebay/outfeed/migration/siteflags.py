@@ -4,9 +4,8 @@ import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from forebay.outfeed.migration.draft import Draft
+from forebay.outfeed.migration.draft import Draft, Place
 from forebay.outfeed.migration.newsfeeds import Entry
-from forebay.outfeed.migration.notes import Place
 
 Carry = Callable[[Draft, Place, str], None]
 """Puts a flag's argument into a draft. Raises `ValueError` with the reason where it cannot."""

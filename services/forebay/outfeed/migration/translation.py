@@ -1,15 +1,12 @@
 """Translation: the peers of INN's files as Peerfeeds."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from forebay.outfeed.migration.distributions import both
-from forebay.outfeed.migration.draft import Draft
-from forebay.outfeed.migration.funnels import Funnel, end_of, funnel_of
+from forebay.outfeed.migration.draft import Draft, Note, Place
 from forebay.outfeed.migration.innfeedconf import InnfeedConf, Scope
 from forebay.outfeed.migration.innfeedkeys import KEYS
-from forebay.outfeed.migration.newsfeeds import ME, Entry, Newsfeeds
-from forebay.outfeed.migration.notes import Note, Place
+from forebay.outfeed.migration.newsfeeds import ME, Entry, Funnel, Newsfeeds, end_of, funnel_of
 from forebay.outfeed.migration.siteflags import carry_flags
 
 NOT_FED = "is not fed by innfeed, so it is left out"
@@ -169,3 +166,21 @@ def _kind(entry: Entry) -> str:
     kinds = {"c": "a channel to", "x": "an exploder to", "p": "a program", "f": "a file", "l": "a line in the log"}
     named = f"{entry.parameter:.60}" if entry.kind in "cxp" else ""
     return f"it is {kinds.get(entry.kind, 'of an unknown kind')} {named}".rstrip()
+
+
+def passes(distributions: Sequence[str], word: str) -> bool:
+    """Whether a list lets a distribution pass, as newsfeeds(5) has it."""
+    for listed in distributions:
+        if listed.removeprefix("!").lower() == word.lower():
+            return not listed.startswith("!")
+    return not distributions or any(listed.startswith("!") for listed in distributions)
+
+
+def both(one: Sequence[str], other: Sequence[str]) -> list[str] | None:
+    """The list that lets pass what both do; None where they have nothing in common."""
+    words = list(dict.fromkeys(listed.removeprefix("!").lower() for listed in (*one, *other)))
+    agreed = {word: passes(one, word) and passes(other, word) for word in words}
+    unlisted = "!"  # No distribution is called so: it stands for all that are not listed.
+    if passes(one, unlisted) and passes(other, unlisted):
+        return [f"!{word}" for word, allowed in agreed.items() if not allowed]
+    return [word for word, allowed in agreed.items() if allowed] or None

@@ -1,23 +1,16 @@
 """The page `/status`: how the feeds to all peers go, for people as HTML that needs no scripts, for programs as JSON."""
 
-from __future__ import annotations
-
 import json
+from collections.abc import Callable, Iterable, Sequence
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING
 
 from aiohttp import web
 
-from forebay.outfeed.pages.figures import figures
-from forebay.outfeed.peering.fullness import BUCKETS
+from forebay.outfeed.pages.status_data import Json, figures
+from forebay.outfeed.peering.peer import Peer
+from forebay.outfeed.peering.peer_counters import BUCKETS
+from forebay.runtime.clock import Clock
 from forebay.runtime.htmlpage import REFRESH, html_page, html_table
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
-
-    from forebay.outfeed.pages.figures import Json
-    from forebay.outfeed.peering.peer import Peer
-    from forebay.runtime.clock import Clock
 
 PATH = "/status"
 LIFE = 1.0

@@ -3,19 +3,18 @@
 import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
-from typing import NamedTuple
+from dataclasses import dataclass
+from typing import NamedTuple, Protocol
 
-from forebay.outfeed.peering.backlogowner import Owner
-from forebay.outfeed.peering.deferralrest import DeferralRest
-from forebay.outfeed.peering.discards import Discards
-from forebay.outfeed.peering.peerqueue import pop, put_back
-from forebay.outfeed.peering.readback import Readback
-from forebay.outfeed.peering.resendplaces import ResendPlaces
-from forebay.outfeed.peering.unsure import Unsure
-from forebay.outfeed.token import Token
+from forebay.outfeed.peering.peer_counters import Ledger
+from forebay.outfeed.peering.peerqueue import PeerQueue, pop, put_back
+from forebay.outfeed.peering.resend_index import ResendPlaces
+from forebay.outfeed.token import Token, decode_all, read_token
 from forebay.spill import (
     DeadLetter,
+    Dropped,
     Durable,
+    Entry,
     Kind,
     SpillError,
     SpillFullError,
@@ -27,6 +26,65 @@ BATCH = 4000
 """Tokens appended at once."""
 READ = 1000
 """Entries read from R at once at most."""
+MOST_GROWN = 100
+"""Tries after which a rest grows no more, whatever its factor: it would be no number any more."""
+
+
+class Owner(Protocol):
+    """The peerfeed as its backlog sees it."""
+
+    ledger: Ledger
+    queue: PeerQueue
+
+    def needs(self, seq: int) -> bool:
+        """Whether the peer still needs the article."""
+
+    def logged(self, seq: int) -> bool:
+        """Whether an article was handed out of the feed log and is still its own."""
+
+    def needs_all(self, seqs: list[int]) -> bool:
+        """Whether `needs` is true of each."""
+
+    def logged_of(self, seqs: list[int]) -> set[int]:
+        """Those of which `logged` is true."""
+
+    def disown(self, seqs: Iterable[int]) -> None:
+        """These are safe on Redis: the feed log need not keep them for this peer."""
+
+    def dropped(self, dropped: Dropped, tokens: list[Token]) -> None:
+        """A limit or a compaction removed these, of which nothing else is on its way."""
+
+    @property
+    def next_flush(self) -> int:
+        """Number of the flush of the feed log that makes durable what was dropped until now."""
+
+    @property
+    def flushed(self) -> int:
+        """Number of the last one that is done."""
+
+    @property
+    def is_sending(self) -> bool:
+        """A line is up that takes what is read back."""
+
+    def refilled(self) -> None:
+        """There is something to send again."""
+
+
+@dataclass(frozen=True)
+class DeferralRest:
+    """Times in seconds."""
+
+    first: float
+    """What was put off once rests so long."""
+    factor: float = 1.0
+    """What the rest is multiplied with each time that everything is put off again."""
+    longest: float = 3600.0
+    """What it grows to."""
+
+    def after(self, tries: int) -> float:
+        """How long articles rest which were put off so many times."""
+        growth = self.factor ** max(0, min(tries, MOST_GROWN) - 1)
+        return max(self.first, min(self.first * growth, self.longest))
 
 
 class Buried(NamedTuple):
@@ -34,6 +92,135 @@ class Buried(NamedTuple):
 
     token: Token
     reason: str
+
+
+class Unsure:
+    """Seqs by append, the oldest first."""
+
+    def __init__(self) -> None:
+        self.in_doubt = False
+        """Something that was appended may be gone, though Redis was not restarted: an audit has to tell."""
+        self._appended: deque[tuple[Durable, list[int]]] = deque()
+        self._seqs: set[int] = set()
+
+    def __len__(self) -> int:
+        return len(self._appended)
+
+    def __contains__(self, seq: int) -> bool:
+        return seq in self._seqs
+
+    def add(self, durable: Durable, seqs: list[int]) -> None:
+        """These were appended."""
+        self._appended.append((durable, seqs))
+        self._seqs.update(seqs)
+
+    async def confirmed(self) -> list[int] | None:
+        """The next seqs that are on disk; None when there are none now. Raises `SpillUnavailableError`."""
+        if not self._appended or not self._appended[0][0].done:
+            return None
+        durable, seqs = self._appended[0]
+        try:
+            await durable.wait()
+        except SpillUnavailableError:
+            self.in_doubt = True
+            raise
+        self._appended.popleft()
+        self._seqs.difference_update(seqs)
+        return seqs
+
+    def forget(self) -> set[int]:
+        """All of them; from now on they are an audit's business."""
+        seqs, self._seqs = self._seqs, set()
+        self._appended.clear()
+        self.in_doubt = False
+        return seqs
+
+
+class Readback:
+    """Fills the queue of a peer from R."""
+
+    def __init__(self, owner: Owner, places: ResendPlaces, unsure: Unsure) -> None:
+        self._owner = owner
+        self._places = places
+        self._unsure = unsure
+
+    def take_in(self, entries: list[Entry]) -> list[bytes]:
+        """Queue what is to be sent. Returns ids of entries for what the peer has, or what is on its way already."""
+        if not entries or self._take_in_all(entries):
+            return []
+        return [entry_id for entry in entries if (entry_id := self._take_in_one(entry))]
+
+    def in_log_alone(self, seq: int) -> bool:
+        """Whether the feed log has handed out an article that was not written to Redis since."""
+        return self._owner.logged(seq) and seq not in self._unsure
+
+    def _take_in_all(self, entries: list[Entry]) -> bool:
+        """Queue all at once if all are to be sent, as nearly always; otherwise nothing is done, and it is False."""
+        entry_ids, data = zip(*entries, strict=True)
+        try:
+            tokens = decode_all(data)
+        except ValueError:
+            return False
+        seqs = [token.seq for token in tokens]
+        once = set(seqs)
+        if len(once) < len(seqs) or not self._places.know_none(once) or not self._owner.needs_all(seqs):
+            return False
+        if not all(seq in self._unsure for seq in self._owner.logged_of(seqs)):
+            return False
+        self._places.add_all(seqs, entry_ids)
+        self._owner.queue.resent.extend(tokens)
+        self._owner.ledger.unspooled += len(tokens)
+        return True
+
+    def _take_in_one(self, entry: Entry) -> bytes:
+        token = read_token(entry.data)
+        if token is None or self._is_too_many(token.seq):
+            return entry.id
+        if self._places.holds(token.seq):
+            # The spool was taken over anew while the token was in memory: this is its place now.
+            return self._places.find(token.seq, entry.id)
+        self._places.add(token.seq, entry.id)
+        self._owner.queue.resent.append(token)
+        self._owner.ledger.unspooled += 1
+        return b""
+
+    def _is_too_many(self, seq: int) -> bool:
+        return self._places.is_elsewhere(seq) or not self._owner.needs(seq) or self.in_log_alone(seq)
+
+
+class Discards:
+    """Called by the backlog and its custodian."""
+
+    def __init__(self, owner: Owner, spool: Spool, lacks: Callable[[int], bool]) -> None:
+        """`lacks` tells of a seq whether the peer needs an article of which nothing is in memory or in flight."""
+        self._owner = owner
+        self._spool = spool
+        self._lacks = lacks
+        self._forgettable = 0
+        """Number of the flush after which Redis may forget what a compaction has dropped; 0 when there is nothing."""
+
+    async def enforce(self) -> None:
+        """Have the limits kept. Raises `SpillError`."""
+        while dropped := await self._spool.enforce():
+            self._let_go(dropped)
+
+    async def release(self) -> bool:
+        """Let go of the next entries that a compaction has dropped; whether there may be more. Raises `SpillError`.
+
+        An audit would take them for lost. Redis forgets them once the feed log has let go of them for good.
+        """
+        if dropped := await self._spool.dropped():
+            self._let_go(dropped)
+            self._forgettable = self._owner.next_flush
+            return True
+        if self._forgettable and self._owner.flushed >= self._forgettable:
+            self._forgettable = 0
+            await self._spool.forget_dropped()
+        return False
+
+    def _let_go(self, dropped: Dropped) -> None:
+        tokens = [token for data in dropped.entries if (token := read_token(data))]
+        self._owner.dropped(dropped, [token for token in tokens if self._lacks(token.seq)])
 
 
 class Backlog:

@@ -2,9 +2,8 @@
 
 from dataclasses import dataclass
 
-from forebay.outfeed.peering.entries import read_token
 from forebay.outfeed.peering.peer import Peer
-from forebay.outfeed.token import Token
+from forebay.outfeed.token import Token, read_token
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
 from forebay.spill import DeadLetter, SpillError

@@ -1,12 +1,17 @@
 """What a peerfeed stands on: what all of them share, and how articles flow through each."""
 
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
 
-from forebay.outfeed.bodies import Bodies
+from forebay.outfeed.body_cache import Bodies
 from forebay.outfeed.log.feedlog import FeedLog
 from forebay.outfeed.log.outcomelog import OutcomeLog
+from forebay.outfeed.token import Token
+
+SMALLEST = 2.0
+"""Articles that it grows to however low the rate is, so that what a late look would cost is not lost."""
 
 
 class Front(Protocol):
@@ -43,3 +48,58 @@ class FlowSettings:
     """Articles a second that go to the peer at most, over all its lines; None sets no limit."""
     headers_only: bool = False
     """Articles go without their bodies."""
+
+
+class Allowance:
+    """Grows with the time, up to what a second allows, or to `SMALLEST`."""
+
+    def __init__(self, rate: float | None, now: int) -> None:
+        """`rate` is in articles a second, None sets no limit; times are in milliseconds of one clock."""
+        self._rate = rate
+        self._left = 0.0
+        self._at = now
+
+    def room(self, now: int) -> int:
+        """How many may go now."""
+        if self._rate is None:
+            return sys.maxsize
+        grown = self._left + self._rate * max(0, now - self._at) / 1000
+        self._left = min(max(SMALLEST, self._rate), grown)
+        self._at = now
+        return int(self._left)
+
+    def spend(self, count: int) -> None:
+        """So many went."""
+        self._left -= count
+
+
+class Delay:
+    """Tells which articles have rested long enough; they come in the order in which they came in."""
+
+    def __init__(self, seconds: float, now: Callable[[], int]) -> None:
+        """`now` is the wall clock, milliseconds since the epoch."""
+        self._length = int(seconds * 1000)
+        self._now = now
+        self._due_at = 0
+
+    def __bool__(self) -> bool:
+        return self._length > 0
+
+    @property
+    def holds_some(self) -> bool:
+        """At the last look some had not rested long enough."""
+        return self._due_at > 0
+
+    @property
+    def holds_all(self) -> bool:
+        """None has rested long enough since."""
+        return self._now() < self._due_at
+
+    def resting(self, tokens: list[Token]) -> list[Token]:
+        """Those at the end that have not rested long enough."""
+        if not self:
+            return []
+        latest = self._now() - self._length
+        first = next((place for place, token in enumerate(tokens) if token.arrival > latest), len(tokens))
+        self._due_at = tokens[first].arrival + self._length if first < len(tokens) else 0
+        return tokens[first:]

@@ -6,32 +6,53 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import count
 from random import Random
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 import structlog
 
-from forebay.outfeed.peering.breaks import Breaks
-from forebay.outfeed.peering.growth import Growth, GrowthSettings
-from forebay.outfeed.sending.connection import Connection
-from forebay.outfeed.sending.connectionsettings import ConnectionSettings
+from forebay.outfeed.peering.connection_scaler import Growth, GrowthSettings
+from forebay.outfeed.peering.poison import Breaks
+from forebay.outfeed.sending.connection import Connection, ConnectionSettings
 from forebay.outfeed.sending.ending import Cause, Ending
-from forebay.outfeed.sending.feed import Outcome
-from forebay.outfeed.sending.login import Login
+from forebay.outfeed.sending.feed import Bodies, FeedConnection, OnLoaded, Outcome
+from forebay.outfeed.sending.handshake import Login
 from forebay.outfeed.token import Token
 from forebay.runtime.backoff import Backoff, BackoffSettings
 from forebay.runtime.clock import Clock
 
-if TYPE_CHECKING:
-    from forebay.outfeed.peering.source import Source
-    from forebay.outfeed.sending.feed import Bodies, OnLoaded
-
 log = structlog.stdlib.get_logger(__name__)
-
-
 _ORDERLY = frozenset({Outcome.ACCEPTED, Outcome.REFUSED, Outcome.REJECTED, Outcome.DEFERRED})
 """What a peer that works answers."""
 SURPLUS_GRACE = 10.0
 """Seconds that what is in flight has on a line that is not needed any more."""
+
+
+class Source(Protocol):
+    """The peerfeed as its lines see it: `Feed` without the coming and going of connections."""
+
+    def take(self, limit: int) -> list[Token]:
+        """See `Feed`."""
+
+    def load(self, tokens: Sequence[Token], later: OnLoaded) -> Bodies | None:
+        """See `Feed`."""
+
+    def suspect(self, tokens: list[Token]) -> None:
+        """See `Feed`."""
+
+    def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
+        """See `Feed`."""
+
+    def give_back(self, tokens: list[Token]) -> None:
+        """See `Feed`."""
+
+    def broke(self, token: Token) -> None:
+        """The peer broke the connection at this article, which was alone on it."""
+
+    def connected(self) -> None:
+        """The first line is up."""
+
+    def disconnected(self) -> None:
+        """The last line is gone."""
 
 
 @dataclass(frozen=True)
@@ -81,7 +102,7 @@ class Line:
         self._taken += len(tokens)
         return tokens
 
-    def load(self, tokens: Sequence[Token], later: "OnLoaded") -> "Bodies | None":  # noqa: D102
+    def load(self, tokens: Sequence[Token], later: OnLoaded) -> Bodies | None:  # noqa: D102
         return self._source.load(tokens, later)
 
     def suspect(self, tokens: list[Token]) -> None:  # noqa: D102
@@ -104,17 +125,17 @@ class Line:
         else:
             self._source.give_back(tokens)
 
-    def up(self, connection: Connection) -> None:  # noqa: D102
+    def up(self, connection: FeedConnection) -> None:  # noqa: D102
         self._lines.up(self)
 
-    def down(self, connection: Connection, ending: Ending) -> None:  # noqa: D102
+    def down(self, connection: FeedConnection, ending: Ending) -> None:  # noqa: D102
         self._lines.down(self, ending)
 
 
 class Lines:
     """All connections of one peer. At most one is being opened at a time."""
 
-    def __init__(self, peer: str, source: "Source", settings: LineSettings, clock: Clock) -> None:
+    def __init__(self, peer: str, source: Source, settings: LineSettings, clock: Clock) -> None:
         self.source = source
         self.settings = settings
         self.held = ""

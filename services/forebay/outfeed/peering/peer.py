@@ -4,13 +4,13 @@ import asyncio
 from contextlib import suppress
 
 from forebay.outfeed.peering.backlog import Backlog
-from forebay.outfeed.peering.custody import Custodian
 from forebay.outfeed.peering.flow import Shared
 from forebay.outfeed.peering.lines import Lines
 from forebay.outfeed.peering.peerfeed import Peerfeed
 from forebay.outfeed.peering.peeroptions import PeerOptions
 from forebay.outfeed.peering.peerqueue import PeerQueue
 from forebay.outfeed.peering.poison import PoisonTest
+from forebay.outfeed.peering.spool_supervisor import Custodian
 from forebay.runtime.backoff import BackoffSettings
 from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import Supervisor

@@ -1,38 +1,35 @@
 """A peerfeed: one peer's share of the masterfeed, from the feed log to its final answer."""
 
 import asyncio
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
 import structlog
 
 from forebay.outfeed.log.checkpoint import Checkpoint
-from forebay.outfeed.peering.allowance import Allowance
-from forebay.outfeed.peering.delay import Delay
-from forebay.outfeed.peering.flow import FlowSettings, Shared
-from forebay.outfeed.peering.fullness import Fullness
-from forebay.outfeed.peering.ledger import Ledger
+from forebay.outfeed.peering.flow import Allowance, Delay, FlowSettings, Shared
+from forebay.outfeed.peering.peer_counters import Fullness, Ledger, Rate
 from forebay.outfeed.peering.peerqueue import PeerQueue
 from forebay.outfeed.peering.poison import PoisonTest
 from forebay.outfeed.peering.provenance import foreign_seqs
-from forebay.outfeed.peering.rate import Rate
-from forebay.outfeed.peering.replytexts import ReplyTexts
-from forebay.outfeed.peering.settler import Settler
-from forebay.outfeed.sending.feed import Outcome
-from forebay.outfeed.sending.headers import without_bodies
+from forebay.outfeed.peering.reply_counter import ReplyTexts
+from forebay.outfeed.sending.feed import Bodies as Loaded
+from forebay.outfeed.sending.feed import OnLoaded, Outcome
+from forebay.outfeed.sending.headfeed import without_bodies
 from forebay.outfeed.token import Token
-from forebay.spill import Dropped
+from forebay.spill import Dropped, Kind
 
 if TYPE_CHECKING:
     from forebay.outfeed.peering.backlog import Backlog
     from forebay.outfeed.peering.lines import Lines
-    from forebay.outfeed.sending.feed import Bodies as Loaded
-    from forebay.outfeed.sending.feed import OnLoaded
 
 log = structlog.stdlib.get_logger(__name__)
-
 CATCH_UP = 1000
 """Records read from the feed log at once."""
+_size = attrgetter("size")
+BROKE = "the connection broke at this article"
+"""What stands for the answer then."""
 
 
 class Peerfeed:
@@ -75,7 +72,14 @@ class Peerfeed:
         self._window = Checkpoint(self.cursor - 1)
         self._spilled: set[int] = set()
         self._behind = asyncio.Event()
-        self._settler = Settler(self, shared)
+        self._settlers: dict[Outcome, Callable[[list[Token], str], None]] = {
+            Outcome.ACCEPTED: self._accepted,
+            Outcome.REFUSED: self._refused,
+            Outcome.REJECTED: self._rejected,
+            Outcome.DEFERRED: self._deferred,
+            Outcome.FAILED: self._failed,
+            Outcome.MISSING: self._missing,
+        }
         # Articles beyond the front are counted when they are offered.
         self.ledger.offer(self._log.count_owed(number) - self._log.count_owed(number, shared.front.head))
 
@@ -173,7 +177,7 @@ class Peerfeed:
             self.ledger.spooled["overflow" if self.lines.is_up else "sleeping"] += count
             self.backlog.wake()
         else:
-            self._settler.discard(self.queue.take_spilling(len(self.queue.spilling)), "no-backlog")
+            self._discard(self.queue.take_spilling(len(self.queue.spilling)), "no-backlog")
 
     def oldest_in_log(self) -> int | None:
         """When the first article came in that was not handed out, milliseconds since the epoch."""
@@ -224,7 +228,7 @@ class Peerfeed:
     def dropped(self, dropped: Dropped, tokens: list[Token]) -> None:
         """A limit or a compaction removed these, of which nothing else is on its way."""
         foreign = foreign_seqs(self._log, self.number, tokens)
-        self._settler.dropped(dropped, [token for token in tokens if token.seq not in foreign])
+        self._record_dropped(dropped, [token for token in tokens if token.seq not in foreign])
 
     @property
     def next_flush(self) -> int:
@@ -264,7 +268,7 @@ class Peerfeed:
                 self._behind.set()
         return tokens
 
-    def load(self, tokens: Sequence[Token], later: "OnLoaded") -> "Loaded | None":
+    def load(self, tokens: Sequence[Token], later: OnLoaded) -> Loaded | None:
         """Bodies in wire form."""
         bodies = self._shared.bodies
         if not self._flow.headers_only:
@@ -276,20 +280,12 @@ class Peerfeed:
         """The peer fails at these and not at others."""
         self.poison.suspect(tokens)
 
-    def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
-        """An answer, or what stands for one."""
-        self._settler.settle(outcome, tokens, reply)
-
     def give_back(self, tokens: list[Token]) -> None:
         """A line ended with these unanswered."""
         self.ledger.give_back(len(tokens))
         fresh, resent = self.backlog.by_origin(tokens)
         self.queue.put_back(fresh, resent)
         self.lines.wake()
-
-    def broke(self, token: Token) -> None:
-        """The peer broke the connection at this article."""
-        self._settler.broke(token)
 
     def connected(self) -> None:
         """The first line is up."""
@@ -302,3 +298,96 @@ class Peerfeed:
             self.ledger.spooled["on-close"] += len(self.queue.fresh)
             self.queue.spill_all()
             self.backlog.wake()
+
+    # Settling outcomes
+
+    def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
+        """An answer, or what stands for one."""
+        self._settlers[outcome](tokens, reply)
+        self.replies.add(outcome, reply, len(tokens))
+        if reply:
+            self.ledger.answers[reply[:3]] += len(tokens)
+        self._shared.outcomes.add(self.name, outcome.value, reply, tokens)
+
+    def _discard(self, tokens: list[Token], reason: str) -> None:
+        """Queued articles that are not kept for the peer."""
+        self.ledger.drop(len(tokens), reason)
+        self._finish(tokens)
+        self._shared.outcomes.add(self.name, "dropped", reason, tokens)
+
+    def _record_dropped(self, dropped: Dropped, tokens: list[Token]) -> None:
+        """A limit or a compaction removed these from Redis."""
+        tokens = self._log.release(self.number, tokens)
+        if not tokens:
+            return
+        ledger, expired = self.ledger, dropped.reason == "limit-age"
+        if dropped.kind is Kind.DEFERRED:
+            ledger.recall(len(tokens))
+        if expired:
+            ledger.expire(len(tokens))
+        else:
+            ledger.drop(len(tokens), dropped.reason)
+        self._shared.outcomes.add(self.name, "expired" if expired else "dropped", dropped.reason, tokens)
+
+    def _accepted(self, tokens: list[Token], reply: str) -> None:
+        self.ledger.accept(len(tokens), _octets(tokens))
+        self._answered(tokens)
+
+    def _refused(self, tokens: list[Token], reply: str) -> None:
+        self.ledger.refuse(len(tokens), _octets(tokens))
+        self._answered(tokens)
+
+    def _rejected(self, tokens: list[Token], reply: str) -> None:
+        self.ledger.reject(len(tokens), _octets(tokens))
+        if reply.startswith("431"):
+            log.warning("a 431 to TAKETHIS counts as rejected", peer=self.name, articles=len(tokens), reply=reply)
+        self._answered(tokens)
+
+    def _answered(self, tokens: list[Token]) -> None:
+        self.poison.good_answer()
+        self._finish(tokens)
+
+    def _finish(self, tokens: list[Token]) -> None:
+        self.disown([token.seq for token in self.backlog.finish(tokens)])
+        self._log.release(self.number, tokens)
+
+    def _missing(self, tokens: list[Token], reply: str) -> None:
+        self.ledger.lose(len(tokens), "missing")
+        names = [token.message_id.decode("ascii", "replace") for token in tokens[:10]]
+        log.error("bodies are gone: not sent", peer=self.name, articles=len(tokens), first=names)
+        self._finish(tokens)
+
+    def _deferred(self, tokens: list[Token], reply: str) -> None:
+        again, given_up = self.poison.deferred(tokens, self._shared.now())
+        self._put_off(again)
+        self._bury(given_up, reply)
+
+    def _failed(self, tokens: list[Token], reply: str) -> None:
+        again, given_up = self.poison.failed(tokens)
+        self._put_off(again)
+        self._bury(given_up, reply)
+        if self.poison.peer_is_wrong:
+            self.lines.fail(f"the peer answers nothing but errors: {reply}")
+
+    def broke(self, token: Token) -> None:
+        """The peer broke the connection at this article: it makes way for the others."""
+        self.replies.add(Outcome.FAILED, BROKE, 1)
+        self._shared.outcomes.add(self.name, Outcome.FAILED.value, BROKE, [token])
+        again, given_up = self.poison.broke([token])
+        self._put_off(again)
+        self._bury(given_up, BROKE)
+
+    def _bury(self, tokens: list[Token], reply: str) -> None:
+        if tokens:
+            log.warning("articles are given up", peer=self.name, articles=len(tokens), reply=reply)
+            self.ledger.bury(len(tokens))
+            self.backlog.bury(tokens, reply)
+            self._shared.outcomes.add(self.name, "dead-lettered", reply, tokens)
+
+    def _put_off(self, tokens: list[Token]) -> None:
+        self.ledger.defer(len(tokens), _octets(tokens))
+        self.backlog.defer(tokens)
+
+
+def _octets(tokens: Iterable[Token]) -> int:
+    return sum(map(_size, tokens))

@@ -4,10 +4,9 @@ from collections.abc import Iterable
 
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
-from forebay.outfeed.peering.ledger import SPOOLED
-from forebay.outfeed.peering.oldest import Place
 from forebay.outfeed.peering.peer import Peer
-from forebay.outfeed.peering.peerstatus import peer_state, waiting_ages
+from forebay.outfeed.peering.peer_counters import SPOOLED
+from forebay.outfeed.peering.peerstatus import Place, peer_state, waiting_ages
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 
 _COLUMNS = ("offered", "accepted", "refused", "rejected", "expired", "dead_lettered")

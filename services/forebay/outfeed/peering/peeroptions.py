@@ -7,15 +7,15 @@ from socket import AF_INET, AF_INET6, AF_UNSPEC
 from forebay.api.v1alpha1 import Family, Growth, HashMethod, Network, Peerfeed, PeerfeedSpec, Weekday
 from forebay.outfeed.incoming.hashfeed import HashShare
 from forebay.outfeed.incoming.rules import PeerRules
-from forebay.outfeed.peering.deferralrest import DeferralRest
+from forebay.outfeed.peering.backlog import DeferralRest
+from forebay.outfeed.peering.connection_scaler import GrowthSettings
+from forebay.outfeed.peering.feed_hours import FeedHours, feed_hours
 from forebay.outfeed.peering.flow import FlowSettings
-from forebay.outfeed.peering.growth import GrowthSettings
-from forebay.outfeed.peering.hours import FeedHours, feed_hours
 from forebay.outfeed.peering.lines import LineSettings
 from forebay.outfeed.peering.poison import GivingUp
-from forebay.outfeed.sending.connectionsettings import ConnectionSettings
-from forebay.outfeed.sending.dialling import NetworkSettings
-from forebay.outfeed.sending.login import Login
+from forebay.outfeed.sending.connection import ConnectionSettings
+from forebay.outfeed.sending.dialer import NetworkSettings
+from forebay.outfeed.sending.handshake import Login
 from forebay.outfeed.sending.nocheck import NoCheckSettings
 from forebay.outfeed.sending.peertls import TlsSettings
 from forebay.runtime.backoff import BackoffSettings

@@ -1,16 +1,16 @@
 """A peer as ListPeers, ListRefusals and the outcome log show it; as /metrics does: `peermetrics`."""
 
+from enum import StrEnum
+
 from google.protobuf.timestamp_pb2 import Timestamp
 
-from forebay.outfeed.peering.ledger import Ledger
 from forebay.outfeed.peering.lines import Line
-from forebay.outfeed.peering.oldest import Place, oldest_arrivals
 from forebay.outfeed.peering.peer import Peer
+from forebay.outfeed.peering.peer_counters import Ledger
 from forebay.outfeed.peering.peerfeed import Peerfeed
 from forebay.outfeed.sending.feed import Outcome
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 
-_PLACES = {place: pb.WaitingPlace.Value(f"WAITING_PLACE_{place.name}") for place in Place}
 _REFUSED = {
     Outcome.REFUSED: pb.REFUSED_UNWANTED,
     Outcome.REJECTED: pb.REFUSED_REJECTED,
@@ -19,7 +19,42 @@ _REFUSED = {
 }
 
 
-def peer_state(peer: Peer) -> tuple["pb.PeerState", str]:
+class Place(StrEnum):
+    """Where articles wait."""
+
+    LOG = "log"
+    """In the feed log, not handed out: the peer is behind, or its articles rest."""
+    QUEUE = "queue"
+    """In memory, or on the way to the backlog."""
+    BACKLOG = "backlog"
+    """In B on Redis."""
+    DEFERRED = "deferred"
+    """In D on Redis, or on the way there."""
+    RESEND = "resend"
+    """In R on Redis, or read back from it."""
+
+
+_PLACES = {place: pb.WaitingPlace.Value(f"WAITING_PLACE_{place.name}") for place in Place}
+
+
+def oldest_arrivals(feed: Peerfeed) -> dict[Place, int]:
+    """When the oldest article came in, milliseconds since the epoch, by place; no entry where nothing waits.
+
+    What is on Redis counts from when its segment was opened: what was put off again is older than told.
+    """
+    queue, state = feed.queue, feed.backlog.spool.state
+    found: dict[Place, list[int | None]] = {
+        Place.LOG: [feed.oldest_in_log()],
+        Place.QUEUE: [tokens[0].arrival if tokens else None for tokens in (queue.fresh, queue.spilling)],
+        Place.BACKLOG: [state.oldest_backlog],
+        Place.DEFERRED: [state.oldest_deferred, feed.backlog.oldest_put_off],
+        Place.RESEND: [state.oldest_resend, queue.resent[0].arrival if queue.resent else None],
+    }
+    arrivals = {place: [each for each in times if each is not None] for place, times in found.items()}
+    return {place: min(times) for place, times in arrivals.items() if times}
+
+
+def peer_state(peer: Peer) -> tuple[pb.PeerState, str]:
     """What the sending side of a peer is doing, and why."""
     lines = peer.lines
     if lines.held:

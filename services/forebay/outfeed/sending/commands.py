@@ -1,13 +1,8 @@
 """Commands of a streaming feed (RFC 4644) built in bulk, and the replies that most of them get."""
 
-from __future__ import annotations
+from collections.abc import Sequence
 
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from forebay.msgstore.disk import Buffer
+from forebay.msgstore.disk import Buffer
 
 LARGE = 32 * 1024
 """Octets from which on a body goes to the kernel from where it lies; copying smaller ones together is cheaper."""

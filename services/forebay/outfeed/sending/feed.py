@@ -1,20 +1,15 @@
 """What a connection needs of the peerfeed it works for, and how it tells what became of each article."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Sequence
 from enum import Enum
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+from forebay.msgstore.disk import Buffer
+from forebay.outfeed.sending.ending import Ending
+from forebay.outfeed.token import Token
 
-    from forebay.msgstore.disk import Buffer
-    from forebay.outfeed.sending.connection import Connection
-    from forebay.outfeed.sending.ending import Ending
-    from forebay.outfeed.token import Token
-
-    Bodies = Sequence[Buffer | None]
-    OnLoaded = Callable[[Bodies | Exception], None]
+Bodies = Sequence[Buffer | None]
+OnLoaded = Callable[[Bodies | Exception], None]
 
 
 class Outcome(Enum):
@@ -32,6 +27,13 @@ class Outcome(Enum):
     """5xx, or a code that does not belong to the command: the article may be one that this peer cannot take."""
     MISSING = "missing"
     """Its body is gone; nothing was sent."""
+
+
+class FeedConnection(Protocol):
+    """A connection, as seen by its feed."""
+
+    def wake(self) -> None:
+        """Signal that `Feed.take` has tokens."""
 
 
 class Feed(Protocol):
@@ -66,10 +68,10 @@ class Feed(Protocol):
     def give_back(self, tokens: list[Token]) -> None:
         """The connection ended before these were sent or answered; they are in the order in which they were taken."""
 
-    def up(self, connection: Connection) -> None:
+    def up(self, connection: FeedConnection) -> None:
         """The peer takes articles from now on."""
 
-    def down(self, connection: Connection, ending: Ending) -> None:
+    def down(self, connection: FeedConnection, ending: Ending) -> None:
         """The connection ended, whether it was ever up or not. Called once, after `give_back`.
 
         It is the last call, but when the feed closes the connection out of `settle`: the outcomes of the same read

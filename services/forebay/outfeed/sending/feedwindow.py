@@ -1,28 +1,23 @@
 """Sender and receiver of one streaming connection, apart from sockets and clocks: bytes in, bytes and outcomes out."""
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
 import structlog
 
+from forebay.msgstore.disk import Buffer
 from forebay.outfeed.sending.commands import checks, replies, takethises
-from forebay.outfeed.sending.company import Company
-from forebay.outfeed.sending.feed import Outcome
+from forebay.outfeed.sending.feed import Bodies, Feed, Outcome
+from forebay.outfeed.sending.nocheck import NoCheckFilter
 from forebay.outfeed.sending.replies import NAMING, TOO_LONG, Command, ReplyBuffer, split
-from forebay.outfeed.sending.run import Run, Sent, in_order, part_missing, pop_bytes, tokens_of
-from forebay.outfeed.sending.verdicts import Verdicts
+from forebay.outfeed.sending.reply_classifier import Company, Verdicts
+from forebay.outfeed.sending.token_run import Run, Sent, in_order, part_missing, pop_bytes, tokens_of
+from forebay.outfeed.token import Token
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.msgstore.disk import Buffer
     from forebay.outfeed.sending.ending import Ending
-    from forebay.outfeed.sending.feed import Bodies, Feed
-    from forebay.outfeed.sending.nocheck import NoCheckFilter
-    from forebay.outfeed.token import Token
 
 BATCH_BYTES = 1 << 17
 """Octets of bodies loaded at once; the last article may exceed it."""

@@ -4,20 +4,14 @@ What the peer can do is asked (CAPABILITIES, RFC 3977 section 5.2) only where th
 fail, so that a peer is fed after the fewest exchanges.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from forebay.outfeed.sending.ending import Cause, Ending
 from forebay.outfeed.sending.replies import ENDING, ending_of, is_reply, printable
+from forebay.runtime.secret import Secret
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.outfeed.sending.login import Login
-
-    Step = Callable[[bytes], bytes]
+Step = Callable[[bytes], bytes]
 
 LOGIN_REFUSALS = {
     b"480": "the peer wants another way to log in",
@@ -31,6 +25,28 @@ LOGIN_REFUSALS = {
 """What the answers to AUTHINFO mean (RFC 4643, section 2.3)."""
 MOST_CAPABILITIES = 100
 """Lines that a list of capabilities may have."""
+LONGEST = 496
+"""Octets of an argument: RFC 3977 (section 3.1) gives a command 512 with its line end, and AUTHINFO PASS needs 16."""
+
+
+@dataclass(frozen=True, slots=True)
+class Login:
+    """Who we are to a peer (RFC 4643). Both texts have passed `argument_problem`."""
+
+    username: str
+    password: Secret
+
+
+def argument_problem(text: str) -> str:
+    """Why a text cannot be an argument of AUTHINFO (RFC 4643, section 3.1), without quoting it; empty when it can."""
+    octets = text.encode()
+    if not octets:
+        return "is empty"
+    if len(octets) > LONGEST:
+        return f"has {len(octets)} octets; NNTP takes at most {LONGEST}"
+    if any(octet <= 0x20 or octet == 0x7F for octet in octets):
+        return "holds a blank, a line end or another control character, which NNTP cannot send; take it out"
+    return ""
 
 
 @dataclass(frozen=True, slots=True)

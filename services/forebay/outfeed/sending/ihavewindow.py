@@ -1,23 +1,15 @@
 """The window of a connection to a peer that does not stream: one article at a time, by IHAVE (RFC 3977, 6.3.2)."""
 
-from __future__ import annotations
+from collections.abc import Callable
 
-from typing import TYPE_CHECKING
-
-from forebay.outfeed.sending.company import Company
+from forebay.msgstore.disk import Buffer
 from forebay.outfeed.sending.ending import Cause, Ending
-from forebay.outfeed.sending.feed import Outcome
+from forebay.outfeed.sending.feed import Bodies, Feed, Outcome
+from forebay.outfeed.sending.nocheck import NoCheckFilter
 from forebay.outfeed.sending.replies import TOO_LONG, Command, ReplyBuffer, split
-from forebay.outfeed.sending.run import Run, Sent
-from forebay.outfeed.sending.verdicts import Verdicts
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.msgstore.disk import Buffer
-    from forebay.outfeed.sending.feed import Bodies, Feed
-    from forebay.outfeed.sending.nocheck import NoCheckFilter
-    from forebay.outfeed.token import Token
+from forebay.outfeed.sending.reply_classifier import Company, Verdicts
+from forebay.outfeed.sending.token_run import Run, Sent
+from forebay.outfeed.token import Token
 
 
 class IhaveWindow:

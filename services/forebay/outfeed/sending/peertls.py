@@ -1,7 +1,5 @@
 """TLS towards a peer: from the first octet (RFC 8143), or after STARTTLS (RFC 4642)."""
 
-from __future__ import annotations
-
 import ssl
 from dataclasses import dataclass
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Reply lines of a news server (RFC 3977, section 3.1): cut out of what was read, and what their codes mean."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 
 from forebay.outfeed.sending.ending import Cause, Ending

@@ -8,9 +8,8 @@ import pytest
 import uvloop
 
 from forebay.outfeed.errors import IntakeFullError
-from forebay.outfeed.incoming.feeder import PENDING_OCTETS, ListenerSettings
+from forebay.outfeed.incoming.feeder import PENDING_OCTETS, Listener, ListenerSettings
 from forebay.outfeed.incoming.intake import Judged, Verdict, Want
-from forebay.outfeed.incoming.listener import Listener
 from support.common.eventually import eventually
 from support.outfeed.articles import Article
 from support.outfeed.nntp import NntpSender

@@ -4,9 +4,8 @@ import pytest
 
 from forebay.outfeed.errors import ArticleError
 from forebay.outfeed.incoming.article import ArticleLimits, parse
-from forebay.outfeed.incoming.feeder import ListenerSettings
+from forebay.outfeed.incoming.feeder import Listener, ListenerSettings
 from forebay.outfeed.incoming.intake import Judged, Verdict, Want
-from forebay.outfeed.incoming.listener import Listener
 from support.outfeed import corpus
 
 pytestmark = pytest.mark.inn

@@ -3,8 +3,7 @@
 import asyncio
 import contextlib
 
-from forebay.outfeed.sending.connection import Connection
-from forebay.outfeed.sending.connectionsettings import ConnectionSettings
+from forebay.outfeed.sending.connection import Connection, ConnectionSettings
 from support.common.eventually import eventually
 
 

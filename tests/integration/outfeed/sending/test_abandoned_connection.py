@@ -8,8 +8,7 @@ import socket
 import pytest
 import uvloop
 
-from forebay.outfeed.sending.connection import Connection, Phase
-from forebay.outfeed.sending.connectionsettings import ConnectionSettings
+from forebay.outfeed.sending.connection import Connection, ConnectionSettings, Phase
 from support.common.eventually import eventually
 from support.outfeed.recordingfeed import RecordingFeed
 

@@ -7,8 +7,7 @@ from collections import Counter
 import pytest
 import uvloop
 
-from forebay.outfeed.sending.connection import Connection
-from forebay.outfeed.sending.connectionsettings import ConnectionSettings
+from forebay.outfeed.sending.connection import Connection, ConnectionSettings
 from forebay.outfeed.sending.feed import Outcome
 from support.common.eventually import eventually
 from support.common.ports import free_port

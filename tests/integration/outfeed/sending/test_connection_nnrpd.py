@@ -6,7 +6,7 @@ import pytest
 from cryptography import x509
 
 from forebay.outfeed.sending.feed import Outcome
-from forebay.outfeed.sending.login import Login
+from forebay.outfeed.sending.handshake import Login
 from forebay.outfeed.sending.peertls import TlsSettings
 from forebay.runtime.secret import Secret
 from support.common.authority import Authority

@@ -1,6 +1,6 @@
 """Promises of message-ids that are on their way."""
 
-from forebay.outfeed.incoming.arriving import Arriving
+from forebay.outfeed.incoming.nntpserver import Arriving
 
 ONE, OTHER = "one", "other"
 

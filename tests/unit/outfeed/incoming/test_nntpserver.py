@@ -4,10 +4,9 @@ from collections.abc import Sequence
 
 import pytest
 
-from forebay.outfeed.incoming.arriving import Arriving
 from forebay.outfeed.incoming.intake import Judged, Verdict, Want
 from forebay.outfeed.incoming.nntpinput import CommandReader
-from forebay.outfeed.incoming.nntpserver import NntpServer, Turn
+from forebay.outfeed.incoming.nntpserver import Arriving, NntpServer, Turn
 
 ARTICLE = b"Message-ID: <a@b>\r\nSubject: x\r\n\r\ntext\r\n.\r\n"
 

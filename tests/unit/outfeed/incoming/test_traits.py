@@ -6,8 +6,7 @@ import binascii
 import pytest
 
 from forebay.outfeed.incoming.article import Article
-from forebay.outfeed.incoming.kinds import wanted
-from forebay.outfeed.incoming.traits import Traits
+from forebay.outfeed.incoming.traits import Traits, wanted
 
 UUENCODED = b"begin 644 a.bin\r\n" + b"".join(
     binascii.b2a_uu(bytes(range(45))).rstrip(b"\n") + b"\r\n" for _ in range(3)

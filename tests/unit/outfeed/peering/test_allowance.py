@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.outfeed.peering.allowance import Allowance
+from forebay.outfeed.peering.flow import Allowance
 
 
 def test_it_grows_with_the_time_up_to_a_second():

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from forebay.outfeed.peering.deferralrest import DeferralRest
+from forebay.outfeed.peering.backlog import DeferralRest
 from forebay.outfeed.peering.flow import FlowSettings
 from forebay.outfeed.peering.poison import GivingUp, PoisonTest
 from forebay.outfeed.sending.feed import Outcome

@@ -1,6 +1,6 @@
 import pytest
 
-from forebay.outfeed.peering.fullness import BUCKETS, Fullness, bucket
+from forebay.outfeed.peering.peer_counters import BUCKETS, Fullness, bucket
 
 
 @pytest.mark.parametrize(

@@ -4,13 +4,13 @@ import asyncio
 
 import pytest
 
-from forebay.outfeed.peering.breaks import REMEMBERED, Breaks
-from forebay.outfeed.peering.growth import PERIOD, GrowthSettings
+from forebay.outfeed.peering.connection_scaler import PERIOD, GrowthSettings
 from forebay.outfeed.peering.lines import Lines, LineSettings
-from forebay.outfeed.sending.connectionsettings import ConnectionSettings
+from forebay.outfeed.peering.poison import REMEMBERED, Breaks
+from forebay.outfeed.sending.connection import ConnectionSettings
 from forebay.outfeed.sending.ending import Cause
 from forebay.outfeed.sending.feed import Outcome
-from forebay.outfeed.sending.login import Login
+from forebay.outfeed.sending.handshake import Login
 from forebay.runtime.backoff import BackoffSettings
 from forebay.runtime.secret import Secret
 from support.common.fakeclock import FakeClock, settle

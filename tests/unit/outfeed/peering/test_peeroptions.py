@@ -9,13 +9,13 @@ import pytest
 from forebay.api import read_objects
 from forebay.outfeed.errors import PatternError
 from forebay.outfeed.incoming.hashfeed import HashShare
-from forebay.outfeed.peering.deferralrest import DeferralRest
+from forebay.outfeed.peering.backlog import DeferralRest
+from forebay.outfeed.peering.connection_scaler import GrowthSettings
+from forebay.outfeed.peering.feed_hours import FeedHours, Window
 from forebay.outfeed.peering.flow import FlowSettings
-from forebay.outfeed.peering.growth import GrowthSettings
-from forebay.outfeed.peering.hours import FeedHours, Window
 from forebay.outfeed.peering.peeroptions import options
 from forebay.outfeed.peering.poison import GivingUp
-from forebay.outfeed.sending.dialling import NetworkSettings
+from forebay.outfeed.sending.dialer import NetworkSettings
 from forebay.runtime.backoff import BackoffSettings
 from forebay.spill import SpoolSettings
 from support.common.manifests import outfeed, peer_options, peerfeed, spill

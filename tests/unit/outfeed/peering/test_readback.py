@@ -5,11 +5,10 @@ from dataclasses import dataclass, field
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.outfeed.peering.ledger import Ledger
+from forebay.outfeed.peering.backlog import Readback, Unsure
+from forebay.outfeed.peering.peer_counters import Ledger
 from forebay.outfeed.peering.peerqueue import PeerQueue
-from forebay.outfeed.peering.readback import Readback
-from forebay.outfeed.peering.resendplaces import ResendPlaces
-from forebay.outfeed.peering.unsure import Unsure
+from forebay.outfeed.peering.resend_index import ResendPlaces
 from forebay.spill import Durable, Entry
 from support.outfeed.recordingfeed import tokens
 

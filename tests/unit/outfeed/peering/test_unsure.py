@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.outfeed.peering.unsure import Unsure
+from forebay.outfeed.peering.backlog import Unsure
 from forebay.spill import SpillUnavailableError
 
 

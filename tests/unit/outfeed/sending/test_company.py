@@ -2,8 +2,8 @@
 
 import pytest
 
-from forebay.outfeed.sending.company import Company
 from forebay.outfeed.sending.replies import Command
+from forebay.outfeed.sending.reply_classifier import Company
 from support.outfeed.recordingfeed import tokens
 
 ONE, TWO, THREE, FOUR = tokens(4)

@@ -7,9 +7,8 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from forebay.msgstore import COLD
-from forebay.outfeed.bodies import Bodies
-from forebay.outfeed.sending.connection import QUIT_TIMEOUT, Connection, Phase
-from forebay.outfeed.sending.connectionsettings import ConnectionSettings
+from forebay.outfeed.body_cache import Bodies
+from forebay.outfeed.sending.connection import QUIT_TIMEOUT, Connection, ConnectionSettings, Phase
 from forebay.outfeed.sending.ending import Cause
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.feedwindow import BATCH_BYTES

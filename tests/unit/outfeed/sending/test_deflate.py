@@ -6,7 +6,7 @@ import zlib
 import pytest
 
 from forebay.outfeed.errors import CompressionError
-from forebay.outfeed.sending.deflate import LARGEST, Deflate
+from forebay.outfeed.sending.peer_transport import LARGEST, Deflate
 
 
 def test_each_batch_can_be_read_as_soon_as_it_was_written():

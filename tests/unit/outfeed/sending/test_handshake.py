@@ -3,8 +3,7 @@
 import pytest
 
 from forebay.outfeed.sending.ending import Cause
-from forebay.outfeed.sending.handshake import Handshake, Wishes
-from forebay.outfeed.sending.login import Login
+from forebay.outfeed.sending.handshake import Handshake, Login, Wishes
 from forebay.runtime.secret import Secret
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.outfeed.sending.login import LONGEST, argument_problem
+from forebay.outfeed.sending.handshake import LONGEST, argument_problem
 
 
 @pytest.mark.parametrize("text", ["feeder", "p@ss:word!", "\N{GREEK SMALL LETTER OMEGA}" * 100, "x" * LONGEST])

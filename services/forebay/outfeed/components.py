@@ -1,0 +1,18 @@
+"""The components of a running outfeed service."""
+
+from dataclasses import dataclass
+
+from forebay.outfeed.masterfeed import Masterfeed
+from forebay.outfeed.peer_manager import Peers
+from forebay.outfeed.storeroom import Storeroom
+from forebay.spill import Spill
+
+
+@dataclass(frozen=True)
+class Rooms:
+    """The objects that exist once the service has a valid configuration."""
+
+    storeroom: Storeroom
+    masterfeed: Masterfeed
+    spill: Spill
+    peers: Peers
