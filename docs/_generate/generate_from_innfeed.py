@@ -10,8 +10,8 @@ from pathlib import Path
 
 from generatedpage import main
 
-from forebay.outfeed.migration.innfeedkeys import PEER_KEYS, PROCESS_KEYS, Key
-from forebay.outfeed.migration.siteflags import FLAGS, Flag
+from forebay.outfeed.migration.innfeedkeys import PEER_KEYS, PROCESS_KEYS, KeyMapping
+from forebay.outfeed.migration.siteflags import FLAGS, FlagMapping
 
 PAGE = Path(__file__).parents[1] / "outfeed/migration.md"
 BEFORE = """\
@@ -85,10 +85,10 @@ def page() -> str:
     return "".join([BEFORE, "\n", INNFEED, *rows(PEER_KEYS), PROCESS, *rows(PROCESS_KEYS), NEWSFEEDS, *rows(FLAGS)])
 
 
-def rows(known: Mapping[str, Key] | Mapping[str, Flag]) -> Iterator[str]:
+def rows(known: Mapping[str, KeyMapping] | Mapping[str, FlagMapping]) -> Iterator[str]:
     """A row for each key or flag."""
-    found: Iterable[tuple[str, Key | Flag]] = known.items()
-    return (f"| `{name}` | {each.where} |\n" for name, each in found)
+    found: Iterable[tuple[str, KeyMapping | FlagMapping]] = known.items()
+    return (f"| `{name}` | {each.description} |\n" for name, each in found)
 
 
 if __name__ == "__main__":

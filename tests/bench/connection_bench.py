@@ -51,7 +51,7 @@ class MemoryFeed:
         if self.accepted == len(self.tokens):
             self.done.set()
 
-    def give_back(self, tokens):
+    def requeue(self, tokens):
         raise AssertionError("the connection broke")
 
     def up(self, connection):

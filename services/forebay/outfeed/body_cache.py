@@ -6,8 +6,7 @@ from collections.abc import Coroutine, Iterable, Sequence
 from operator import itemgetter
 
 from forebay.msgstore import COLD, MessageStore
-from forebay.outfeed.sending.feed import Bodies as Loaded
-from forebay.outfeed.sending.feed import OnLoaded
+from forebay.outfeed.sending.feed import Bodies, OnLoaded
 from forebay.outfeed.token import Token
 
 _key = itemgetter(1)
@@ -16,7 +15,7 @@ RECENT_BYTES = 4 << 20
 """Octets of the newest articles that are kept in memory: a live feed to any number of peers then reads nothing."""
 
 
-class Bodies:
+class BodyCache:
     """Loads bodies in wire form."""
 
     def __init__(self, store: MessageStore) -> None:
@@ -26,7 +25,7 @@ class Bodies:
         self._recent_bytes = 0
         self._fetches: set[asyncio.Task[None]] = set()
 
-    def keep(self, bodies: Iterable[tuple[bytes, bytes]]) -> None:
+    def add(self, bodies: Iterable[tuple[bytes, bytes]]) -> None:
         """Articles that just came in; the oldest make room for them."""
         recent = self._recent
         for key, body in bodies:
@@ -36,8 +35,8 @@ class Bodies:
         while self._recent_bytes > RECENT_BYTES:
             self._recent_bytes -= len(recent.popitem(last=False)[1])
 
-    def load(self, tokens: Sequence[Token], later: OnLoaded) -> Loaded | None:
-        """As `Feed.load` has it: bodies in order, or None, and `later` is called with them."""
+    def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:
+        """As `Feed.load` has it: bodies in order, or None, and `on_loaded` is called with them."""
         keys = list(map(_key, tokens))
         bodies = list(map(self._recent.get, keys))
         absent = [key for key, body in zip(keys, bodies, strict=True) if body is None]
@@ -45,7 +44,7 @@ class Bodies:
             return bodies
         read = self._store.read(absent)
         if COLD in read:
-            self._spawn(self._fetch(keys, later))
+            self._spawn(self._fetch(keys, on_loaded))
             return None
         found = (body for body in read if body is not COLD)
         return [next(found) if body is None else body for body in bodies]
@@ -55,13 +54,13 @@ class Bodies:
         self._fetches.add(task)
         task.add_done_callback(self._fetches.discard)
 
-    async def _fetch(self, keys: list[bytes], later: OnLoaded) -> None:
+    async def _fetch(self, keys: list[bytes], on_loaded: OnLoaded) -> None:
         try:
             bodies = await self._store.fetch(keys)
         except Exception as error:  # noqa: BLE001 - the connection that waits reports it
-            later(error)
+            on_loaded(error)
         else:
-            later(bodies)
+            on_loaded(bodies)
 
     async def close(self) -> None:
         """Wait for the reads that are under way."""

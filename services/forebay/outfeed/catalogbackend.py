@@ -9,7 +9,7 @@ from forebay.lifecycle.children import child_specs
 from forebay.lifecycle.manager import Backend, Desired
 from forebay.outfeed.configuration import Selection
 from forebay.outfeed.misconfigured import misconfigured_options
-from forebay.outfeed.peer_manager import Peers
+from forebay.outfeed.peer_manager import PeerManager
 from forebay.outfeed.peering.peeroptions import PeerOptions
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldViolation
@@ -47,7 +47,7 @@ class PeerBackend(Backend):
     """Both attributes are set before a configuration is applied."""
 
     kind = KIND
-    peers: Peers
+    peers: PeerManager
     configuration: PeerConfiguration
 
     async def stored(self) -> Mapping[str, Settings]:

@@ -3,16 +3,16 @@
 from dataclasses import dataclass
 
 from forebay.outfeed.masterfeed import Masterfeed
-from forebay.outfeed.peer_manager import Peers
+from forebay.outfeed.peer_manager import PeerManager
 from forebay.outfeed.storeroom import Storeroom
 from forebay.spill import Spill
 
 
 @dataclass(frozen=True)
-class Rooms:
+class OutfeedComponents:
     """The objects that exist once the service has a valid configuration."""
 
     storeroom: Storeroom
     masterfeed: Masterfeed
     spill: Spill
-    peers: Peers
+    peers: PeerManager

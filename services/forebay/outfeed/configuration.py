@@ -6,9 +6,9 @@ from dataclasses import dataclass, field
 from forebay.api import Reading, complete, read_objects
 from forebay.api.v1alpha1 import Outfeed, Peerfeed, Spill, SpillSpec, TlsMode
 from forebay.outfeed.errors import PatternError
-from forebay.outfeed.peering.peeroptions import PeerOptions, Place, options, rules
+from forebay.outfeed.peering.peeroptions import HostPort, PeerOptions, options, rules
 from forebay.outfeed.sending.handshake import Login, argument_problem
-from forebay.outfeed.sending.peertls import TlsSettings, context_of
+from forebay.outfeed.sending.peertls import TlsSettings, ssl_context
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldError, FieldViolation
 from forebay.runtime.readings import result_of
@@ -75,29 +75,31 @@ class Selector:
     def select(self, document: ConfigDocument) -> Selection:
         """Read a document; every fault is in the result of the resource that has it."""
         readings = read_objects(document.manifests)
-        faults: dict[int, list[FieldViolation]] = {}
+        violations: dict[int, list[FieldViolation]] = {}
         selection = Selection()
         wanted = "Outfeed", *self._identity
         selection.present = any((reading.kind, reading.namespace, reading.name) == wanted for reading in readings)
-        self._excuse_others(readings)
+        self._ignore_other_outfeeds(readings)
         selection.outfeed = next(
-            (outfeed for outfeed in _sound_outfeeds(readings) if _identity(outfeed) == self._identity), None
+            (outfeed for outfeed in _valid_outfeeds(readings) if _identity(outfeed) == self._identity), None
         )
         self._last = selection.outfeed or self._last
         for number, reading in enumerate(readings):
-            faults[number] = [FieldViolation(fault.field, fault.description) for fault in reading.violations]
+            violations[number] = [
+                FieldViolation(violation.field, violation.description) for violation in reading.violations
+            ]
             if not reading.violations:
-                faults[number] += self._taken(reading, readings, document, selection)
-        selection.results = [result_of(reading, faults[number]) for number, reading in enumerate(readings)]
+                violations[number] += self._add_resource(reading, readings, document, selection)
+        selection.results = [result_of(reading, violations[number]) for number, reading in enumerate(readings)]
         return selection
 
-    def _excuse_others(self, readings: Iterable[Reading]) -> None:
+    def _ignore_other_outfeeds(self, readings: Iterable[Reading]) -> None:
         """What another Outfeed lacks around it, as a Spill that we need not know, is told by its own service."""
         for reading in readings:
             if isinstance(reading.resource, Outfeed) and _identity(reading.resource) != self._identity:
                 reading.violations.clear()
 
-    def _taken(
+    def _add_resource(
         self, reading: Reading, readings: Sequence[Reading], document: ConfigDocument, selection: Selection
     ) -> list[FieldViolation]:
         """Take a sound resource into the selection; what of it cannot be used here."""
@@ -113,25 +115,25 @@ class Selector:
         return []
 
     def _options(self, given: Peerfeed, readings: Sequence[Reading], document: ConfigDocument) -> PeerOptions:
-        peerfeed, wrong = complete(given, self._last) if self._last else (given, [])
-        if wrong:
-            raise FieldError(wrong[0].field, wrong[0].description)
-        place = self._place(peerfeed, readings)
+        peerfeed, violations = complete(given, self._last) if self._last else (given, [])
+        if violations:
+            raise FieldError(violations[0].field, violations[0].description)
+        target = self._target_address(peerfeed, readings)
         login, tls = _login(peerfeed, document), _tls(peerfeed, document)
         try:
             rules(peerfeed.spec, 0)
-            return options(peerfeed, place, login, tls)
+            return options(peerfeed, target, login, tls)
         except PatternError as error:
             raise FieldError("spec.groups", str(error)) from error
         except ValueError as error:
             raise FieldError("spec.hours.zone", str(error)) from error
 
-    def _place(self, peerfeed: Peerfeed, readings: Sequence[Reading]) -> Place | None:
+    def _target_address(self, peerfeed: Peerfeed, readings: Sequence[Reading]) -> HostPort | None:
         if peerfeed.spec.target is None:
             return None
         name = peerfeed.spec.target.name
         wanted = peerfeed.metadata.namespace, name
-        found = next((outfeed for outfeed in _sound_outfeeds(readings) if _identity(outfeed) == wanted), None)
+        found = next((outfeed for outfeed in _valid_outfeeds(readings) if _identity(outfeed) == wanted), None)
         if found is None or found.spec.listeners.nntp is None:
             raise FieldError("spec.target", f"the Outfeed {name} has no NNTP listener: give it spec.listeners.nntp")
         return self._surroundings.target_host(found), found.spec.listeners.nntp.port
@@ -156,20 +158,20 @@ def _tls(peerfeed: Peerfeed, document: ConfigDocument) -> TlsSettings | None:
     tls = peerfeed.spec.tls
     if tls is None:
         return None
-    source, authorities = "spec.tls.authoritiesFrom.secretRef", ""
+    source, ca_bundle = "spec.tls.authoritiesFrom.secretRef", ""
     if tls.authorities_from:
         reference = tls.authorities_from.secret_ref
         namespace = peerfeed.metadata.namespace
-        authorities = document.referenced(namespace, reference.name, reference.key, source).reveal()
-    settings = TlsSettings(tls.mode is TlsMode.STARTTLS, tls.server_name or "", authorities, tls.verify)
+        ca_bundle = document.referenced(namespace, reference.name, reference.key, source).reveal()
+    settings = TlsSettings(tls.mode is TlsMode.STARTTLS, tls.server_name or "", ca_bundle, tls.verify)
     try:
-        context_of(settings)
+        ssl_context(settings)
     except ValueError as error:
         raise FieldError(source, f"the value {error}") from error
     return settings
 
 
-def _sound_outfeeds(readings: Iterable[Reading]) -> list[Outfeed]:
+def _valid_outfeeds(readings: Iterable[Reading]) -> list[Outfeed]:
     return [
         reading.resource for reading in readings if isinstance(reading.resource, Outfeed) and not reading.violations
     ]

@@ -34,8 +34,8 @@ class PatternError(OutfeedError, ValueError):
 class MigrationError(OutfeedError):
     """A file of INN cannot be read; the message tells the file, the line, and what to do."""
 
-    def __init__(self, place: tuple[str, int], problem: str) -> None:
-        super().__init__(f"{place[0]}:{place[1]}: {problem}")
+    def __init__(self, location: tuple[str, int], problem: str) -> None:
+        super().__init__(f"{location[0]}:{location[1]}: {problem}")
 
 
 class HistoryFullError(OutfeedError):

@@ -16,7 +16,7 @@ from forebay.outfeed.incoming.rules import PeerRules
 from forebay.outfeed.peering.peeroptions import PeerOptions, options, rules
 
 NO_HOST = "unknown.invalid"
-SELECTING = frozenset(map(to_camel, PeerRules.__annotations__))
+SELECTION_FIELDS = frozenset(map(to_camel, PeerRules.__annotations__))
 """The spec fields that decide which articles a peer gets."""
 
 
@@ -27,18 +27,18 @@ def misconfigured_options(outfeed: Outfeed, entry: Entry, spec: Mapping[str, Any
         return None
     for candidate in _candidates(spec, entry):
         if peerfeed := _completed(outfeed, entry.name, candidate):
-            return _held(peerfeed, problem)
+            return _paused_options(peerfeed, problem)
     # Guessing could later send the peer groups that it must not see.
     bare = read_child(outfeed.identity, "Peerfeed", entry.name, {"hosts": [NO_HOST]})
     problem += "; it gets no articles, because its selection is invalid"
-    return _held(bare, problem, groups=("!*",)) if isinstance(bare, Peerfeed) else None
+    return _paused_options(bare, problem, groups=("!*",)) if isinstance(bare, Peerfeed) else None
 
 
 def _candidates(spec: Mapping[str, Any], entry: Entry) -> Iterator[Mapping[str, Any]]:
     yield spec
     if entry.spec is not None:
         yield entry.spec
-    yield {"hosts": [NO_HOST], **{name: value for name, value in spec.items() if name in SELECTING}}
+    yield {"hosts": [NO_HOST], **{name: value for name, value in spec.items() if name in SELECTION_FIELDS}}
 
 
 def _completed(outfeed: Outfeed, name: str, spec: Mapping[str, Any]) -> Peerfeed | None:
@@ -51,7 +51,7 @@ def _completed(outfeed: Outfeed, name: str, spec: Mapping[str, Any]) -> Peerfeed
     return None
 
 
-def _held(peerfeed: Peerfeed, problem: str, **changes: object) -> PeerOptions:
+def _paused_options(peerfeed: Peerfeed, problem: str, **changes: object) -> PeerOptions:
     spec = peerfeed.spec.model_copy(update={"hours": None, **changes})
     target = (NO_HOST, spec.port) if spec.target else None
     return replace(options(peerfeed.model_copy(update={"spec": spec}), target), problem=problem)

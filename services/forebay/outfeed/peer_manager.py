@@ -10,7 +10,7 @@ from forebay.msgstore import DiskFullError
 from forebay.outfeed.errors import OutfeedError
 from forebay.outfeed.incoming.routing import Routing
 from forebay.outfeed.masterfeed import Masterfeed
-from forebay.outfeed.peering.flow import Shared
+from forebay.outfeed.peering.flow import PeerContext
 from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.peering.peeroptions import PeerOptions
 from forebay.outfeed.storeroom import UNAUDITED, Storeroom
@@ -25,7 +25,7 @@ DETACH_GRACE = 1.0
 """Seconds that a peer which is detached has to answer the articles in flight."""
 
 
-class Peers:
+class PeerManager:
     """The peers by name."""
 
     def __init__(
@@ -36,7 +36,7 @@ class Peers:
         self._spill = spill
         self._tasks = tasks
         self._clock = clock
-        self._shared = Shared(
+        self._shared = PeerContext(
             storeroom.feedlog,
             masterfeed.front,
             storeroom.bodies,
@@ -45,7 +45,7 @@ class Peers:
         )
         self._peers: dict[str, Peer] = {}
         self._applied = False
-        self._strays = False
+        self._purge_needed = False
         self._purge: asyncio.Task[None] | None = None
         spill.on_state(self._spill_changed)
 
@@ -85,7 +85,7 @@ class Peers:
             await asyncio.gather(self._masterfeed.written(), *(peer.detach(DETACH_GRACE) for peer in leaving))
             # A renamed peer could not start while its former self held the spool.
             self._run(options, numbers)
-        self._applied = self._strays = True
+        self._applied = self._purge_needed = True
         return violations
 
     def stored(self) -> list[str]:
@@ -102,7 +102,7 @@ class Peers:
         if data_id in self._storeroom.feedlog.peers:
             async for keys in self._storeroom.feedlog.remove_peer(data_id):
                 self._storeroom.store.remove(keys)
-            self._strays = True
+            self._purge_needed = True
 
     async def _register(self, options: Sequence[PeerOptions]) -> dict[str, FieldViolation]:
         """Give each peer a number in the feed log, and return the failures by name."""
@@ -143,17 +143,17 @@ class Peers:
         """Once a second."""
         for peer in self._peers.values():
             peer.poll()
-        if self._applied and all(peer.custodian.audited for peer in self._peers.values()):
+        if self._applied and all(peer.supervisor.audited for peer in self._peers.values()):
             self._storeroom.store.allow(UNAUDITED)
         else:
             self._storeroom.store.hold(UNAUDITED)
-        if self._strays and self._spill.available and (self._purge is None or self._purge.done()):
+        if self._purge_needed and self._spill.available and (self._purge is None or self._purge.done()):
             # It may have to wait for a lease.
-            self._purge = self._tasks.spawn("purge of streams", self._purge_strays)
+            self._purge = self._tasks.spawn("purge of streams", self._purge_orphaned_spools)
 
-    async def _purge_strays(self) -> None:
+    async def _purge_orphaned_spools(self) -> None:
         """Delete the spools of peers that the feed log lacks. A spool only refers to articles in the feed log."""
-        self._strays = False
+        self._purge_needed = False
         try:
             owners = await self._spill.owners()
             known = self._storeroom.feedlog.peers
@@ -167,7 +167,7 @@ class Peers:
                     await spool.purge()
                     log.info("streams of a deleted peer deleted", uid=owner)
         except SpillError as error:
-            self._strays = True
+            self._purge_needed = True
             log.warning("streams of deleted peers stay for now", reason=str(error))
 
     def _spill_changed(self, event: StateEvent) -> None:
@@ -178,7 +178,7 @@ class Peers:
         else:
             log.info("Redis", state=event.change.value, server=event.server, empty=event.empty)
             for peer in self._peers.values():
-                peer.come_back()
+                peer.on_redis_available()
 
     async def stop(self, grace: float) -> None:
         """Stop all peers; what is in flight has `grace` seconds to be answered."""

@@ -16,13 +16,13 @@ from forebay.backup.servicer import BackupServicer
 from forebay.lifecycle.manager import LifecycleManager
 from forebay.lifecycle.servicer import LifecycleServicer
 from forebay.outfeed.catalogbackend import PeerBackend, PeerConfiguration
-from forebay.outfeed.components import Rooms
+from forebay.outfeed.components import OutfeedComponents
 from forebay.outfeed.configuration import Identity, Selection, Selector, Surroundings
 from forebay.outfeed.incoming.article import ArticleLimits
 from forebay.outfeed.incoming.feeder import Listener, ListenerSettings
 from forebay.outfeed.masterfeed import Masterfeed
 from forebay.outfeed.pages.statuspage import PATH, StatusPage
-from forebay.outfeed.peer_manager import Peers
+from forebay.outfeed.peer_manager import PeerManager
 from forebay.outfeed.peering.peerstatus import backlog_sample
 from forebay.outfeed.servicemetrics import service_metrics
 from forebay.outfeed.servicer import OutfeedServicer
@@ -45,9 +45,9 @@ log = structlog.stdlib.get_logger(__name__)
 
 SERVICE = outfeed_pb2.DESCRIPTOR.services_by_name["OutfeedService"].full_name
 POLL_SECONDS = 1.0
-TIDY_POLLS = 10
+MAINTENANCE_POLLS = 10
 SAMPLE_POLLS = 60
-GRACE = 5.0
+SHUTDOWN_GRACE = 5.0
 """Seconds that articles in flight have to be answered when the service stops."""
 
 
@@ -72,7 +72,7 @@ class OutfeedService(ResourceService):
         self._servicer = OutfeedServicer(self._clock)
         self._backups = BackupServicer(folder, self._backup_source)
         self._tasks: Supervisor
-        self._rooms: Rooms | None = None
+        self._components: OutfeedComponents | None = None
         self._listener: Listener | None = None
         self._outfeed: Outfeed | None = None
         self._url = ""
@@ -103,7 +103,7 @@ class OutfeedService(ResourceService):
         """
         selection = self._selector.select(document)
         outfeed = selection.outfeed or self._outfeed
-        if outfeed is None or not (selection.url or self._rooms):
+        if outfeed is None or not (selection.url or self._components):
             log.error("the configuration has no sound Outfeed of ours with its Spill", outfeed="/".join(self._identity))
             return selection.not_running()
         if not selection.present:
@@ -111,9 +111,9 @@ class OutfeedService(ResourceService):
                 "the configuration does not have our Outfeed, the last one stays", outfeed="/".join(self._identity)
             )
             return selection.results
-        rooms = self._rooms or await self._open(selection, outfeed)
+        components = self._components or await self._open(selection, outfeed)
         self._backend.configuration = PeerConfiguration(document, outfeed, selection)
-        violations = await self._set(rooms, outfeed, selection)
+        violations = await self._configure(components, outfeed, selection)
         self._outfeed = outfeed
         return [result.but(*violations.get((result.kind, result.name), ())) for result in selection.results]
 
@@ -127,50 +127,50 @@ class OutfeedService(ResourceService):
         preview = await self._lifecycle.preview(PeerConfiguration(document, outfeed, selection).desired)
         return Plan(selection.results, preview.changes)
 
-    async def _set(
-        self, rooms: Rooms, outfeed: Outfeed, selection: Selection
+    async def _configure(
+        self, components: OutfeedComponents, outfeed: Outfeed, selection: Selection
     ) -> dict[tuple[str, str], list[FieldViolation]]:
         """Bring everything in line with a configuration; what could not be, by kind and name."""
         spec = outfeed.spec
-        rooms.masterfeed.limits = ArticleLimits(spec.articles.max_size, spec.articles.max_header_size)
-        rooms.masterfeed.reject_old = spec.history.reject_old
+        components.masterfeed.limits = ArticleLimits(spec.articles.max_size, spec.articles.max_header_size)
+        components.masterfeed.reject_old = spec.history.reject_old
         found: dict[tuple[str, str], list[FieldViolation]] = {}
-        if selection.url and (problem := self._turn_to(rooms, selection.url)):
+        if selection.url and (problem := self._turn_to(components, selection.url)):
             found["Spill", spec.spill_ref.name] = [FieldViolation("spec", problem)]
         for name, violation in (await self._lifecycle.apply(self._backend.configuration.desired)).items():
             found["Peerfeed", name] = [violation]
         # Not earlier: an article offered before the peers exist would be recorded as wanted by nobody.
-        self._servicer.masterfeed, self._servicer.peers = rooms.masterfeed, rooms.peers
-        if problem := await self._listen(rooms, spec):
+        self._servicer.masterfeed, self._servicer.peers = components.masterfeed, components.peers
+        if problem := await self._listen(components, spec):
             found["Outfeed", self._identity[1]] = [FieldViolation("spec.listeners.nntp", problem)]
         return found
 
-    def _turn_to(self, rooms: Rooms, url: str) -> str:
+    def _turn_to(self, components: OutfeedComponents, url: str) -> str:
         """Use the user and password of a URL; returns what is wrong when it names another server."""
         if url == self._url:
             return ""
         try:
-            rooms.spill.authenticate(url)
+            components.spill.authenticate(url)
         except SpillSettingsError:
             return "the URL changed: restart the service, which then queues again what the new server lacks"
         self._url = url
         return ""
 
-    async def _open(self, selection: Selection, outfeed: Outfeed) -> Rooms:
+    async def _open(self, selection: Selection, outfeed: Outfeed) -> OutfeedComponents:
         spec = outfeed.spec
         settings = settings_of(selection.url, selection.spill.durability if selection.spill else None, self.folder)
         storeroom = await Storeroom.open(self.folder, spec.storage.log_limit, spec.history.remember, self._clock)
         spill = Spill(settings, self.name, outfeed.metadata.uid)
         masterfeed = Masterfeed(storeroom, self._clock)
-        peers = Peers(storeroom, masterfeed, spill, self._tasks, self._clock)
-        self._rooms = Rooms(storeroom, masterfeed, spill, peers)
+        peers = PeerManager(storeroom, masterfeed, spill, self._tasks, self._clock)
+        self._components = OutfeedComponents(storeroom, masterfeed, spill, peers)
         self._url = selection.url
         self._backend.peers = peers
-        rooms = self._rooms
-        self._tasks.spawn("outfeed clockwork", lambda: self._clockwork(rooms))
-        return rooms
+        components = self._components
+        self._tasks.spawn("outfeed clockwork", lambda: self._run_periodic_tasks(components))
+        return components
 
-    async def _listen(self, rooms: Rooms, spec: OutfeedSpec) -> str:
+    async def _listen(self, components: OutfeedComponents, spec: OutfeedSpec) -> str:
         """Serve NNTP as the spec says; returns what is wrong."""
         wanted = spec.listeners.nntp
         before = self._outfeed.spec.listeners.nntp if self._outfeed else None
@@ -184,76 +184,78 @@ class OutfeedService(ResourceService):
         if self._listener:
             self._listener.apply(settings)
             return ""
-        listener = Listener(rooms.masterfeed, settings)
+        listener = Listener(components.masterfeed, settings)
         try:
             await listener.start()
         except OSError as error:
-            place = f"{settings.address} port {settings.port}"
-            return f"cannot listen on {place}: {error.strerror}; free it, or choose another"
+            endpoint = f"{settings.address} port {settings.port}"
+            return f"cannot listen on {endpoint}: {error.strerror}; free it, or choose another"
         self._listener = listener
         return ""
 
-    async def _clockwork(self, rooms: Rooms) -> None:
+    async def _run_periodic_tasks(self, components: OutfeedComponents) -> None:
         """What is done every second, and less often. A failed disk ends the service."""
         polls = 0
         while True:
             await self._clock.sleep(POLL_SECONDS)
             polls += 1
-            if rooms.masterfeed.failure:
-                raise rooms.masterfeed.failure
-            await rooms.peers.poll()
-            front = rooms.masterfeed.front.head
-            await rooms.storeroom.flush(rooms.peers.checkpoints)
-            if polls % TIDY_POLLS == 0:
-                await rooms.storeroom.tidy(front, int(self._clock.wall() * 1000))
+            if components.masterfeed.failure:
+                raise components.masterfeed.failure
+            await components.peers.poll()
+            front = components.masterfeed.front.head
+            await components.storeroom.flush(components.peers.checkpoints)
+            if polls % MAINTENANCE_POLLS == 0:
+                await components.storeroom.maintain(front, int(self._clock.wall() * 1000))
             if polls % SAMPLE_POLLS == 1:
-                for peer in rooms.peers:
-                    rooms.storeroom.outcomes.sample(peer.options.name, backlog_sample(peer))
+                for peer in components.peers:
+                    components.storeroom.outcomes.sample(peer.options.name, backlog_sample(peer))
 
     def _backup_source(self) -> BackupSource | None:
-        return self._rooms.storeroom.backup_source(self._outfeed) if self._rooms and self._outfeed else None
+        return self._components.storeroom.backup_source(self._outfeed) if self._components and self._outfeed else None
 
     def quiesce(self) -> None:
         """Take nothing in any more."""
         self._servicer.end()
         self._backups.end()
-        if self._rooms:
-            self._rooms.masterfeed.closed = "the service stops"
+        if self._components:
+            self._components.masterfeed.closed = "the service stops"
 
     async def drain(self) -> None:
         """Finish what is in flight, hand the rest to Redis, and close everything."""
-        if rooms := self._rooms:
-            rooms.masterfeed.closed = "the service stops"
+        if components := self._components:
+            components.masterfeed.closed = "the service stops"
             if self._listener:
                 await self._listener.drain("the service stops")
             await self._lifecycle.close()
-            await rooms.peers.stop(GRACE)
+            await components.peers.stop(SHUTDOWN_GRACE)
             await self._tasks.close()
-            await rooms.storeroom.flush(rooms.peers.checkpoints)
-            await rooms.storeroom.close()
-            await rooms.spill.close()
+            await components.storeroom.flush(components.peers.checkpoints)
+            await components.storeroom.close()
+            await components.spill.close()
         await self._data.release()
 
     def collect(self) -> Iterable[Metric]:
         """All figures of this moment."""
-        if self._rooms is None:
+        if self._components is None:
             return ()
-        return chain(service_metrics(self._rooms, self._listener, self._clock.wall()), self._lifecycle.report.collect())
+        return chain(
+            service_metrics(self._components, self._listener, self._clock.wall()), self._lifecycle.report.collect()
+        )
 
     def pages(self) -> Mapping[str, Handler]:
         """The status page."""
-        page = StatusPage(self._identity[1], lambda: self._rooms.peers if self._rooms else (), self._clock)
+        page = StatusPage(self._identity[1], lambda: self._components.peers if self._components else (), self._clock)
         return {PATH: page.answer}
 
     def degradations(self) -> Sequence[Degradation]:
         """What the service does without."""
-        if self._rooms is None:
+        if self._components is None:
             return [_NOT_CONFIGURED]
         spill = self._outfeed.spec.spill_ref.name if self._outfeed else ""
         return [
-            *spill_degradations(self._rooms, spill),
-            *disk_degradations(self._rooms),
-            *peer_degradations(self._rooms),
+            *spill_degradations(self._components, spill),
+            *disk_degradations(self._components),
+            *peer_degradations(self._components),
             *self._lifecycle.report.degradations(),
         ]
 
@@ -265,39 +267,39 @@ class OutfeedService(ResourceService):
 _NOT_CONFIGURED = Degradation("NotConfigured", "there is no valid configuration yet: see the results of the last Apply")
 
 
-def spill_degradations(rooms: Rooms, name: str) -> list[Degradation]:
+def spill_degradations(components: OutfeedComponents, name: str) -> list[Degradation]:
     """What a configured outfeed does without now for its Spill, whose name is given."""
     found = []
-    troubled = {peer.options.name: peer.backlog.trouble for peer in rooms.peers if peer.backlog.trouble}
-    if troubled:
-        peer, trouble = next(iter(troubled.items()))
-        problem = f"the backlogs of {len(troubled)} peers cannot be used ({peer}: {trouble})"
+    failing = {peer.options.name: peer.backlog.error for peer in components.peers if peer.backlog.error}
+    if failing:
+        peer, error = next(iter(failing.items()))
+        problem = f"the backlogs of {len(failing)} peers cannot be used ({peer}: {error})"
         found.append(Degradation("SpillUnavailable", f"{problem}; articles wait in the feed log", "Spill", name))
-    elif not rooms.spill.available:
-        problem = f"Redis cannot be used ({rooms.spill.problem})"
+    elif not components.spill.available:
+        problem = f"Redis cannot be used ({components.spill.problem})"
         found.append(Degradation("SpillUnavailable", f"{problem}; nothing waits for it now", "Spill", name))
-    if UNAUDITED in rooms.storeroom.store.stats.holds:
+    if UNAUDITED in components.storeroom.store.stats.holds:
         found.append(Degradation("DeletionHeld", "bodies are kept until all backlogs were compared with what is owed"))
     return found
 
 
-def peer_degradations(rooms: Rooms) -> list[Degradation]:
+def peer_degradations(components: OutfeedComponents) -> list[Degradation]:
     """Return a degradation for each peer that cannot be fed until its Peerfeed is corrected."""
     return [
         Degradation("PeerMisconfigured", f"nothing is sent: {peer.options.problem}", "Peerfeed", peer.options.name)
-        for peer in rooms.peers
+        for peer in components.peers
         if peer.options.problem
     ]
 
 
-def disk_degradations(rooms: Rooms) -> list[Degradation]:
+def disk_degradations(components: OutfeedComponents) -> list[Degradation]:
     """What a configured outfeed does without now for its disk."""
     found = []
-    if rooms.storeroom.feedlog.room.is_full:
+    if components.storeroom.feedlog.capacity.is_full:
         remedy = "let peers or Redis take what waits, or raise spec.storage.logLimit"
         found.append(Degradation("FeedLogFull", f"nothing is taken in: {remedy}"))
-    if rooms.storeroom.disk_full:
+    if components.storeroom.disk_full:
         found.append(Degradation("DiskFull", "nothing is taken in: free space on the disk, or enlarge the volume"))
-    if damaged := len(rooms.storeroom.feedlog.damage) + rooms.storeroom.store.stats.damaged:
+    if damaged := len(components.storeroom.feedlog.damage) + components.storeroom.store.stats.damaged:
         found.append(Degradation("Damage", f"{damaged} records on disk were damaged and set aside: see the log"))
     return found

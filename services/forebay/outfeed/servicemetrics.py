@@ -5,7 +5,7 @@ from itertools import chain
 
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
-from forebay.outfeed.components import Rooms
+from forebay.outfeed.components import OutfeedComponents
 from forebay.outfeed.incoming.feeder import Listener
 from forebay.outfeed.masterfeed import IntakeCounts
 from forebay.outfeed.peering.peermetrics import peer_metrics
@@ -13,13 +13,13 @@ from forebay.outfeed.storeroom import Storeroom
 from forebay.spill import Spill
 
 
-def service_metrics(rooms: Rooms, listener: Listener | None, now: float) -> Iterable[Metric]:
+def service_metrics(components: OutfeedComponents, listener: Listener | None, now: float) -> Iterable[Metric]:
     """Everything, all of one moment; `now` is the time of the wall clock in seconds."""
     return chain(
-        peer_metrics(rooms.peers, now),
-        _intake(rooms.masterfeed.counts),
-        _storage(rooms.storeroom),
-        _spill(rooms.spill),
+        peer_metrics(components.peers, now),
+        _intake(components.masterfeed.counts),
+        _storage(components.storeroom),
+        _spill(components.spill),
         _listener(listener) if listener else (),
     )
 
@@ -44,11 +44,11 @@ def _storage(storeroom: Storeroom) -> Iterable[Metric]:
     yield _counter(f"{prefix}_syncs", "Syncs of message files.", stats.syncs)
     yield _counter(f"{prefix}_sync_seconds", "Seconds spent in them.", stats.sync_seconds)
     yield _counter(f"{prefix}_damaged", "Records that were set aside.", stats.damaged)
-    yield _gauge("forebay_outfeed_log_bytes", "Octets of the feed log.", storeroom.feedlog.octets)
+    yield _gauge("forebay_outfeed_log_bytes", "Octets of the feed log.", storeroom.feedlog.size_bytes)
     yield _gauge(
-        "forebay_outfeed_log_backlog_bytes", "Octets of it that peers wait for.", storeroom.feedlog.room.backlog
+        "forebay_outfeed_log_backlog_bytes", "Octets of it that peers wait for.", storeroom.feedlog.capacity.backlog
     )
-    yield _gauge("forebay_outfeed_log_limit_bytes", "What that may grow to.", storeroom.feedlog.room.limit)
+    yield _gauge("forebay_outfeed_log_limit_bytes", "What that may grow to.", storeroom.feedlog.capacity.limit)
     yield _gauge("forebay_outfeed_disk_free_bytes", "Octets that the disk has room for.", storeroom.disk_free)
     yield _gauge("forebay_outfeed_history", "Message-ids that are remembered.", len(storeroom.history))
     outcomes = storeroom.outcomes

@@ -11,7 +11,7 @@ import structlog
 from forebay.api.v1alpha1 import Outfeed
 from forebay.backup.export import BackupSource
 from forebay.msgstore import DiskFullError, MessageStore, RealDisk, StoreSettings
-from forebay.outfeed.body_cache import Bodies
+from forebay.outfeed.body_cache import BodyCache
 from forebay.outfeed.incoming.history import History
 from forebay.outfeed.log.feedlog import FeedLog, FeedLogSettings
 from forebay.outfeed.log.outcomefiles import FOLDER as OUTCOMES
@@ -24,7 +24,7 @@ log = structlog.stdlib.get_logger(__name__)
 HISTORY = "history"
 UNAUDITED = "backlogs not audited"
 """Why bodies are kept: some peer's entries on Redis may be gone, and must be put back first."""
-PIECE = 500
+RELEASE_BATCH = 500
 """References let go of before others get their turn on the event loop."""
 
 
@@ -32,36 +32,36 @@ PIECE = 500
 class Storeroom:
     """What is on disk. Make it with `open`."""
 
-    folder: Path
+    directory: Path
     store: MessageStore
     feedlog: FeedLog
     history: History
     outcomes: OutcomeLog
-    bodies: Bodies
+    bodies: BodyCache
 
     @classmethod
-    async def open(cls, folder: Path, log_limit: int, remember: timedelta, clock: Clock) -> "Storeroom":
+    async def open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> "Storeroom":
         """Recover what is in a folder; takes seconds where there are millions of articles."""
-        return await asyncio.to_thread(cls._open, folder, log_limit, remember, clock)
+        return await asyncio.to_thread(cls._open, directory, log_limit, remember, clock)
 
     @classmethod
-    def _open(cls, folder: Path, log_limit: int, remember: timedelta, clock: Clock) -> "Storeroom":
-        feedlog = FeedLog.open(RealDisk(folder / "feed"), FeedLogSettings(limit=log_limit))
-        store = MessageStore.open(RealDisk(folder / "messages"))
+    def _open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> "Storeroom":
+        feedlog = FeedLog.open(RealDisk(directory / "feed"), FeedLogSettings(limit=log_limit))
+        store = MessageStore.open(RealDisk(directory / "messages"))
         store.hold(UNAUDITED)
         missing = store.recount(feedlog.references())
-        history = History.open(folder / HISTORY, remember)
+        history = History.open(directory / HISTORY, remember)
         if history.dirty:
             history.rebuild(feedlog.articles())
         feedlog.history_mark = feedlog.head - 1
-        outcomes = OutcomeLog(RealDisk(folder), OutcomeLogSettings(), clock, feedlog.groups_of)
+        outcomes = OutcomeLog(RealDisk(directory), OutcomeLogSettings(), clock, feedlog.groups_of)
         log.info("storeroom open", articles=store.stats.messages, missing=len(missing), damage=list(feedlog.damage))
-        return cls(folder, store, feedlog, history, outcomes, Bodies(store))
+        return cls(directory, store, feedlog, history, outcomes, BodyCache(store))
 
     @property
     def disk_free(self) -> int:
         """Octets that the disk has room for."""
-        return RealDisk(self.folder).free_bytes()
+        return RealDisk(self.directory).free_bytes()
 
     @property
     def disk_full(self) -> bool:
@@ -89,11 +89,11 @@ class Storeroom:
         except DiskFullError as error:
             log.warning("releases cannot be written", reason=str(error))
             return
-        for first in range(0, len(keys), PIECE):
-            self.store.remove(keys[first : first + PIECE])
+        for first in range(0, len(keys), RELEASE_BATCH):
+            self.store.remove(keys[first : first + RELEASE_BATCH])
             await asyncio.sleep(0)
 
-    async def tidy(self, front: int, now: int) -> None:
+    async def maintain(self, front: int, now: int) -> None:
         """Write the history, forget what is too old, and delete what of the feed log is needed no more.
 
         all articles before `front` are in the history by now. Raises `StoreFailedError`.

@@ -9,7 +9,7 @@ import structlog
 
 from forebay.feedlog.messagekey import message_key as message_key
 
-_HEAD = Struct(">QQIH")
+_HEADER = Struct(">QQIH")
 MAX_TRIES = 0xFFFF
 log = structlog.stdlib.get_logger(__name__)
 
@@ -32,9 +32,9 @@ class Token(NamedTuple):
 
     def encode(self) -> bytes:
         """The token as an entry of a spill stream; the key is left out, for the message-id yields it."""
-        return _HEAD.pack(self.seq, self.arrival, self.size, min(self.tries, MAX_TRIES)) + self.message_id
+        return _HEADER.pack(self.seq, self.arrival, self.size, min(self.tries, MAX_TRIES)) + self.message_id
 
-    def again(self) -> "Token":
+    def retried(self) -> "Token":
         """The same article after one more try."""
         return self._replace(tries=self.tries + 1)
 
@@ -48,10 +48,10 @@ def decode(entry: bytes) -> Token:
 
     Raises `ValueError` when it is shorter than a token.
     """
-    if len(entry) <= _HEAD.size:
-        raise ValueError(f"spill entry of {len(entry)} octets is no token: it needs more than {_HEAD.size}")
-    seq, arrival, size, tries = _HEAD.unpack_from(entry)
-    message_id = entry[_HEAD.size :]
+    if len(entry) <= _HEADER.size:
+        raise ValueError(f"spill entry of {len(entry)} octets is no token: it needs more than {_HEADER.size}")
+    seq, arrival, size, tries = _HEADER.unpack_from(entry)
+    message_id = entry[_HEADER.size :]
     return Token(message_id, message_key(message_id), seq, arrival, size, tries)
 
 
@@ -62,10 +62,10 @@ def decode_all(entries: Sequence[bytes]) -> list[Token]:
     """
     if not entries:
         return []
-    if min(map(len, entries)) <= _HEAD.size:
-        raise ValueError(f"a spill entry of no more than {_HEAD.size} octets is no token")
-    message_ids = [entry[_HEAD.size :] for entry in entries]
-    columns = zip(*map(_HEAD.unpack_from, entries), strict=True)
+    if min(map(len, entries)) <= _HEADER.size:
+        raise ValueError(f"a spill entry of no more than {_HEADER.size} octets is no token")
+    message_ids = [entry[_HEADER.size :] for entry in entries]
+    columns = zip(*map(_HEADER.unpack_from, entries), strict=True)
     return list(map(_token, zip(message_ids, map(message_key, message_ids), *columns, strict=True)))
 
 

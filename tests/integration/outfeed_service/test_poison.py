@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.outfeed.peering.poison import WRONG_AFTER
+from forebay.outfeed.peering.poison import MAX_CONSECUTIVE_FAILURES
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
@@ -52,7 +52,7 @@ async def test_more_of_them_than_make_a_peer_wrong_are_given_up_and_all_others_a
     articles = list(synthetic(COUNT, 500))
     # Put off together, they are offered again in a row.
     poison = set(ids(articles)[3::4])
-    assert len(poison) > 2 * WRONG_AFTER
+    assert len(poison) > 2 * MAX_CONSECUTIVE_FAILURES
     picky = Picky(peer, poison, command)
     outfeed.peer("picky", peer.port, **options)
     if waits:

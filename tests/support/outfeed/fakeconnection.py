@@ -14,12 +14,12 @@ class FakeConnection:
         self.feed = feed
         self.settings = settings
         self.login = login
-        self.room = 0
+        self.capacity = 0
         self.unanswered = 0
         self.skips_check = False
         self.streams = True
         self.compresses = False
-        self.asked_to_end = self.failed_internally = False
+        self.close_requested = self.failed_internally = False
         self.place: tuple[str, int] | None = None
         self.ended = ""
         self.grace: float | None = None
@@ -36,16 +36,16 @@ class FakeConnection:
         self.polls += 1
 
     def close(self, reason: str, grace: float = 0.0) -> None:
-        self.asked_to_end = True
+        self.close_requested = True
         self.ended, self.grace = reason, grace
         if not grace or not self.unanswered:
             self.end(reason, Cause.WANTED)
 
     # What the test has happen
 
-    def open(self, room: int = 10) -> None:
+    def open(self, capacity: int = 10) -> None:
         """The handshake is done."""
-        self.room = room
+        self.capacity = capacity
         self.feed.up(self)
 
     def answer(self, outcome: Outcome = Outcome.ACCEPTED, reply: str = "239") -> None:
@@ -54,7 +54,7 @@ class FakeConnection:
 
     def end(self, reason: str = "the connection broke", cause: Cause = Cause.CONNECTION_LOST) -> None:
         """The connection is gone."""
-        self.room = 0
+        self.capacity = 0
         self.feed.down(self, Ending(cause, reason))
 
 

@@ -7,13 +7,13 @@ import asyncio
 from types import SimpleNamespace
 
 from forebay.outfeed.log.feedlog import FeedLog
-from forebay.outfeed.masterfeed import Front
-from forebay.outfeed.peering.backlog import Backlog, DeferralRest
-from forebay.outfeed.peering.flow import FlowSettings, Shared
+from forebay.outfeed.masterfeed import FanOutPosition
+from forebay.outfeed.peering.backlog import Backlog, DeferralBackoff
+from forebay.outfeed.peering.flow import FlowSettings, PeerContext
 from forebay.outfeed.peering.peerfeed import Peerfeed
 from forebay.outfeed.peering.peerqueue import PeerQueue
-from forebay.outfeed.peering.poison import Breaks, GivingUp, PoisonTest
-from forebay.outfeed.peering.spool_supervisor import Custodian
+from forebay.outfeed.peering.poison import DeadLetterPolicy, DisconnectTracker, PoisonDetector
+from forebay.outfeed.peering.spool_supervisor import SpoolSupervisor
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.token import decode
 from forebay.spill import Entry, Kind, SpillFullError, Spool, SpoolSettings
@@ -34,7 +34,7 @@ class PlayedLines:
 
     def __init__(self) -> None:
         self.is_up = False
-        self.breaks = Breaks()
+        self.disconnects = DisconnectTracker()
         self.wakes = 0
         self.wants = 0
         self.polled: list[int] = []
@@ -43,7 +43,7 @@ class PlayedLines:
     def wake(self) -> None:
         self.wakes += 1
 
-    def want(self) -> None:
+    def connect_if_needed(self) -> None:
         self.wants += 1
 
     def poll(self, waiting: int, fullness: float) -> None:
@@ -73,38 +73,38 @@ class OnePeer:
         self,
         *,
         size: int = 8,
-        limits: GivingUp | None = None,
+        limits: DeadLetterPolicy | None = None,
         flow: FlowSettings | None = None,
-        deferral: DeferralRest | None = None,
+        deferral: DeferralBackoff | None = None,
     ) -> None:
         self.clock = FakeClock()
         self.redis = MemoryRedis(self.clock)
         self.disk = PowerLossDisk()
         self.size = size
-        self.limits = limits or GivingUp(failures=2)
+        self.limits = limits or DeadLetterPolicy(failures=2)
         self.flow = flow or FlowSettings()
-        self.deferral = deferral or DeferralRest(MIN_DEFERRED_AGE)
+        self.deferral = deferral or DeferralBackoff(MIN_DEFERRED_AGE)
         self.message_ids: dict[int, bytes] = {}
         """Of every article that was ever offered, by seq."""
 
     async def start(self, *, tasks: bool = True, spool: Spool | None = None) -> None:
         self.log = FeedLog.open(self.disk, SETTINGS)
         self.number = await self.log.add_peer(self.uid)
-        self.front = Front(self.log.head)
+        self.front = FanOutPosition(self.log.head)
         self.outcomes = Outcomes()
-        shared = Shared(self.log, self.front, None, self.outcomes, self.now)
-        poison = PoisonTest(self.limits)
+        shared = PeerContext(self.log, self.front, None, self.outcomes, self.now)
+        poison = PoisonDetector(self.limits)
         self.feed = Peerfeed(self.name, self.uid, self.number, PeerQueue(self.size, 0.5), poison, shared, self.flow)
-        self.lines = self.feed.lines = PlayedLines()
+        self.pool = self.feed.pool = PlayedLines()
         self.spool = spool or MemorySpool(self.uid, self.redis, SMALL)
         self.backlog = self.feed.backlog = Backlog(self.feed, self.spool, self.deferral, self.now)
-        self.custodian = Custodian(self.feed, self.backlog, self.log)
+        self.supervisor = SpoolSupervisor(self.feed, self.backlog, self.log)
         self.options = SimpleNamespace(name=self.name, uid=self.uid)
         self.in_flight = {}
         self.tasks = []
         if tasks:
             loop = asyncio.get_running_loop()
-            self.tasks = [loop.create_task(self.feed.follow()), loop.create_task(self.custodian.run())]
+            self.tasks = [loop.create_task(self.feed.follow()), loop.create_task(self.supervisor.run())]
             self.feed.poll()
 
     def now(self) -> int:
@@ -143,15 +143,15 @@ class OnePeer:
     # The lines
 
     def up(self) -> None:
-        if not self.lines.is_up:
-            self.lines.is_up = True
+        if not self.pool.is_up:
+            self.pool.is_up = True
             self.feed.connected()
 
     def down(self) -> None:
         """The last line breaks: what was on it comes back in the order in which it was taken."""
-        if self.lines.is_up:
-            self.give_back()
-            self.lines.is_up = False
+        if self.pool.is_up:
+            self.requeue()
+            self.pool.is_up = False
             self.feed.disconnected()
 
     def take(self, limit: int = 1000) -> list[int]:
@@ -168,10 +168,10 @@ class OnePeer:
         if chosen:
             self.feed.settle(outcome, [self.in_flight.pop(seq) for seq in chosen], reply)
 
-    def give_back(self, seqs=None) -> None:
+    def requeue(self, seqs=None) -> None:
         chosen = list(self.in_flight) if seqs is None else seqs
         if chosen:
-            self.feed.give_back([self.in_flight.pop(seq) for seq in chosen])
+            self.feed.requeue([self.in_flight.pop(seq) for seq in chosen])
 
     async def send_all(self) -> list[int]:
         """Take and have accepted whatever there is, until nothing comes any more; the seqs in order."""
@@ -187,13 +187,13 @@ class OnePeer:
 
     # Redis
 
-    def come_back(self) -> None:
+    def on_redis_available(self) -> None:
         """Redis can be used again."""
         self.redis.away = False
         self.redis.room = None
-        if isinstance(self.backlog.trouble, SpillFullError):
-            self.backlog.trouble = None
-        self.custodian.come_back()
+        if isinstance(self.backlog.error, SpillFullError):
+            self.backlog.error = None
+        self.supervisor.on_redis_available()
         self.backlog.wake()
 
     def spilled(self, *kinds: Kind) -> list[int]:

@@ -69,7 +69,7 @@ class RecordingFeed:
         self.calls.append((outcome, len(tokens), reply))
         self.on_settle()
 
-    def give_back(self, tokens):
+    def requeue(self, tokens):
         self.given_back += tokens
 
     def up(self, connection):

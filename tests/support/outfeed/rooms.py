@@ -4,9 +4,9 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from forebay.outfeed.components import Rooms
+from forebay.outfeed.components import OutfeedComponents
 from forebay.outfeed.masterfeed import Masterfeed
-from forebay.outfeed.peer_manager import Peers
+from forebay.outfeed.peer_manager import PeerManager
 from forebay.runtime.tasks import Supervisor
 from support.common.fakeclock import FakeClock, settle
 from support.common.manifests import peer_options
@@ -25,8 +25,8 @@ class House:
         self.storeroom = storeroom
         self.masterfeed = Masterfeed(storeroom, clock)
         self.tasks = Supervisor(clock)
-        self.peers = Peers(storeroom, self.masterfeed, self.spill, self.tasks, clock)
-        self.rooms = Rooms(storeroom, self.masterfeed, self.spill, self.peers)
+        self.peers = PeerManager(storeroom, self.masterfeed, self.spill, self.tasks, clock)
+        self.rooms = OutfeedComponents(storeroom, self.masterfeed, self.spill, self.peers)
 
     async def apply(self, *options):
         """Make these the peers; returns the violations."""

@@ -139,7 +139,7 @@ AUTH = {"username": "feeder", "passwordFrom": {"secretRef": {"name": "east", "ke
 def test_the_password_of_a_peer_comes_from_a_secret(saved):
     secrets = {f"{NAMESPACE}/east": {"password": Secret(saved)}}
     selection = select(spill(), outfeed(), peerfeed("a", auth=AUTH), secrets=secrets)
-    assert selection.peers[0].lines.login == Login("feeder", Secret("hush"))
+    assert selection.peers[0].pool.login == Login("feeder", Secret("hush"))
     assert "hush" not in repr(selection)
 
 
@@ -173,12 +173,12 @@ TLS = {
 def test_the_authorities_of_a_peer_come_from_a_secret():
     pem = Authority().pem.decode()
     selection = select(spill(), outfeed(), peerfeed("a", tls=TLS), secrets={f"{NAMESPACE}/ca": {"ca.crt": Secret(pem)}})
-    assert selection.peers[0].lines.connection.tls == TlsSettings(True, "n.example", pem, True)
+    assert selection.peers[0].pool.connection.tls == TlsSettings(True, "n.example", pem, True)
 
 
 def test_tls_needs_no_authorities_of_its_own():
     selection = select(spill(), outfeed(), peerfeed("a", tls={"mode": "implicit", "verify": False}))
-    assert selection.peers[0].lines.connection.tls == TlsSettings(verify=False)
+    assert selection.peers[0].pool.connection.tls == TlsSettings(verify=False)
 
 
 @pytest.mark.parametrize(
@@ -228,13 +228,13 @@ def test_a_spill_that_is_missing_is_a_fault_of_the_outfeed():
 
 def test_a_target_is_fed_on_its_own_port():
     selection = select(spill(), outfeed(), outfeed("next", **NNTP), peerfeed("a", target={"name": "next"}, port=7))
-    assert selection.peers[0].lines.hosts == (("next.host", 1190),)
+    assert selection.peers[0].pool.hosts == (("next.host", 1190),)
 
 
 def test_a_target_may_have_a_spill_that_we_do_not_know():
     target = outfeed("next", **NNTP, spillRef={"name": "theirs"})
     selection = select(spill(), outfeed(), target, peerfeed("a", target={"name": "next"}))
-    assert selection.peers[0].lines.hosts == (("next.host", 1190),)
+    assert selection.peers[0].pool.hosts == (("next.host", 1190),)
     assert not faults(selection)
 
 
@@ -257,7 +257,7 @@ def test_a_target_is_one_of_the_namespace_of_the_peer():
     elsewhere = manifest("Outfeed", "next", theirs, namespace="elsewhere")
     ours = outfeed("next", **NNTP)
     selection = select(spill(), far, outfeed(), elsewhere, ours, peerfeed("a", target={"name": "next"}))
-    assert selection.peers[0].lines.hosts == (("next.host", 1190),)
+    assert selection.peers[0].pool.hosts == (("next.host", 1190),)
 
 
 def test_what_is_no_manifest_is_a_fault_by_itself():
@@ -278,13 +278,13 @@ def test_a_time_zone_that_the_machine_does_not_know_is_a_fault_of_its_peer_alone
 def test_peers_inherit_from_their_outfeed():
     ours = outfeed(defaults={"window": 7, "groups": ["*", "!$local"]}, patterns=[{"name": "local", "groups": ["l.*"]}])
     selection = select(spill(), ours, peerfeed("a"), peerfeed("b", window=8))
-    assert [peer.lines.connection.window for peer in selection.peers] == [7, 8]
+    assert [peer.pool.connection.window for peer in selection.peers] == [7, 8]
     assert selection.peers[0].rules(0).groups == "*,!l.*"
 
 
 def test_the_defaults_of_another_outfeed_count_for_its_own_peers_alone():
     selection = select(spill(), outfeed(), outfeed("other", defaults={"window": 7}), peerfeed("a"))
-    assert selection.peers[0].lines.connection.window == 400
+    assert selection.peers[0].pool.connection.window == 400
 
 
 def test_the_last_sound_defaults_count_while_the_outfeed_has_a_fault():
@@ -293,7 +293,7 @@ def test_the_last_sound_defaults_count_while_the_outfeed_has_a_fault():
     selector.select(ConfigDocument(1, [spill(), sound, peerfeed("a")], {}))
     faulty = outfeed(defaults={"window": 0})
     selection = selector.select(ConfigDocument(2, [spill(), faulty, peerfeed("a", compress=True)], {}))
-    assert selection.peers[0].lines.connection.window == 7
+    assert selection.peers[0].pool.connection.window == 7
 
 
 def test_what_does_not_go_with_the_last_sound_defaults_is_a_fault_of_the_peer():
@@ -307,4 +307,4 @@ def test_what_does_not_go_with_the_last_sound_defaults_is_a_fault_of_the_peer():
 def test_a_password_may_be_one_of_the_defaults():
     secrets = {f"{NAMESPACE}/east": {"password": Secret("hush")}}
     selection = select(spill(), outfeed(defaults={"auth": AUTH}), peerfeed("a"), secrets=secrets)
-    assert selection.peers[0].lines.login == Login("feeder", Secret("hush"))
+    assert selection.peers[0].pool.login == Login("feeder", Secret("hush"))

@@ -9,7 +9,7 @@ import pytest
 
 from forebay.msgstore import DiskFullError, StoreFailedError
 from forebay.outfeed.errors import HistoryFullError, IntakeFullError, LogFullError
-from forebay.outfeed.incoming.intake import Verdict, Want
+from forebay.outfeed.incoming.intake import CheckResult, Verdict
 from forebay.outfeed.incoming.routing import Routing
 from forebay.outfeed.incoming.rules import PeerRules
 from forebay.outfeed.masterfeed import Masterfeed
@@ -251,10 +251,10 @@ async def test_an_article_on_its_way_is_wanted_later(intake):
     with gate(intake.feed, "append") as opening:
         work = asyncio.ensure_future(offer(intake, content("arriving")))
         await settle(50)
-        assert intake.masterfeed.wanted(asked) == [Want.SEND, Want.LATER, Want.HAVE]
+        assert intake.masterfeed.wanted(asked) == [CheckResult.SEND, CheckResult.LATER, CheckResult.HAVE]
         opening.set_result(None)
         await work
-    assert intake.masterfeed.wanted(asked) == [Want.SEND, Want.HAVE, Want.HAVE]
+    assert intake.masterfeed.wanted(asked) == [CheckResult.SEND, CheckResult.HAVE, CheckResult.HAVE]
 
 
 # No room
@@ -308,7 +308,7 @@ async def test_a_failed_disk_ends_the_intake(intake):
         with pytest.raises(StoreFailedError):
             await offer(intake, content("a"))
     assert intake.masterfeed.failure
-    assert intake.masterfeed.wanted([message_id("b")]) == [Want.PAUSED]
+    assert intake.masterfeed.wanted([message_id("b")]) == [CheckResult.PAUSED]
     with pytest.raises(IntakeFullError, match="sync failed"):
         await offer(intake, content("b"))
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from forebay.outfeed.incoming.intake import Verdict
-from forebay.outfeed.peer_manager import Peers
+from forebay.outfeed.peer_manager import PeerManager
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.storeroom import UNAUDITED
 from forebay.runtime.errors import NotFoundError
@@ -83,9 +83,9 @@ async def test_a_detached_peer_does_not_fill_the_feed_log(house, made):
     await house.add("a")
     await house.offer("one")
     await house.storeroom.flush(house.peers.checkpoints)
-    assert house.storeroom.feedlog.room.backlog
+    assert house.storeroom.feedlog.capacity.backlog
     await house.apply()
-    assert not house.storeroom.feedlog.room.backlog
+    assert not house.storeroom.feedlog.capacity.backlog
 
 
 async def test_a_peer_that_was_made_anew_inherits_nothing(house, made):
@@ -138,12 +138,12 @@ async def test_bodies_are_kept_until_the_peers_are_known(house):
 async def test_every_peer_is_told_when_redis_is_back(house, made):
     await house.add("a", "b")
     for peer in house.peers:
-        peer.backlog.trouble = SpillFullError("full")
+        peer.backlog.error = SpillFullError("full")
     house.spill.tell(Change.UNAVAILABLE, reason="gone")
     house.spill.tell(Change.FULL, reason="full")
-    assert all(peer.backlog.trouble for peer in house.peers)
+    assert all(peer.backlog.error for peer in house.peers)
     house.spill.tell(Change.AVAILABLE)
-    assert not any(peer.backlog.trouble for peer in house.peers)
+    assert not any(peer.backlog.error for peer in house.peers)
 
 
 async def test_the_checkpoints_are_those_of_the_peers(house, made):
@@ -171,7 +171,7 @@ async def test_what_is_owed_at_a_start_is_counted_as_offered(house, made):
     await house.add("a")
     await house.offer("one", "two")
     await house.peers.stop(5.0)
-    again = Peers(house.storeroom, house.masterfeed, house.spill, house.tasks, house.clock)
+    again = PeerManager(house.storeroom, house.masterfeed, house.spill, house.tasks, house.clock)
     await again.apply([peer_options("a")])
     await settle(IDLE)
     ledger = again["a"].feed.ledger

@@ -143,12 +143,12 @@ async def test_a_sound_configuration_is_applied(world, service):
 
 async def test_a_second_configuration_changes_what_differs(world, service):
     await apply(world, service, spill(), outfeed(), peerfeed("a"))
-    rooms = service._rooms
+    rooms = service._components
     limits = {"maxSize": "50KB", "maxHeaderSize": "10KB"}
     await apply(world, service, spill(), outfeed(articles=limits, history={"rejectOld": False}), peerfeed("b"))
-    assert service._rooms is rooms
+    assert service._components is rooms
     assert [peer.options.name for peer in rooms.peers] == ["b"]
-    assert rooms.masterfeed.limits.article_octets == 50_000
+    assert rooms.masterfeed.limits.max_article_bytes == 50_000
     assert not rooms.masterfeed.reject_old
 
 
@@ -188,17 +188,17 @@ async def test_another_password_of_redis_is_used_without_a_restart(world, servic
 )
 async def test_while_the_outfeed_or_its_spill_has_a_fault_peers_are_changed_all_the_same(world, service, broken):
     await apply(world, service, spill(), outfeed(listeners=PORT), peerfeed("a"))
-    rooms = service._rooms
+    rooms = service._components
     results = await apply(world, service, *broken, peerfeed("a", window=7), peerfeed("b"))
     assert {kind for kind, _ in faults(results)} <= {"Spill", "Outfeed"}
-    assert service._rooms is rooms
+    assert service._components is rooms
     assert {peer.options.name: peer.options.spec.window for peer in rooms.peers} == {"a": 7, "b": 400}
 
 
 async def test_a_configuration_of_somebody_else_takes_no_peer_away(world, service):
     await apply(world, service, spill(), outfeed(), peerfeed("a"))
     await apply(world, service, spill(), outfeed("other"))
-    assert [peer.options.name for peer in service._rooms.peers] == ["a"]
+    assert [peer.options.name for peer in service._components.peers] == ["a"]
 
 
 async def test_what_cannot_run_yet_is_not_told_to_be_applied(world, service):
@@ -217,7 +217,7 @@ async def test_a_faulty_peer_is_told_and_stays_as_it_was(world, service):
     await apply(world, service, spill(), outfeed(), peerfeed("a"))
     results = await apply(world, service, spill(), outfeed(), peerfeed("a", window=0))
     assert [field for field, _ in faults(results)["Peerfeed", "a"]] == ["spec.window"]
-    assert [peer.options.spec.window for peer in service._rooms.peers] == [400]
+    assert [peer.options.spec.window for peer in service._components.peers] == [400]
 
 
 async def test_the_listener_follows_the_configuration(world, service):
@@ -226,7 +226,7 @@ async def test_the_listener_follows_the_configuration(world, service):
     assert service.nntp_port == 1190
     await apply(world, service, spill(), outfeed(listeners=PORT, articles={"maxSize": "2MB"}))
     assert service._listener is first
-    assert first.settings.article_octets == 2_000_000
+    assert first.settings.max_article_bytes == 2_000_000
     await apply(world, service, spill(), outfeed(listeners={"nntp": {"port": 1191}}))
     assert first.drained
     assert service.nntp_port == 1191
@@ -240,7 +240,7 @@ async def test_a_port_that_is_taken_is_told_and_the_rest_applied(world, service)
     ((field, problem),) = faults(results)["Outfeed", "main"]
     assert field == "spec.listeners.nntp"
     assert problem == "cannot listen on 127.0.0.1 port 1190: Address already in use; free it, or choose another"
-    assert len(service._rooms.peers) == 1
+    assert len(service._components.peers) == 1
 
 
 async def test_a_port_that_was_taken_is_tried_again_with_the_next_configuration(world, service):
@@ -263,7 +263,7 @@ async def test_who_may_call_what_comes_from_the_configuration(world, service):
 async def test_backlogs_that_cannot_be_used_are_a_degradation(world, service):
     await apply(world, service, spill(), outfeed(), peerfeed("a"), peerfeed("b"))
     await seconds(world, 2)
-    service._rooms.peers["a"].backlog.trouble = SpillUnavailableError("Redis is away")
+    service._components.peers["a"].backlog.error = SpillUnavailableError("Redis is away")
     (degradation,) = service.degradations()
     assert (degradation.reason, degradation.kind, degradation.name) == ("SpillUnavailable", "Spill", "main")
     assert "1 peers cannot be used (a: Redis is away)" in degradation.message
@@ -283,14 +283,14 @@ async def test_bodies_that_are_held_are_a_degradation(world, service):
     await apply(world, service, spill(), outfeed(), peerfeed("a"))
     assert reasons(service) == ["SpillUnavailable", "DeletionHeld"]
     world.redis.away = False
-    service._rooms.peers["a"].come_back()
+    service._components.peers["a"].on_redis_available()
     await seconds(world, 2)
     assert reasons(service) == []
 
 
 async def test_a_full_log_a_full_disk_and_damage_are_degradations(house, monkeypatch):
     monkeypatch.setattr(type(house.storeroom), "disk_full", True)
-    monkeypatch.setattr(type(house.storeroom.feedlog.room), "is_full", True)
+    monkeypatch.setattr(type(house.storeroom.feedlog.capacity), "is_full", True)
     monkeypatch.setattr(type(house.storeroom.feedlog), "damage", ["log/0 at 16"])
     found = {each.reason: each.message for each in disk_degradations(house.rooms)}
     assert {"FeedLogFull", "DiskFull", "Damage"} <= set(found)
@@ -315,7 +315,7 @@ async def test_the_holder_of_leases_is_the_same_after_a_restart(tmp_path):
 async def test_every_second_peers_are_polled_and_what_was_settled_is_let_go(world, service, made):
     await apply(world, service, spill(), outfeed(), peerfeed("a"))
     made.last.open()
-    rooms = service._rooms
+    rooms = service._components
     await rooms.masterfeed.offer([content("one")], wire=False)
     polls = made.last.polls
     await seconds(world, 2)
@@ -329,7 +329,7 @@ async def test_every_second_peers_are_polled_and_what_was_settled_is_let_go(worl
 
 async def test_a_failed_disk_ends_the_service(world, service):
     await apply(world, service, spill(), outfeed())
-    service._rooms.masterfeed.failure = StoreFailedError("sync failed")
+    service._components.masterfeed.failure = StoreFailedError("sync failed")
     world.clock.advance(1)
     crash = await world.tasks.crashed()
     assert isinstance(crash, TaskCrashedError)
@@ -339,7 +339,7 @@ async def test_a_failed_disk_ends_the_service(world, service):
 async def test_backlogs_are_sampled_once_a_minute(world, service, monkeypatch):
     await apply(world, service, spill(), outfeed(), peerfeed("a"))
     sampled = []
-    monkeypatch.setattr(service._rooms.storeroom.outcomes, "sample", lambda *sample: sampled.append(sample))
+    monkeypatch.setattr(service._components.storeroom.outcomes, "sample", lambda *sample: sampled.append(sample))
     await seconds(world, 62)
     assert [name for name, _ in sampled] == ["a", "a"]
 
@@ -347,13 +347,13 @@ async def test_backlogs_are_sampled_once_a_minute(world, service, monkeypatch):
 async def test_a_service_that_stops_takes_nothing_more(world, service):
     await apply(world, service, spill(), outfeed())
     service.quiesce()
-    assert service._rooms.masterfeed.closed == "the service stops"
+    assert service._components.masterfeed.closed == "the service stops"
 
 
 async def test_it_ends_in_order_and_gives_the_folder_free(world, service):
     await apply(world, service, spill(), outfeed(listeners=PORT), peerfeed("a"))
-    await service._rooms.masterfeed.offer([content("one")], wire=False)
-    listener, rooms = service._listener, service._rooms
+    await service._components.masterfeed.offer([content("one")], wire=False)
+    listener, rooms = service._listener, service._components
     await service.drain()
     assert listener.drained == "the service stops"
     assert world.spills[0].closed
@@ -361,8 +361,8 @@ async def test_it_ends_in_order_and_gives_the_folder_free(world, service):
     again = world.new()
     await again.start(world.tasks)
     await apply(world, again, spill(), outfeed(), peerfeed("a"))
-    assert again._rooms.storeroom.feedlog.was_clean
-    assert again._rooms.peers["a"].feed.ledger.queued == 1
+    assert again._components.storeroom.feedlog.was_clean
+    assert again._components.peers["a"].feed.ledger.queued == 1
     await again.drain()
 
 

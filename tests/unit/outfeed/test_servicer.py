@@ -5,10 +5,10 @@ import asyncio
 import pytest
 
 from forebay.outfeed.errors import IntakeFullError
-from forebay.outfeed.incoming.intake import Judged, Verdict
+from forebay.outfeed.incoming.intake import IntakeResult, Verdict
 from forebay.outfeed.peering.peer import PAUSED_BY_CALL
 from forebay.outfeed.sending.feed import Outcome
-from forebay.outfeed.servicer import BATCHES_IN_WORK, LARGEST_PAGE, OutfeedServicer, _runs, explanation
+from forebay.outfeed.servicer import MAX_CONCURRENT_BATCHES, MAX_PAGE_SIZE, OutfeedServicer, _runs, explanation
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime.errors import (
     FailedPreconditionError,
@@ -23,7 +23,7 @@ from support.common.manifests import peer_options
 from support.outfeed.onepeer import IDLE
 from support.outfeed.storerooms import content
 
-ACCEPTED, DUPLICATE, NO_PEER, REJECTED = (Judged(verdict) for verdict in Verdict)
+ACCEPTED, DUPLICATE, NO_PEER, REJECTED = (IntakeResult(verdict) for verdict in Verdict)
 
 
 class Intake:
@@ -127,15 +127,15 @@ async def test_a_batch_is_answered_though_no_other_follows(servicer, intake):
 
 
 async def test_so_many_batches_are_read_ahead_and_no_more(servicer, intake):
-    requests = Requests(BATCHES_IN_WORK + 5)
+    requests = Requests(MAX_CONCURRENT_BATCHES + 5)
     responses = []
     work = asyncio.ensure_future(gather(servicer.Offer(requests, None), responses))
     await settle()
-    assert len(intake.offered) == BATCHES_IN_WORK
+    assert len(intake.offered) == MAX_CONCURRENT_BATCHES
     intake.open(0)
     await settle()
-    assert len(intake.offered) == BATCHES_IN_WORK + 1
-    while len(responses) < BATCHES_IN_WORK + 5:
+    assert len(intake.offered) == MAX_CONCURRENT_BATCHES + 1
+    while len(responses) < MAX_CONCURRENT_BATCHES + 5:
         intake.open(*[place for place, gate in enumerate(intake.gates) if not gate.done()])
         await settle()
     await work
@@ -184,7 +184,7 @@ async def test_a_fault_of_the_stream_comes_after_the_answers_to_what_was_read(se
 
 
 def test_verdicts_are_runs_of_equal_outcomes_and_rejections_stand_alone():
-    bad = Judged(Verdict.REJECTED, "header Date is no date", b"<x@y>")
+    bad = IntakeResult(Verdict.REJECTED, "header Date is no date", b"<x@y>")
     runs = list(_runs(10, [ACCEPTED, ACCEPTED, DUPLICATE, bad, bad, NO_PEER, ACCEPTED]))
     assert [(run.first, run.count, run.outcome) for run in runs] == [
         (10, 2, pb.OUTCOME_ACCEPTED),
@@ -366,7 +366,7 @@ async def test_a_page_is_never_larger_than_allowed(with_letters, monkeypatch):
     monkeypatch.setattr("forebay.outfeed.peering.deadletters.page", page)
     for size in (0, 7, 1_000_000):
         await with_letters.ListDeadLetters(pb.ListDeadLettersRequest(peer="a", page_size=size), None)
-    assert asked == [100, 7, LARGEST_PAGE]
+    assert asked == [100, 7, MAX_PAGE_SIZE]
 
 
 async def test_a_negative_page_is_refused(with_letters):

@@ -100,7 +100,7 @@ async def test_tidying_forgets_what_is_too_old(tmp_path, clock):
     async with opened(tmp_path, clock) as storeroom:
         await keep(storeroom)
         clock.advance(20 * 86_400)
-        await storeroom.tidy(2, int(clock.wall() * 1000))
+        await storeroom.maintain(2, int(clock.wall() * 1000))
         assert not any(map(storeroom.history.seen, KEYS))
         assert storeroom.feedlog.history_mark == 1
 

@@ -20,7 +20,7 @@ def test_a_token_survives_its_entry(message_id, seq, arrival, size, tries):
 
 
 def test_tries_beyond_what_an_entry_holds_stay_at_the_most():
-    token = Token(b"<a@b>", message_key(b"<a@b>"), 1, 2, 3, MAX_TRIES).again()
+    token = Token(b"<a@b>", message_key(b"<a@b>"), 1, 2, 3, MAX_TRIES).retried()
     assert decode(token.encode()).tries == MAX_TRIES
 
 

@@ -13,24 +13,24 @@ from typing import NamedTuple, Protocol
 import structlog
 
 from forebay.cli.channel.journal import Journal
-from forebay.cli.channel.lines import Instruction, Stored, is_instruction, read_line
-from forebay.cli.channel.newsspool import NewsSpool, content_of
+from forebay.cli.channel.lines import ArticleRef, Instruction, is_instruction, read_line
+from forebay.cli.channel.newsspool import NewsSpool, normalize_article
 from forebay.cli.channel.standardinput import StandardInput
 from forebay.cli.errors import UndoneError
 from forebay.client import Offering, OfferSettings, Outcome, OutfeedClient
 from forebay.runtime import ServiceError
 from forebay.runtime.signals import Signals
 
-TOGETHER = 100
+READ_BATCH = 100
 """Articles that are read from the spool in one go."""
-NOT_KEPT_HERE = frozenset({"newgroup", "rmgroup", "reload"})
+IGNORED_INSTRUCTIONS = frozenset({"newgroup", "rmgroup", "reload"})
 """Instructions about groups and newsfeeds, of which a channel keeps nothing."""
-PATIENT = OfferSettings(patience=math.inf)
+RETRY_FOREVER = OfferSettings(patience=math.inf)
 """While the outfeed is away nothing is read any more, and innd keeps what it cannot hand over."""
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Connect(NamedTuple):
+class ChannelTarget(NamedTuple):
     """Where the outfeed is, and how long it may be away at the end."""
 
     address: str
@@ -38,7 +38,7 @@ class Connect(NamedTuple):
     grace: float
 
 
-class Input(Protocol):
+class LineSource(Protocol):
     """Where lines come from."""
 
     ended: asyncio.Event
@@ -51,26 +51,28 @@ class Input(Protocol):
         """Take nothing more in."""
 
 
-class Channel:
+class ChannelFeeder:
     """Offers what lines name, in their order, to one outfeed. `run` it once."""
 
-    def __init__(self, client: OutfeedClient, spool: NewsSpool, lines: Input, journal: Journal | None = None) -> None:
+    def __init__(
+        self, client: OutfeedClient, spool: NewsSpool, lines: LineSource, journal: Journal | None = None
+    ) -> None:
         self.missing = 0
         """Articles that the spool had no more."""
-        self.useless = 0
+        self.skipped = 0
         """Lines that name no article, or one that no message holds."""
         self._client = client
         self._spool = spool
         self._lines = lines
         self._journal = journal
         self._unread: deque[str] = deque()
-        self._at_hand: deque[str] = deque()
+        self._reading: deque[str] = deque()
         """Lines of articles that are being read from the spool."""
         self._sent: deque[str] = deque()
         """Lines of articles without a verdict."""
         self._settled = asyncio.Event()
-        self._heard = asyncio.Event()
-        self._offering = client.offer(self._articles(), PATIENT)
+        self._progress = asyncio.Event()
+        self._offering = client.offer(self._articles(), RETRY_FOREVER)
 
     async def run(self, grace: float) -> None:
         """Until the input ends and all is confirmed, or after its end no verdict comes for `grace` seconds.
@@ -78,12 +80,12 @@ class Channel:
         Raises `UndoneError` when lines are left, which the journal keeps if there is one, and `ServiceError`.
         """
         if self._journal:
-            self._unread.extend(self._journal.left())
+            self._unread.extend(self._journal.unconfirmed())
         following = asyncio.ensure_future(self._follow(self._offering))
         ended = asyncio.ensure_future(self._lines.ended.wait())
         try:
             await asyncio.wait((following, ended), return_when=asyncio.FIRST_COMPLETED)
-            while not following.done() and await self._hears(following, grace):
+            while not following.done() and await self._makes_progress(following, grace):
                 pass
             if following.done():
                 await following
@@ -91,29 +93,29 @@ class Channel:
             for task in (following, ended):
                 task.cancel()
             await asyncio.gather(following, ended, return_exceptions=True)
-            left = await self._left_at_end()
-        if left:
-            raise UndoneError(f"{len(left)} articles were not confirmed", self._remedy())
+            unconfirmed = await self._finish_input()
+        if unconfirmed:
+            raise UndoneError(f"{len(unconfirmed)} articles were not confirmed", self._remedy())
 
-    async def _hears(self, following: "asyncio.Future[None]", grace: float) -> bool:
+    async def _makes_progress(self, following: "asyncio.Future[None]", grace: float) -> bool:
         """Whether a verdict, or the end, comes within `grace` seconds."""
-        self._heard.clear()
-        heard = asyncio.ensure_future(self._heard.wait())
-        done, _ = await asyncio.wait((following, heard), timeout=grace, return_when=asyncio.FIRST_COMPLETED)
-        heard.cancel()
+        self._progress.clear()
+        progress = asyncio.ensure_future(self._progress.wait())
+        done, _ = await asyncio.wait((following, progress), timeout=grace, return_when=asyncio.FIRST_COMPLETED)
+        progress.cancel()
         return bool(done)
 
-    async def _left_at_end(self) -> list[str]:
+    async def _finish_input(self) -> list[str]:
         self._lines.stop()
         while lines := await self._lines.take():
             self._unread.extend(lines)
-        left = self._left()
+        unconfirmed = self._unconfirmed()
         if self._journal:
-            self._journal.rewrite(left)
-        return left
+            self._journal.rewrite(unconfirmed)
+        return unconfirmed
 
-    def _left(self) -> list[str]:
-        return [line for line in chain(self._sent, self._at_hand, self._unread) if not is_instruction(line)]
+    def _unconfirmed(self) -> list[str]:
+        return [line for line in chain(self._sent, self._reading, self._unread) if not is_instruction(line)]
 
     def _remedy(self) -> str:
         if self._journal:
@@ -127,16 +129,16 @@ class Channel:
             following = self._next()
             if isinstance(following, Instruction):
                 await self._until_settled()
-                await self._obey(following)
+                await self._execute(following)
                 continue
             for article in await self._spool.read(following):
-                line = self._at_hand.popleft()
+                line = self._reading.popleft()
                 if article is None:
                     self.missing += 1
                     log.warning("an article is not in the spool any more", line=line)
-                elif len(article) > PATIENT.article_octets:
-                    self.useless += 1
-                    log.warning("an article is larger than gRPC takes", line=line, octets=len(article))
+                elif len(article) > RETRY_FOREVER.article_octets:
+                    self.skipped += 1
+                    log.warning("an article is larger than gRPC takes", line=line, bytes=len(article))
                 else:
                     self._sent.append(line)
                     yield article
@@ -151,20 +153,20 @@ class Channel:
             self._unread.extend(lines)
         return True
 
-    def _next(self) -> Instruction | list[Stored]:
+    def _next(self) -> Instruction | list[ArticleRef]:
         """An instruction, or the articles before the next."""
-        run: list[Stored] = []
-        while self._unread and len(run) < TOGETHER:
+        run: list[ArticleRef] = []
+        while self._unread and len(run) < READ_BATCH:
             line = self._unread.popleft()
             try:
                 found = read_line(line)
             except ValueError as error:
-                self.useless += 1
+                self.skipped += 1
                 log.warning("a line is of no use", problem=str(error))
                 continue
-            if isinstance(found, Stored):
+            if isinstance(found, ArticleRef):
                 run.append(found)
-                self._at_hand.append(line)
+                self._reading.append(line)
             elif run:
                 self._unread.appendleft(line)
                 break
@@ -176,14 +178,14 @@ class Channel:
 
     async def _follow(self, offering: Offering) -> None:
         async for verdict in offering:
-            self._heard.set()
+            self._progress.set()
             for line in [self._sent.popleft() for _ in range(verdict.count)]:
                 if verdict.outcome == Outcome.OUTCOME_REJECTED:
                     log.warning("an article was rejected", line=line, reason=verdict.reason)
             if not self._sent:
                 self._settled.set()
-            if self._journal and self._journal.is_long:
-                self._journal.rewrite(self._left())
+            if self._journal and self._journal.needs_compaction:
+                self._journal.rewrite(self._unconfirmed())
 
     async def _until_settled(self) -> None:
         while self._sent:
@@ -192,9 +194,9 @@ class Channel:
 
     # Instructions
 
-    async def _obey(self, instruction: Instruction) -> None:
+    async def _execute(self, instruction: Instruction) -> None:
         verb, names = instruction.verb, instruction.arguments
-        if verb in NOT_KEPT_HERE:
+        if verb in IGNORED_INSTRUCTIONS:
             return
         try:
             match verb:
@@ -213,17 +215,17 @@ class Channel:
             log.warning("an instruction was not carried out", instruction=verb, problem=error.message)
 
 
-async def run_channel(connect: Connect, spool: NewsSpool, journal: Path | None) -> None:
+async def run_channel(target: ChannelTarget, spool: NewsSpool, journal: Path | None) -> None:
     """Offer what lines on standard input name, until it ends or SIGTERM comes. Raises `UndoneError`."""
     async with AsyncExitStack() as stack:
-        client = await stack.enter_async_context(OutfeedClient.connect(connect.address, connect.tls))
+        client = await stack.enter_async_context(OutfeedClient.connect(target.address, target.tls))
         signals = await stack.enter_async_context(Signals())
         kept = await stack.enter_async_context(Journal(journal)) if journal else None
         lines = StandardInput()
         lines.start()
         stopping = asyncio.ensure_future(_stop_upon(signals, lines))
         stack.callback(stopping.cancel)
-        await Channel(client, spool, lines, kept).run(connect.grace)
+        await ChannelFeeder(client, spool, lines, kept).run(target.grace)
 
 
 async def _stop_upon(signals: Signals, lines: StandardInput) -> None:
@@ -231,10 +233,10 @@ async def _stop_upon(signals: Signals, lines: StandardInput) -> None:
     lines.stop()
 
 
-async def offer_article(connect: Connect) -> None:
+async def offer_article(target: ChannelTarget) -> None:
     """Offer the one article that standard input is. Raises `UndoneError` when it was rejected."""
-    article = content_of(await asyncio.to_thread(sys.stdin.buffer.read))
-    async with OutfeedClient.connect(connect.address, connect.tls) as client:
-        async for verdict in client.offer([article], OfferSettings(patience=connect.grace)):
+    article = normalize_article(await asyncio.to_thread(sys.stdin.buffer.read))
+    async with OutfeedClient.connect(target.address, target.tls) as client:
+        async for verdict in client.offer([article], OfferSettings(patience=target.grace)):
             if verdict.outcome == Outcome.OUTCOME_REJECTED:
                 raise UndoneError(f"the article was rejected: {verdict.reason}")

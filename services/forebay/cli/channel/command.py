@@ -46,10 +46,10 @@ def channel(
     """
     import uvloop
 
-    from forebay.cli.channel.channel_feeder import Connect, offer_article, run_channel
+    from forebay.cli.channel.channel_feeder import ChannelTarget, offer_article, run_channel
     from forebay.cli.channel.newsspool import NewsSpool
     from forebay.runtime import configure_logs
 
     configure_logs("warning")
-    connect = Connect(address, tls, grace)
-    uvloop.run(offer_article(connect) if one else run_channel(connect, NewsSpool(sm, articles), journal))
+    target = ChannelTarget(address, tls, grace)
+    uvloop.run(offer_article(target) if one else run_channel(target, NewsSpool(sm, articles), journal))

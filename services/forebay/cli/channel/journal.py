@@ -8,7 +8,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
-SHRINK = 8 << 20
+COMPACT_BYTES = 8 << 20
 """Octets above which a file is written anew, with the lines alone that are not confirmed."""
 
 
@@ -38,11 +38,11 @@ class Journal:
         os.close(self._lock)
 
     @property
-    def is_long(self) -> bool:
+    def needs_compaction(self) -> bool:
         """Whether it should be written anew."""
-        return os.fstat(self._file).st_size > SHRINK
+        return os.fstat(self._file).st_size > COMPACT_BYTES
 
-    def left(self) -> list[str]:
+    def unconfirmed(self) -> list[str]:
         """Lines that were not confirmed when the last channel ended, and maybe some that were."""
         text = self._path.read_bytes().decode("utf-8", "surrogateescape")
         # A line without its end was cut off by the end of the machine.

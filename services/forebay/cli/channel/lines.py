@@ -8,10 +8,10 @@ _TOKEN = re.compile(r"@[0-9A-Fa-f]{36}@")
 
 
 @dataclass(frozen=True, slots=True)
-class Stored:
+class ArticleRef:
     """An article of INN's spool."""
 
-    place: str
+    location: str
     """Its storage token, or the path of its file."""
     line: str
     """The whole line."""
@@ -19,7 +19,7 @@ class Stored:
     @property
     def is_token(self) -> bool:
         """Whether the place is a token, not a path."""
-        return self.place.startswith("@")
+        return self.location.startswith("@")
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,7 +35,7 @@ def is_instruction(line: str) -> bool:
     return line.lstrip().startswith(INSTRUCTION)
 
 
-def read_line(line: str) -> Stored | Instruction:
+def read_line(line: str) -> ArticleRef | Instruction:
     """What a line says. The token may be any of its words, whatever the order of `W` in newsfeeds; a path is the first.
 
     Raises `ValueError` where it names no article.
@@ -48,4 +48,4 @@ def read_line(line: str) -> Stored | Instruction:
     token = next((word for word in words if _TOKEN.fullmatch(word)), "")
     if not token and "/" not in words[0]:
         raise ValueError(f"{line.strip()!r:.100} names no article: give the flag Wn to the entry in newsfeeds")
-    return Stored(token or words[0], line)
+    return ArticleRef(token or words[0], line)

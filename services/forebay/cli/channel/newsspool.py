@@ -8,7 +8,7 @@ from pathlib import Path
 
 import structlog
 
-from forebay.cli.channel.lines import Stored
+from forebay.cli.channel.lines import ArticleRef
 from forebay.cli.errors import ConfigurationError
 
 SM = Path("/usr/lib/news/bin/sm")
@@ -23,28 +23,28 @@ log = structlog.stdlib.get_logger(__name__)
 class NewsSpool:
     """Reads articles. Nothing is kept open."""
 
-    def __init__(self, sm: Path = SM, folder: Path = Path()) -> None:
-        """`folder` is where relative paths begin."""
+    def __init__(self, sm: Path = SM, directory: Path = Path()) -> None:
+        """`directory` is where relative paths begin."""
         self._sm = sm
-        self._folder = folder
+        self._directory = directory
 
-    async def read(self, articles: Sequence[Stored]) -> list[bytes | None]:
+    async def read(self, articles: Sequence[ArticleRef]) -> list[bytes | None]:
         """The articles as RFC 5536 has them, with CRLF line ends; None for each that is not there any more.
 
         Raises `ConfigurationError` where sm cannot be run or finds no spool.
         """
-        tokens = [article.place for article in articles if article.is_token]
+        tokens = [article.location for article in articles if article.is_token]
         by_token = iter(await self._by_tokens(tokens) if tokens else [])
-        files = iter(await asyncio.to_thread(self._files, [each.place for each in articles if not each.is_token]))
+        files = iter(await asyncio.to_thread(self._files, [each.location for each in articles if not each.is_token]))
         return [next(by_token) if article.is_token else next(files) for article in articles]
 
     async def _by_tokens(self, tokens: Sequence[str]) -> list[bytes | None]:
         found = await self._retrieve(tokens)
         if len(found) == len(tokens):
-            return [content_of(wire) for wire in found]
+            return [normalize_article(wire) for wire in found]
         # Some are gone, and the others do not tell which.
         one_by_one = [await self._retrieve([token]) for token in tokens]
-        return [content_of(found[0]) if found else None for found in one_by_one]
+        return [normalize_article(found[0]) if found else None for found in one_by_one]
 
     async def _retrieve(self, tokens: Sequence[str]) -> list[bytes]:
         """Those that are there, in wire form."""
@@ -56,8 +56,8 @@ class NewsSpool:
             raise ConfigurationError(
                 f"{self._sm}: {error.strerror}", "Name INN's program sm with --sm, or have innd name files."
             ) from error
-        out, said = await process.communicate()
-        problem = said.decode("utf-8", "replace").strip()
+        out, stderr = await process.communicate()
+        problem = stderr.decode("utf-8", "replace").strip()
         if any(text in problem for text in _NO_SPOOL):
             # Its exit status is that of articles that are not there any more.
             raise ConfigurationError(problem, "Run the channel as INN's user, with its INNCONF.")
@@ -65,18 +65,18 @@ class NewsSpool:
             log.warning("reading the spool was not without problems", problem=problem)
         return [article + END for article in out.split(END)[:-1]]
 
-    def _files(self, places: Sequence[str]) -> list[bytes | None]:
-        return [self._file(place) for place in places]
+    def _files(self, paths: Sequence[str]) -> list[bytes | None]:
+        return [self._file(location) for location in paths]
 
-    def _file(self, place: str) -> bytes | None:
+    def _file(self, location: str) -> bytes | None:
         try:
-            return content_of((self._folder / place).read_bytes())
+            return normalize_article((self._directory / location).read_bytes())
         except OSError as error:
-            log.warning("an article is not there any more", path=place, problem=error.strerror)
+            log.warning("an article is not there any more", path=location, problem=error.strerror)
             return None
 
 
-def content_of(data: bytes) -> bytes:
+def normalize_article(data: bytes) -> bytes:
     """An article as RFC 5536 has it, of its wire form (RFC 3977 section 3.1.1) or with the line ends of Unix."""
     if b"\r\n" not in data[: data.find(b"\n") + 1]:
         return _BARE_LINE_END.sub(b"\r\n", data)

@@ -6,9 +6,9 @@ import threading
 from collections import deque
 from contextlib import suppress
 
-READ = 1 << 16
+READ_BYTES = 1 << 16
 """Octets that are read at once."""
-AHEAD = 4
+READ_AHEAD = 4
 """Reads that may wait to be taken; whoever writes has to wait then."""
 
 
@@ -18,8 +18,8 @@ class StandardInput:
     def __init__(self, descriptor: int = 0) -> None:
         self._descriptor = descriptor
         self._loop = asyncio.get_running_loop()
-        self._some = asyncio.Event()
-        self._room = threading.Semaphore(AHEAD)
+        self._readable = asyncio.Event()
+        self._slots = threading.Semaphore(READ_AHEAD)
         self._read: deque[bytes] = deque()
         self._rest = b""
         self.ended = asyncio.Event()
@@ -33,18 +33,18 @@ class StandardInput:
     def stop(self) -> None:
         """Take no more than what was read by now."""
         self.ended.set()
-        self._some.set()
+        self._readable.set()
 
     async def take(self) -> list[str]:
         """The next lines, at least one; empty at the end."""
         while True:
             while not self._read and not self.ended.is_set():
-                self._some.clear()
-                await self._some.wait()
+                self._readable.clear()
+                await self._readable.wait()
             if not self._read:
                 return self._last()
             data = self._rest + self._read.popleft()
-            self._room.release()
+            self._slots.release()
             *lines, self._rest = data.split(b"\n")
             if lines:
                 return [_text(line) for line in lines]
@@ -56,18 +56,18 @@ class StandardInput:
     def _follow(self) -> None:
         # Once the loop is closed, nobody wants more.
         with suppress(RuntimeError):
-            while self._room.acquire() and (data := self._next()):
+            while self._slots.acquire() and (data := self._next()):
                 self._loop.call_soon_threadsafe(self._add, data)
             self._loop.call_soon_threadsafe(self.stop)
 
     def _next(self) -> bytes:
         with suppress(OSError):
-            return os.read(self._descriptor, READ)
+            return os.read(self._descriptor, READ_BYTES)
         return b""
 
     def _add(self, data: bytes) -> None:
         self._read.append(data)
-        self._some.set()
+        self._readable.set()
 
 
 def _text(line: bytes) -> str:

@@ -18,7 +18,7 @@ REACHED = ("accepted", "refused")
 
 
 @dataclass(frozen=True)
-class Accounts:
+class DeliverySummary:
     """The state of a feed at one moment."""
 
     files: int
@@ -28,9 +28,9 @@ class Accounts:
 
     def problems(self) -> list[str]:
         """What is missing or does not add up; nothing when every article reached every peer that wants it."""
-        return [*self._of_articles(), *(problem for peer in self.peers for problem in peer_problems(peer))]
+        return [*self._article_problems(), *(problem for peer in self.peers for problem in peer_problems(peer))]
 
-    def _of_articles(self) -> Iterator[str]:
+    def _article_problems(self) -> Iterator[str]:
         tally = self.report.tally
         if tally.judged < self.files:
             yield f"{self.files - tally.judged} of {self.files} articles have no verdict"
@@ -41,7 +41,9 @@ class Accounts:
         """As JSON has it."""
         return {
             "articles": self.report.plain(),
-            "peers": [{"name": peer.name, "offered": peer.counters.offered, **columns_of(peer)} for peer in self.peers],
+            "peers": [
+                {"name": peer.name, "offered": peer.counters.offered, **peer_columns(peer)} for peer in self.peers
+            ],
             "problems": self.problems(),
         }
 
@@ -51,9 +53,11 @@ class Accounts:
         counts = verdict_counts(self.report.tally)
         title = "Articles: offered = accepted + duplicate + no peer + rejected"
         print_table(title, [f">{name.replace('_', ' ')}" for name in counts], [tuple(counts.values())])
-        shown = [name for name in COLUMNS if name in ALWAYS_SHOWN or any(columns_of(peer)[name] for peer in self.peers)]
+        shown = [
+            name for name in COLUMNS if name in ALWAYS_SHOWN or any(peer_columns(peer)[name] for peer in self.peers)
+        ]
         columns = ("peer", ">offered", *(f">{name.replace('_', ' ')}" for name in shown))
-        rows = [(peer.name, peer.counters.offered, *map(columns_of(peer).get, shown)) for peer in self.peers]
+        rows = [(peer.name, peer.counters.offered, *map(peer_columns(peer).get, shown)) for peer in self.peers]
         print_table("Peers: offered = the sum of the columns after it", columns, rows)
         if problems := self.problems():
             print("Missing:", *problems, sep="\n  ")
@@ -61,7 +65,7 @@ class Accounts:
             print("All accounts add up: every article reached every peer that wants it.")
 
 
-def columns_of(peer: pb.PeerStatus) -> dict[str, int]:
+def peer_columns(peer: pb.PeerStatus) -> dict[str, int]:
     """What the articles offered to a peer are divided into."""
     return {name: getattr(peer.counters, name) for name in COLUMNS}
 
@@ -73,7 +77,7 @@ def is_settled(peers: Iterable[pb.PeerStatus]) -> bool:
 
 def peer_problems(peer: pb.PeerStatus) -> Iterator[str]:
     """What a peer lacks, and whether its figures add up."""
-    columns, offered = columns_of(peer), peer.counters.offered
+    columns, offered = peer_columns(peer), peer.counters.offered
     if sum(columns.values()) != offered:
         yield f"{peer.name}: the columns add up to {sum(columns.values())}, not to the {offered} offered"
     lacking = {name: count for name, count in columns.items() if count and name not in REACHED}

@@ -10,7 +10,7 @@ from forebay.cli.errors import InputError
 from forebay.runtime.clock import Clock
 
 STANDARD_INPUT = Path("-")
-TOGETHER = 64
+READ_BATCH = 64
 """Files that are read in one go."""
 SUFFIX = ".article"
 
@@ -44,8 +44,8 @@ def read_article(file: Path) -> bytes:
 async def read_articles(files: Sequence[Path]) -> AsyncIterator[bytes]:
     """The articles of files, in their order, read beside the event loop. Raises `OSError`."""
     remaining = iter(files)
-    while some := list(islice(remaining, TOGETHER)):
-        for article in await asyncio.to_thread(_read_together, some):
+    while some := list(islice(remaining, READ_BATCH)):
+        for article in await asyncio.to_thread(_read_batch, some):
             yield article
 
 
@@ -58,5 +58,5 @@ async def paced(articles: AsyncIterator[bytes], pace: float, clock: Clock) -> As
         yield article
 
 
-def _read_together(files: Sequence[Path]) -> list[bytes]:
+def _read_batch(files: Sequence[Path]) -> list[bytes]:
     return [read_article(file) for file in files]

@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from forebay.cli.outfeed.accounting import Accounts, is_settled
+from forebay.cli.outfeed.accounting import DeliverySummary, is_settled
 from forebay.cli.outfeed.articlefiles import paced, read_articles
 from forebay.cli.outfeed.offer import Report
 from forebay.cli.outfeed.progress import Display
@@ -13,7 +13,7 @@ from forebay.client import OutfeedClient
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime import SystemClock
 
-LOOK_SECONDS = 0.2
+POLL_SECONDS = 0.2
 """Between two looks at the peers."""
 
 
@@ -32,9 +32,9 @@ class Feeding:
     """Set once every article has its verdict."""
 
     @property
-    def accounts(self) -> Accounts:
+    def accounts(self) -> DeliverySummary:
         """What is known so far."""
-        return Accounts(len(self.files), self.report, self.peers)
+        return DeliverySummary(len(self.files), self.report, self.peers)
 
     async def run(self, display: Display, until_delivered: bool) -> None:
         """Offer all files, and show how they fare: for ever, or until all arrived."""
@@ -53,7 +53,7 @@ class Feeding:
     async def _follow(
         self, client: OutfeedClient, offering: "asyncio.Future[None]", display: Display, until_delivered: bool
     ) -> None:
-        async for response in client.watch(interval=LOOK_SECONDS):
+        async for response in client.watch(interval=POLL_SECONDS):
             self.peers = response.peers
             if offered := offering.done():
                 await offering

@@ -14,11 +14,11 @@ COLUMNS = ("accepted", "refused", "rejected", "deferred", "expired", "dropped", 
 """What the articles offered to a peer are divided into."""
 _SHOWN = ("offered", "accepted", "refused", "rejected", "deferred")
 _STATE = pb.PeerStatus.DESCRIPTOR.fields_by_name["state"]
-_ENDLESS = 10_000
+_UNLIMITED_WIDTH = 10_000
 """Columns of a terminal that nothing is too wide for."""
 
 
-def state_of(peer: pb.PeerStatus) -> str:
+def state_name(peer: pb.PeerStatus) -> str:
     """A peer's state in words."""
     return short_name(_STATE, peer.state).replace("_", " ")
 
@@ -38,20 +38,20 @@ class PeerTable:
         if self._title:
             yield Text(self._title)
         table = self._table((*_SHOWN, "queued"), "{:,}".format)
-        if console.measure(table, options=options.update(width=_ENDLESS)).maximum > options.max_width:
+        if console.measure(table, options=options.update(width=_UNLIMITED_WIDTH)).maximum > options.max_width:
             table = self._table(_SHOWN, shortened)
         yield table
         for peer in self._peers:
             if peer.reason:
                 yield Text(f"{peer.name}: {peer.reason}")
 
-    def _table(self, figures: Sequence[str], text: Callable[[int], str]) -> Table:
-        table = make_table(("peer", "state", *(f">{name}" for name in (*figures, "backlog", "rate"))))
+    def _table(self, fields: Sequence[str], text: Callable[[int], str]) -> Table:
+        table = make_table(("peer", "state", *(f">{name}" for name in (*fields, "backlog", "rate"))))
         name, state = table.columns[:2]
         name.overflow, state.no_wrap = "fold", True
         for peer in self._peers:
-            numbers = [*(getattr(peer.counters, name) for name in figures), peer.backlog.entries]
-            table.add_row(peer.name, state_of(peer), *map(text, (*numbers, round(peer.articles_per_second))))
+            numbers = [*(getattr(peer.counters, name) for name in fields), peer.backlog.entries]
+            table.add_row(peer.name, state_name(peer), *map(text, (*numbers, round(peer.articles_per_second))))
         return table
 
 
@@ -65,6 +65,6 @@ def shortened(number: int) -> str:
 def peer_line(peer: pb.PeerStatus) -> str:
     """The same as a line of text."""
     counters = peer.counters
-    figures = " ".join(f"{name} {getattr(counters, name)}" for name in (*_SHOWN, "queued"))
+    fields = " ".join(f"{name} {getattr(counters, name)}" for name in (*_SHOWN, "queued"))
     backlog, rate = peer.backlog.entries, peer.articles_per_second
-    return f"{peer.name} {state_of(peer)}: {figures} backlog {backlog} rate {rate:.0f}/s"
+    return f"{peer.name} {state_name(peer)}: {fields} backlog {backlog} rate {rate:.0f}/s"

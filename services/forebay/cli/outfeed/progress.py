@@ -8,7 +8,7 @@ from typing import Protocol
 from rich.live import Live
 
 from forebay.cli.options import Output
-from forebay.cli.outfeed.accounting import Accounts, is_settled
+from forebay.cli.outfeed.accounting import DeliverySummary, is_settled
 from forebay.cli.outfeed.peertable import PeerTable
 from forebay.cli.output import stdout
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
@@ -20,7 +20,7 @@ STARTUP_UPDATES = 10
 class Display(Protocol):
     """Where progress is shown."""
 
-    def show(self, accounts: Accounts, offered: bool) -> None:
+    def show(self, summary: DeliverySummary, offered: bool) -> None:
         """Show the current state. `offered`: every article has its verdict, and the peers' counters include it."""
         ...
 
@@ -35,8 +35,8 @@ class LiveDisplay:
     def __init__(self, live: Live) -> None:
         self._live = live
 
-    def show(self, accounts: Accounts, offered: bool) -> None:  # noqa: D102
-        self._live.update(PeerTable(accounts.peers, headline(accounts)), refresh=True)
+    def show(self, summary: DeliverySummary, offered: bool) -> None:  # noqa: D102
+        self._live.update(PeerTable(summary.peers, headline(summary)), refresh=True)
 
     def step(self, text: str) -> None:  # noqa: D102
         self._live.console.print(text)
@@ -49,12 +49,12 @@ class LineDisplay:
         self._printed: set[str] = set()
         self._updates = 0
 
-    def show(self, accounts: Accounts, offered: bool) -> None:  # noqa: D102
+    def show(self, summary: DeliverySummary, offered: bool) -> None:  # noqa: D102
         self._updates += 1
-        self._once("offering", f"Offering {accounts.files} articles")
+        self._once("offering", f"Offering {summary.files} articles")
         if offered:
-            self._once("offered", headline(accounts))
-        for peer in accounts.peers:
+            self._once("offered", headline(summary))
+        for peer in summary.peers:
             name, counters = peer.name, peer.counters
             if peer.state == pb.PEER_STATE_CONNECTED:
                 self._once(f"{name} connected", f"{name}: connected")
@@ -77,7 +77,7 @@ class LineDisplay:
 class NoDisplay:
     """Shows nothing."""
 
-    def show(self, accounts: Accounts, offered: bool) -> None:  # noqa: D102
+    def show(self, summary: DeliverySummary, offered: bool) -> None:  # noqa: D102
         return
 
     def step(self, text: str) -> None:  # noqa: D102
@@ -96,10 +96,10 @@ def display(output: Output) -> Iterator[Display]:
         yield LineDisplay()
 
 
-def headline(accounts: Accounts) -> str:
+def headline(summary: DeliverySummary) -> str:
     """The articles in a line."""
-    tally = accounts.report.tally
+    tally = summary.report.tally
     return (
-        f"articles {tally.judged} of {accounts.files}: accepted {tally.accepted}, duplicate {tally.duplicate}, "
+        f"articles {tally.judged} of {summary.files}: accepted {tally.accepted}, duplicate {tally.duplicate}, "
         f"no peer {tally.no_peer}, rejected {tally.rejected}"
     )

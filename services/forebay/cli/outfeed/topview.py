@@ -13,7 +13,7 @@ from rich.live import Live
 from rich.text import Text
 
 from forebay.cli.options import Output
-from forebay.cli.outfeed.peertable import peer_line, shortened, state_of
+from forebay.cli.outfeed.peertable import peer_line, shortened, state_name
 from forebay.cli.output import make_table, print_json_line, stdout
 from forebay.cli.plainmessage import plain
 from forebay.client import OutfeedClient
@@ -21,7 +21,7 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime import UnavailableError
 
 RETRY_SECONDS = 1.0
-HEADS = ("peer", "state", ">accepted/s", ">refused/s", ">rejected/s", ">accept %", ">backlog", ">oldest", ">lines")
+HEADERS = ("peer", "state", ">accepted/s", ">refused/s", ">rejected/s", ">accept %", ">backlog", ">oldest", ">lines")
 
 
 @dataclass(frozen=True)
@@ -59,16 +59,16 @@ class TopRow:
     def accept_percentage(self) -> float | None:
         """Of the articles answered since the look before, the share that was accepted; of all, when none was."""
         counters = self.peer.counters
-        lately = self.accepted + self.refused + self.rejected
-        answered = lately or counters.accepted + counters.refused + counters.rejected
-        return 100 * (self.accepted if lately else counters.accepted) / answered if answered else None
+        recent = self.accepted + self.refused + self.rejected
+        answered = recent or counters.accepted + counters.refused + counters.rejected
+        return 100 * (self.accepted if recent else counters.accepted) / answered if answered else None
 
 
-class Looks:
+class PeerSamples:
     """The last look at each outfeed."""
 
     def __init__(self) -> None:
-        self.troubles: dict[str, str] = {}
+        self.errors: dict[str, str] = {}
         """What is wrong with an outfeed that does not answer, by address."""
         self._times: dict[str, float] = {}
         self._rows: dict[str, list[TopRow]] = {}
@@ -80,7 +80,7 @@ class Looks:
         seconds = time - self._times.get(outfeed, time)
         self._rows[outfeed] = [_row(outfeed, peer, before.get(peer.name), seconds) for peer in response.peers]
         self._times[outfeed] = time
-        self.troubles.pop(outfeed, None)
+        self.errors.pop(outfeed, None)
 
     def rows(self) -> list[TopRow]:
         """All peers, those for which most waits first."""
@@ -111,7 +111,7 @@ class TopTable:
         if self._title:
             yield Text(self._title)
         several = len({row.outfeed for row in self._rows}) > 1
-        table = make_table((*HEADS, "outfeed") if several else HEADS)
+        table = make_table((*HEADERS, "outfeed") if several else HEADERS)
         table.columns[1].no_wrap = True
         for row in self._rows:
             table.add_row(*cells(row), *([row.outfeed] if several else []))
@@ -120,11 +120,11 @@ class TopTable:
 
 
 def cells(row: TopRow) -> list[str]:
-    """The texts of a row, in the order of `HEADS`."""
+    """The texts of a row, in the order of `HEADERS`."""
     share = row.accept_percentage
     return [
         row.peer.name,
-        state_of(row.peer),
+        state_name(row.peer),
         *(f"{rate:,.0f}" for rate in (row.accepted, row.refused, row.rejected)),
         "" if share is None else f"{share:.1f}",
         shortened(row.backlog),
@@ -153,7 +153,7 @@ async def watch_peers(watch: Watch, addresses: Sequence[str], tls: Path | None) 
         for task in following:
             task.cancel()
     if watch.once and watch.output is Output.TABLE:
-        stdout().print(TopTable(view.looks.rows()))
+        stdout().print(TopTable(view.samples.rows()))
 
 
 async def _follow(watch: Watch, address: str, tls: Path | None, view: "_View") -> None:
@@ -161,23 +161,23 @@ async def _follow(watch: Watch, address: str, tls: Path | None, view: "_View") -
         await client.peers(*watch.names)
         while True:
             try:
-                await _look(watch, client, address, view)
+                await _sample(watch, client, address, view)
                 if watch.once:
                     return
             except UnavailableError as error:
                 if watch.once:
                     raise
-                view.trouble(address, error)
+                view.show_error(address, error)
                 await asyncio.sleep(error.retry_after or RETRY_SECONDS)
 
 
-async def _look(watch: Watch, client: OutfeedClient, address: str, view: "_View") -> None:
+async def _sample(watch: Watch, client: OutfeedClient, address: str, view: "_View") -> None:
     """Look again and again, or as often as `once` needs it."""
-    looks = 0
+    count = 0
     async for response in client.watch(*watch.names, interval=watch.interval):
-        looks += 1
-        view.show(address, response, last=looks == 2)
-        if watch.once and looks == 2:
+        count += 1
+        view.show(address, response, last=count == 2)
+        if watch.once and count == 2:
             return
 
 
@@ -185,7 +185,7 @@ class _View:
     """Where looks are shown: the whole screen of a terminal, or line by line."""
 
     def __init__(self, watch: Watch, *, several: bool) -> None:
-        self.looks = Looks()
+        self.samples = PeerSamples()
         self._watch = watch
         self._several = several
         live = sys.stdout.isatty() and watch.output is Output.TABLE and not watch.once
@@ -193,7 +193,7 @@ class _View:
 
     def show(self, address: str, response: pb.WatchPeersResponse, *, last: bool) -> None:
         """Another look at one outfeed; `last` is the one that `once` prints."""
-        self.looks.add(address, response)
+        self.samples.add(address, response)
         time = response.time.ToJsonString()
         if self.screen:
             self._refresh(time)
@@ -204,17 +204,17 @@ class _View:
             for peer in response.peers:
                 print(time, *([address] if self._several else []), peer_line(peer), flush=True)
 
-    def trouble(self, address: str, error: UnavailableError) -> None:
+    def show_error(self, address: str, error: UnavailableError) -> None:
         """An outfeed does not answer."""
-        self.looks.troubles[address] = f"waiting for the service at {address}: {error.message}"
+        self.samples.errors[address] = f"waiting for the service at {address}: {error.message}"
         if self.screen:
             self._refresh("")
         else:
-            print(self.looks.troubles[address], file=sys.stderr)
+            print(self.samples.errors[address], file=sys.stderr)
 
     def _refresh(self, time: str) -> None:
         if self.screen:
-            rows = self.looks.rows()
+            rows = self.samples.rows()
             reasons = [f"{row.peer.name}: {row.peer.reason}" for row in rows if row.peer.reason]
-            table = TopTable(rows, f"{time}   Ctrl-C ends".strip(), [*self.looks.troubles.values(), *reasons])
+            table = TopTable(rows, f"{time}   Ctrl-C ends".strip(), [*self.samples.errors.values(), *reasons])
             self.screen.update(table, refresh=True)

@@ -6,8 +6,8 @@ from collections.abc import AsyncIterator, Callable
 from grpc.aio import AioRpcError
 
 from forebay.client.errors import ProtocolError
-from forebay.client.outfeed.article_batcher import Articles, Supply
-from forebay.client.outfeed.offer_window import Batch, Window
+from forebay.client.outfeed.article_batcher import ArticleBatcher, Articles
+from forebay.client.outfeed.offer_window import Batch, OfferWindow
 from forebay.client.retrying import Retrying
 from forebay.client.settings import OfferSettings
 from forebay.client.tally import Tally
@@ -38,15 +38,15 @@ class Offering:
         """What is known so far."""
         self._stub = stub
         self._settings = settings or OfferSettings()
-        self._supply = Supply(articles, self._settings)
-        self._window = Window()
-        self._room = asyncio.Event()
+        self._batcher = ArticleBatcher(articles, self._settings)
+        self._window = OfferWindow()
+        self._window_open = asyncio.Event()
         self._sent_all = False
         self._retrying = Retrying("offering", self._settings.backoff, self._settings.patience, clock or SystemClock())
 
     async def __aiter__(self) -> AsyncIterator[pb.Verdict]:
         """Runs of verdicts; their numbers count the articles of the source from 0."""
-        reading = asyncio.ensure_future(self._supply.fill())
+        reading = asyncio.ensure_future(self._batcher.fill())
         try:
             while True:
                 try:
@@ -77,21 +77,21 @@ class Offering:
         for batch in self._window.unsettled():
             yield _request(batch)
         # Between taking articles and keeping them nothing is awaited: a lost connection cancels this anywhere else.
-        while articles := await self._supply.take():
+        while articles := await self._batcher.take():
             batch = self._window.add(articles)
             self.tally.offered = self._window.next
             yield _request(batch)
-            await self._until_room()
+            await self._wait_for_window()
         self._sent_all = True
 
-    async def _until_room(self) -> None:
-        while self._window.octets > self._settings.window_octets:
-            self._room.clear()
-            await self._room.wait()
+    async def _wait_for_window(self) -> None:
+        while self._window.size_bytes > self._settings.window_octets:
+            self._window_open.clear()
+            await self._window_open.wait()
 
     def _settle(self, verdict: pb.Verdict) -> None:
         self._window.settle(verdict)
-        self._room.set()
+        self._window_open.set()
         self.tally.count(verdict)
         self._retrying.heard()
 

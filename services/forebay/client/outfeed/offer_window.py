@@ -14,14 +14,14 @@ class Batch(NamedTuple):
     first: int
     """Number of the first; the others count on from it."""
     articles: Sequence[bytes]
-    octets: int
+    size_bytes: int
 
 
-class Window:
+class OfferWindow:
     """Batches in their order. Articles are numbered from 0."""
 
     def __init__(self) -> None:
-        self.octets = 0
+        self.size_bytes = 0
         """Octets of the batches that still lack a verdict."""
         self.next = 0
         """Number that the next article gets."""
@@ -36,7 +36,7 @@ class Window:
         batch = Batch(self.next, articles, sum(map(len, articles)))
         self._batches.append(batch)
         self.next += len(articles)
-        self.octets += batch.octets
+        self.size_bytes += batch.size_bytes
         return batch
 
     def settle(self, verdict: pb.Verdict) -> None:
@@ -53,13 +53,13 @@ class Window:
             )
         self._settled += verdict.count
         while self._batches and self._batches[0].first + len(self._batches[0].articles) <= self._settled:
-            self.octets -= self._batches.popleft().octets
+            self.size_bytes -= self._batches.popleft().size_bytes
 
     def unsettled(self) -> Iterator[Batch]:
         """What has to be sent again, as it is now: the first batch without its articles that have a verdict."""
         for batch in list(self._batches):
             done = max(0, self._settled - batch.first)
-            yield batch if not done else Batch(self._settled, batch.articles[done:], batch.octets)
+            yield batch if not done else Batch(self._settled, batch.articles[done:], batch.size_bytes)
 
 
 _OUTCOMES = {pb.OUTCOME_ACCEPTED, pb.OUTCOME_DUPLICATE, pb.OUTCOME_NO_PEER, pb.OUTCOME_REJECTED}

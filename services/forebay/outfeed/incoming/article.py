@@ -24,12 +24,12 @@ from forebay.outfeed.incoming.dates import parse_date
 from forebay.outfeed.token import message_key
 
 TERMINATOR = b"\r\n.\r\n"
-MESSAGE_ID_OCTETS = 250
+MAX_MESSAGE_ID_BYTES = 250
 """RFC 3977 section 3.6."""
 
 _HAS_BARE_LF = "article has a bare LF: lines end in CRLF"
-_QUOTED_OCTETS = 60
-_CACHED_OCTETS = 1000
+_MAX_QUOTED_BYTES = 60
+_MAX_CACHED_BYTES = 1000
 
 # Each looks for a literal first, which makes it as fast as a search for that alone: of the body only the line ends are
 # looked at, of the header only the beginnings of lines.
@@ -38,7 +38,7 @@ _BARE_LF_OR_DOT = re.compile(rb"\n(?:\.|(?<!\r\n))")
 _BARE_LF_OR_END = re.compile(rb"\n(?:\.\r\n|(?<!\r\n))")
 _NAME = rb"[!-9;-~]+"
 _BODY = rb"[^\r]*(?:\r(?:\n[ \t]|(?!\n))[^\r]*)*"
-_FAULTY_LINE = re.compile(rb"\r\n(?!" + _NAME + rb": |[ \t])")
+_INVALID_LINE = re.compile(rb"\r\n(?!" + _NAME + rb": |[ \t])")
 _KNOWN = re.compile(
     rb"(?i)\r\n(date|from|message-id|newsgroups|path|subject|distribution|injection-date): (" + _BODY + rb")"
 )
@@ -50,9 +50,9 @@ _MESSAGE_ID = re.compile(rb"<[!-;=?A-~]+@[!-;=?A-~]+>")
 class ArticleLimits:
     """What an article may measure."""
 
-    article_octets: int = 1_000_000
+    max_article_bytes: int = 1_000_000
     """Octets of the whole article in wire form. Larger ones are refused."""
-    header_octets: int = 65_536
+    max_header_bytes: int = 65_536
     """Octets of all header lines together. Larger ones are refused."""
     groups: int = 100
     """Newsgroups it may be posted to. More are refused."""
@@ -88,10 +88,10 @@ def parse(content: bytes, *, limits: ArticleLimits, wire: bool) -> Article:
     `content` is in wire form (RFC 3977 section 3.1.1, with the final dot) when `wire` is true, else plain: lines that
     end in CRLF, dots as written. Raises `ArticleError`.
     """
-    stored = _checked_wire(content) if wire else _dots_doubled(content)
+    stored = _checked_wire(content) if wire else _dot_stuff(content)
     block = _header_block(stored, limits)
-    if faulty := _FAULTY_LINE.search(block):
-        _refuse_line(block[faulty.end() :].partition(b"\r\n")[0])
+    if invalid := _INVALID_LINE.search(block):
+        _refuse_line(block[invalid.end() :].partition(b"\r\n")[0])
     found = _KNOWN.findall(block)
     known = {name.lower(): body.strip() for name, body in found}
     if len(known) != len(found) or not all(known.values()):
@@ -115,8 +115,8 @@ def parse(content: bytes, *, limits: ArticleLimits, wire: bool) -> Article:
 
 def message_id_problem(message_id: bytes) -> str:
     """Why this is no message-id, or nothing if it is one: RFC 5536 section 3.1.3, any printable ASCII around the @."""
-    if len(message_id) > MESSAGE_ID_OCTETS:
-        return f"Message-ID of {len(message_id)} octets is over the limit of {MESSAGE_ID_OCTETS}"
+    if len(message_id) > MAX_MESSAGE_ID_BYTES:
+        return f"Message-ID of {len(message_id)} octets is over the limit of {MAX_MESSAGE_ID_BYTES}"
     if _MESSAGE_ID.fullmatch(message_id) is None:
         return "Message-ID has a syntax error"
     return ""
@@ -132,7 +132,7 @@ def _checked_wire(content: bytes) -> bytes:
     return content
 
 
-def _dots_doubled(content: bytes) -> bytes:
+def _dot_stuff(content: bytes) -> bytes:
     if not content:
         raise ArticleError("article is empty")
     if not content.endswith(b"\r\n"):
@@ -146,8 +146,8 @@ def _dots_doubled(content: bytes) -> bytes:
 
 def _header_block(stored: bytes, limits: ArticleLimits) -> bytes:
     """The header lines as they were written, a CRLF before each."""
-    if len(stored) > limits.article_octets:
-        raise ArticleError(f"article of {len(stored)} octets is over the limit of {limits.article_octets}")
+    if len(stored) > limits.max_article_bytes:
+        raise ArticleError(f"article of {len(stored)} octets is over the limit of {limits.max_article_bytes}")
     if b"\0" in stored:
         raise ArticleError("article has a NUL octet")
     end = stored.find(b"\r\n\r\n")
@@ -155,8 +155,8 @@ def _header_block(stored: bytes, limits: ArticleLimits) -> bytes:
         raise ArticleError("article is empty" if stored == TERMINATOR else "article has no headers")
     if end < 0:
         raise ArticleError("article has no blank line after its headers, so no body")
-    if end > limits.header_octets:
-        raise ArticleError(f"headers of {end} octets are over the limit of {limits.header_octets}")
+    if end > limits.max_header_bytes:
+        raise ArticleError(f"headers of {end} octets are over the limit of {limits.max_header_bytes}")
     block = b"\r\n" + stored[:end]
     if b"\r\n." in block:
         block = block.replace(b"\r\n.", b"\r\n")
@@ -195,7 +195,7 @@ def _groups(value: bytes, limit: int) -> tuple[bytes, ...]:
 
 def _names(value: bytes) -> tuple[bytes, ...]:
     """A comma list. The same value yields the same object, so that what is looked up by it is found fast."""
-    return _kept_names(value) if len(value) <= _CACHED_OCTETS else _split_names(value)
+    return _cached_names(value) if len(value) <= _MAX_CACHED_BYTES else _split_names(value)
 
 
 def _split_names(value: bytes) -> tuple[bytes, ...]:
@@ -206,7 +206,7 @@ def _split_names(value: bytes) -> tuple[bytes, ...]:
     return names
 
 
-_kept_names = lru_cache(8192)(_split_names)
+_cached_names = lru_cache(8192)(_split_names)
 
 
 def _title(name: bytes) -> str:
@@ -215,5 +215,5 @@ def _title(name: bytes) -> str:
 
 def _quoted(text: bytes) -> str:
     """What was offered, fit for a reply line and a log: short printable ASCII."""
-    shown = text[:_QUOTED_OCTETS].decode("ascii", "replace")
+    shown = text[:_MAX_QUOTED_BYTES].decode("ascii", "replace")
     return "".join(character if " " <= character <= "~" else "?" for character in shown)

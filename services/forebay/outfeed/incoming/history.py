@@ -13,44 +13,44 @@ from forebay.outfeed.incoming.dates import DAY_MS
 from forebay.outfeed.incoming.idtable import IdTable, TableDamagedError, halves
 
 _CLEAN = "clean"
-_FEWEST_SLOTS = 1 << 16
-_MOST_SLOTS = 1 << 20
+_MIN_SLOTS = 1 << 16
+_MAX_SLOTS = 1 << 20
 _EPOCH = date(1970, 1, 1).toordinal()
 _MILLISECOND = timedelta(milliseconds=1)
 log = structlog.stdlib.get_logger(__name__)
 _SPANS = 8
-_PLACES_PER_KEY = 8
-_FEWEST_PLACES = 1 << 16
-_MOST_PLACES = 1 << 24
+_CELLS_PER_KEY = 8
+_MIN_CELLS = 1 << 16
+_MAX_CELLS = 1 << 24
 
 
 class DayFilter:
     """For each place the spans in which a key of that place was added, as a bitmap."""
 
-    def __init__(self, days: int, keys_a_day: int) -> None:
+    def __init__(self, days: int, keys_per_day: int) -> None:
         """`days` is the most days that are remembered at once."""
         # Days that are remembered at once begin within a span, so they touch one span more than they fill.
-        self._days_a_span = -(-days // (_SPANS - 1))
-        self.places = bytearray(_FEWEST_PLACES)
-        self.mask = _FEWEST_PLACES - 1
-        self.fit(keys_a_day)
+        self._days_per_span = -(-days // (_SPANS - 1))
+        self.cells = bytearray(_MIN_CELLS)
+        self.mask = _MIN_CELLS - 1
+        self.fit(keys_per_day)
 
     def span(self, day: int) -> int:
         """The bit of the span that a day belongs to."""
-        return 1 << (day // self._days_a_span) % _SPANS
+        return 1 << (day // self._days_per_span) % _SPANS
 
-    def fit(self, keys_a_day: int) -> None:
+    def fit(self, keys_per_day: int) -> None:
         """Grow for so many keys a day.
 
         Doubling repeats what is there: a key may then be suspected in two places, but is never missed.
         """
-        while len(self.places) < min(keys_a_day * _PLACES_PER_KEY, _MOST_PLACES):
-            self.places = self.places * 2
-        self.mask = len(self.places) - 1
+        while len(self.cells) < min(keys_per_day * _CELLS_PER_KEY, _MAX_CELLS):
+            self.cells = self.cells * 2
+        self.mask = len(self.cells) - 1
 
     def clear(self, spans: int) -> None:
         """Forget all keys of these spans, given as a bitmap."""
-        self.places = self.places.translate(bytes(octet & ~spans for octet in range(256)))
+        self.cells = self.cells.translate(bytes(byte & ~spans for byte in range(256)))
 
 
 class History:
@@ -60,30 +60,30 @@ class History:
     no longer than making a file. All but `flush` belongs to one thread.
     """
 
-    def __init__(self, folder: Path, remember: timedelta) -> None:
+    def __init__(self, directory: Path, remember: timedelta) -> None:
         """Use `open`."""
-        self.dirty = not (folder / _CLEAN).exists()
+        self.dirty = not (directory / _CLEAN).exists()
         """The last process did not close it: what it added after its last `flush` may be missing, so `rebuild`."""
         self.damaged: list[str] = []
         """Files that were set aside, renamed, since they could not be read."""
-        self._folder = folder
+        self._directory = directory
         self._remembered_ms = remember // _MILLISECOND
         # Besides the days remembered: the one that goes on, a part of one, and one for articles dated ahead.
         self._filter = DayFilter(self._remembered_ms // DAY_MS + 3, 0)
         self._days: defaultdict[int, list[IdTable]] = defaultdict(list)
-        self._suspects: list[tuple[IdTable, ...]] = []
+        self._candidates: list[tuple[IdTable, ...]] = []
         self._unsynced: set[IdTable] = set()
 
     @classmethod
-    def open(cls, folder: Path, remember: timedelta) -> "History":
+    def open(cls, directory: Path, remember: timedelta) -> "History":
         """Open the history in a folder, which is made if it is not there. Blocks while all of it is read once."""
-        folder.mkdir(parents=True, exist_ok=True)
-        history = cls(folder, remember)
-        (folder / _CLEAN).unlink(missing_ok=True)
-        _sync_folder(folder)
-        for path in sorted(folder.glob("*.ids")):
+        directory.mkdir(parents=True, exist_ok=True)
+        history = cls(directory, remember)
+        (directory / _CLEAN).unlink(missing_ok=True)
+        _sync_directory(directory)
+        for path in sorted(directory.glob("*.ids")):
             history._load(path)
-        history._arrange()
+        history._index_candidates()
         return history
 
     def __len__(self) -> int:
@@ -96,8 +96,8 @@ class History:
     def seen(self, key: bytes) -> bool:
         """Whether a key is remembered."""
         first, second = halves(key)
-        places = self._filter
-        for table in self._suspects[places.places[first & places.mask]]:  # noqa: SIM110 - any() takes twice the time
+        day_filter = self._filter
+        for table in self._candidates[day_filter.cells[first & day_filter.mask]]:  # noqa: SIM110 - any() takes twice the time
             if table.has(first, second):
                 return True
         return False
@@ -105,25 +105,25 @@ class History:
     def reserve(self, count: int, arrival: int) -> None:
         """Make room for so many keys of a time, so that adding them cannot fail. Raises `HistoryFullError`."""
         tables = self._days[arrival // DAY_MS]
-        if tables and tables[-1].room() >= count:
+        if tables and tables[-1].capacity() >= count:
             return
         try:
             self._grow(tables, count, arrival // DAY_MS)
         except OSError as error:
-            if not tables or tables[-1].room(brimful=True) < count:
+            if not tables or tables[-1].capacity(overfill=True) < count:
                 raise HistoryFullError(
-                    f"no room in {self._folder} for message-ids ({error.strerror}): free space or remember fewer days"
+                    f"no room in {self._directory} for message-ids ({error.strerror}): free space or remember fewer days"
                 ) from error
 
     def add_batch(self, keys: Sequence[bytes], arrival: int) -> None:
         """Remember keys, none of them `seen`, that came at one time. Raises `HistoryFullError`, and then adds none."""
         self.reserve(len(keys), arrival)
         table = self._days[arrival // DAY_MS][-1]
-        places, mask, span = self._filter.places, self._filter.mask, self._filter.span(table.day)
+        cells, mask, span = self._filter.cells, self._filter.mask, self._filter.span(table.day)
         for key in keys:
             first, second = halves(key)
             table.add(first, second)
-            places[first & mask] |= span
+            cells[first & mask] |= span
         self._unsynced.add(table)
 
     def rebuild(self, arrivals: Iterable[tuple[bytes, int]]) -> None:
@@ -147,17 +147,17 @@ class History:
         """Forget the days that need no longer be remembered; returns how many keys they held."""
         # A day counts from its end, and its articles may be dated one day ahead.
         oldest = (now - self._remembered_ms) // DAY_MS - 1
-        gone = [table for day, tables in self._days.items() if day < oldest for table in tables]
-        if not gone:
+        expired = [table for day, tables in self._days.items() if day < oldest for table in tables]
+        if not expired:
             return 0
         self._days = defaultdict(list, {day: tables for day, tables in self._days.items() if day >= oldest})
-        self._clear_spans({self._filter.span(table.day) for table in gone})
-        self._arrange()
-        for table in gone:
+        self._clear_spans({self._filter.span(table.day) for table in expired})
+        self._index_candidates()
+        for table in expired:
             self._unsynced.discard(table)
             table.path.unlink(missing_ok=True)
             table.close()
-        return sum(table.count for table in gone)
+        return sum(table.count for table in expired)
 
     def flush(self) -> None:
         """Wait until all that was added before the call is on disk. For a thread of its own. Raises `OSError`."""
@@ -165,14 +165,14 @@ class History:
         for table in list(self._unsynced):
             self._unsynced.discard(table)
             table.sync()
-        _sync_folder(self._folder)
+        _sync_directory(self._directory)
 
     def close(self) -> None:
         """Flush, mark as clean, and let go of the files. Raises `OSError`."""
         self.flush()
         if not self.dirty:
-            (self._folder / _CLEAN).touch()
-            _sync_folder(self._folder)
+            (self._directory / _CLEAN).touch()
+            _sync_directory(self._directory)
         for tables in self._days.values():
             for table in tables:
                 table.close()
@@ -190,28 +190,28 @@ class History:
         tables = self._days[table.day]
         tables.append(table)
         self._filter.fit(sum(part.slots for part in tables) // 2)
-        places, mask, span = self._filter.places, self._filter.mask, self._filter.span(table.day)
+        cells, mask, span = self._filter.cells, self._filter.mask, self._filter.span(table.day)
         for first in table.firsts():
-            places[first & mask] |= span
+            cells[first & mask] |= span
 
     def _grow(self, tables: list[IdTable], count: int, day: int) -> None:
         """Begin another table for a day. Raises `OSError`."""
         held = sum(table.count for table in tables or self._days.get(day - 1, []))
-        slots = _FEWEST_SLOTS
-        while slots < min(2 * held, _MOST_SLOTS) or slots < 2 * count:
+        slots = _MIN_SLOTS
+        while slots < min(2 * held, _MAX_SLOTS) or slots < 2 * count:
             slots *= 2
         name = f"{date.fromordinal(_EPOCH + day).isoformat()}.{len(tables):03d}.ids"
-        table = IdTable.create(self._folder / name, day, slots)
+        table = IdTable.create(self._directory / name, day, slots)
         self._filter.fit(held + slots // 2)
         tables.append(table)
         self._unsynced.add(table)
-        self._arrange()
+        self._index_candidates()
 
-    def _arrange(self) -> None:
+    def _index_candidates(self) -> None:
         """For each answer of the filter, the tables to look into, the newest first."""
         tables = [table for day in sorted(self._days, reverse=True) for table in reversed(self._days[day])]
         spans = [(table, self._filter.span(table.day)) for table in tables]
-        self._suspects = [tuple(table for table, span in spans if span & spans_met) for spans_met in range(256)]
+        self._candidates = [tuple(table for table, span in spans if span & spans_met) for spans_met in range(256)]
 
     def _clear_spans(self, spans: set[int]) -> None:
         freed = spans - {self._filter.span(day) for day in self._days}
@@ -219,8 +219,8 @@ class History:
             self._filter.clear(sum(freed))
 
 
-def _sync_folder(folder: Path) -> None:
-    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+def _sync_directory(directory: Path) -> None:
+    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(descriptor)
     finally:

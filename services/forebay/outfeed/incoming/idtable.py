@@ -18,13 +18,13 @@ from forebay.outfeed.errors import OutfeedError
 
 MAGIC = b"FOREBAYH"
 VERSION = 1
-HEADER_OCTETS = 4096
-KEY_OCTETS = 16
+HEADER_BYTES = 4096
+KEY_BYTES = 16
 _HEADER = Struct("<8sIIqQ")
 _CHECKSUM = Struct("<I")
 _HALVES = Struct("<QQ")
-_FULL = 0.6
-_BRIMFUL = 0.9
+_TARGET_LOAD = 0.6
+_MAX_LOAD = 0.9
 _SCANNED_SLOTS = 8192
 
 
@@ -49,8 +49,8 @@ class IdTable:
         self.count = 0
         self._descriptor = descriptor
         self._closing = threading.Lock()
-        self._map = mmap.mmap(descriptor, HEADER_OCTETS + slots * KEY_OCTETS)
-        self._words = memoryview(self._map)[HEADER_OCTETS:].cast("Q")
+        self._map = mmap.mmap(descriptor, HEADER_BYTES + slots * KEY_BYTES)
+        self._words = memoryview(self._map)[HEADER_BYTES:].cast("Q")
         self._first_mask = slots - 1
         self._word_mask = 2 * slots - 1
 
@@ -60,7 +60,7 @@ class IdTable:
         descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
         try:
             # A hole in a mapped file would kill the process when the disk is full.
-            allocate(descriptor, HEADER_OCTETS + slots * KEY_OCTETS)
+            allocate(descriptor, HEADER_BYTES + slots * KEY_BYTES)
             header = _HEADER.pack(MAGIC, VERSION, 0, day, slots)
             os.pwrite(descriptor, header + _CHECKSUM.pack(google_crc32c.value(header)), 0)
             return cls(path, descriptor, day, slots)
@@ -100,9 +100,9 @@ class IdTable:
         words[at] = first
         self.count += 1
 
-    def room(self, brimful: bool = False) -> int:
+    def capacity(self, overfill: bool = False) -> int:
         """How many keys may be added while look-ups stay fast, or, brimful, while they still end."""
-        return int(self.slots * (_BRIMFUL if brimful else _FULL)) - self.count
+        return int(self.slots * (_MAX_LOAD if overfill else _TARGET_LOAD)) - self.count
 
     def firsts(self) -> Iterator[int]:
         """The first halves of all keys. They are counted on the way."""
@@ -138,6 +138,6 @@ def _read_header(descriptor: int) -> tuple[int, int]:
         raise TableDamagedError("its header is damaged")
     if version != VERSION:
         raise TableDamagedError(f"its format is {version}, and this release reads {VERSION}")
-    if os.fstat(descriptor).st_size != HEADER_OCTETS + slots * KEY_OCTETS or slots & (slots - 1):
+    if os.fstat(descriptor).st_size != HEADER_BYTES + slots * KEY_BYTES or slots & (slots - 1):
         raise TableDamagedError(f"its length does not fit its {slots} slots")
     return day, slots

@@ -5,7 +5,7 @@ from enum import Enum
 from typing import NamedTuple, Protocol
 
 
-class Want(Enum):
+class CheckResult(Enum):
     """Whether the article of a message-id is worth sending."""
 
     SEND = "send"
@@ -30,7 +30,7 @@ class Verdict(Enum):
     """No article that may be passed on."""
 
 
-class Judged(NamedTuple):
+class IntakeResult(NamedTuple):
     """A verdict on one article."""
 
     verdict: Verdict
@@ -43,11 +43,11 @@ class Judged(NamedTuple):
 class Intake(Protocol):
     """Who takes articles."""
 
-    def wanted(self, message_ids: Sequence[bytes]) -> list[Want]:
+    def wanted(self, message_ids: Sequence[bytes]) -> list[CheckResult]:
         """For each message-id whether its article is worth sending."""
         ...
 
-    async def take(self, articles: Sequence[bytes]) -> list[Judged]:
+    async def take(self, articles: Sequence[bytes]) -> list[IntakeResult]:
         """Judge articles in wire form and keep those that a peer wants; returns once every verdict is durable.
 
         Raises `IntakeFullError` when there is no room: then all of them may be offered again.

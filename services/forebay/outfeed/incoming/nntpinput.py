@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 from forebay.outfeed.incoming.article import TERMINATOR
 
-LINE_OCTETS = 512
+MAX_LINE_BYTES = 512
 """RFC 3977 section 3.1, with the CRLF."""
 
 _OVERLAP = len(TERMINATOR) - 1
@@ -19,22 +19,22 @@ class Command(NamedTuple):
     """The rest of the line, without white space around it; empty if the line is too long."""
     body: bytes | None = None
     """The article of a TAKETHIS, or of an IHAVE that was told to send it, in wire form with its terminator."""
-    fault: str = ""
+    error: str = ""
     """Why the line or the article cannot be used; then the body is empty."""
 
 
 class CommandReader:
     """Reads a stream of commands. Articles follow every TAKETHIS, and the last IHAVE if `expect_article` says so.
 
-    What is not yet complete is kept: a line up to its limit, an article up to `article_octets`. Of a longer article
+    What is not yet complete is kept: a line up to its limit, an article up to `max_article_bytes`. Of a longer article
     only its end is looked for.
     """
 
-    def __init__(self, article_octets: int) -> None:
-        self.article_octets = article_octets
+    def __init__(self, max_article_bytes: int) -> None:
+        self.max_article_bytes = max_article_bytes
         self._rest = b""
         self._sending: Command | None = None
-        self._pieces: list[bytes] = []
+        self._chunks: list[bytes] = []
         self._size = 0
         self._tail = b""
 
@@ -60,7 +60,7 @@ class CommandReader:
     def expect_article(self, command: Command) -> None:
         """What comes next is the article of this command."""
         self._sending = command
-        self._pieces = []
+        self._chunks = []
         self._size = 0
         self._tail = b"\r\n"
 
@@ -70,17 +70,17 @@ class CommandReader:
             self._rest = _shortened(data[at:])
             return len(data)
         line = data[at:end]
-        if len(line) <= LINE_OCTETS - 2:
+        if len(line) <= MAX_LINE_BYTES - 2:
             command = Command(*_split(line))
         else:
-            verb, _ = _split(line[:LINE_OCTETS].replace(b"\r", b" "))
-            command = Command(verb, b"", None, f"line is over the limit of {LINE_OCTETS} octets")
+            verb, _ = _split(line[:MAX_LINE_BYTES].replace(b"\r", b" "))
+            command = Command(verb, b"", None, f"line is over the limit of {MAX_LINE_BYTES} octets")
         if command.verb != b"TAKETHIS":
             commands.append(command)
             return end + 2
         # Most articles are short and here already. The terminator of an empty one begins with the CRLF before it.
         start, stop = end + 2, data.find(TERMINATOR, end) + len(TERMINATOR)
-        if stop < start or stop - start > self.article_octets or command.fault:
+        if stop < start or stop - start > self.max_article_bytes or command.error:
             self.expect_article(command)
             return start
         commands.append(Command(command.verb, command.argument, data[start:stop]))
@@ -97,20 +97,20 @@ class CommandReader:
             commands.append(self._finished())
         return end
 
-    def _keep(self, piece: bytes) -> None:
-        self._size += len(piece)
-        self._tail = (self._tail + piece[-_OVERLAP:])[-_OVERLAP:]
-        if self._size > self.article_octets:
-            self._pieces.clear()
+    def _keep(self, chunk: bytes) -> None:
+        self._size += len(chunk)
+        self._tail = (self._tail + chunk[-_OVERLAP:])[-_OVERLAP:]
+        if self._size > self.max_article_bytes:
+            self._chunks.clear()
         else:
-            self._pieces.append(piece)
+            self._chunks.append(chunk)
 
     def _finished(self) -> Command:
-        verb, argument, _, fault = self._sending or Command(b"", b"")
+        verb, argument, _, error = self._sending or Command(b"", b"")
         self._sending = None
-        if self._size > self.article_octets:
-            fault = fault or f"article of {self._size} octets is over the limit of {self.article_octets}"
-        return Command(verb, argument, b"" if fault else b"".join(self._pieces), fault)
+        if self._size > self.max_article_bytes:
+            error = error or f"article of {self._size} octets is over the limit of {self.max_article_bytes}"
+        return Command(verb, argument, b"" if error else b"".join(self._chunks), error)
 
 
 def _split(line: bytes) -> tuple[bytes, bytes]:
@@ -122,6 +122,6 @@ def _split(line: bytes) -> tuple[bytes, bytes]:
 
 def _shortened(line: bytes) -> bytes:
     """Enough of a line to tell its verb and that it is too long, with the CR that may belong to its end."""
-    if len(line) <= LINE_OCTETS:
+    if len(line) <= MAX_LINE_BYTES:
         return line
-    return line[:LINE_OCTETS].replace(b"\r", b" ") + line[-1:]
+    return line[:MAX_LINE_BYTES].replace(b"\r", b" ") + line[-1:]

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from forebay.outfeed.incoming.article import Article
 from forebay.outfeed.incoming.hashfeed import hash_value, message_digest
 from forebay.outfeed.incoming.rules import PeerRules, Refusal, sites
-from forebay.outfeed.incoming.traits import Traits
+from forebay.outfeed.incoming.traits import ArticleTraits
 from forebay.outfeed.incoming.wildmat import Match
 
 _CACHED_SUBSCRIPTIONS = 8192
@@ -21,7 +21,7 @@ _Hash = tuple[int, int, bool]
 """Modulus, offset, and whether octets are summed up."""
 
 
-class Judgement(NamedTuple):
+class RoutingDecision(NamedTuple):
     """Whether one peer wants an article."""
 
     peer: int
@@ -35,14 +35,14 @@ class Ranges:
     def __init__(self, ranges: Iterable[tuple[int, int | None, int]]) -> None:
         """`ranges` holds (lowest, highest, bitmap), both ends belonging to it; a highest of None has no end."""
         edges: defaultdict[int, int] = defaultdict(int)
-        held = list(ranges)
-        for low, high, _ in held:
+        items = list(ranges)
+        for low, high, _ in items:
             edges[low] = 0
             if high is not None:
                 edges[high + 1] = 0
         self._starts = sorted(edges)
         self._bitmaps = [0] + [
-            _union(bits for low, high, bits in held if low <= start and (high is None or start <= high))
+            _union(bits for low, high, bits in items if low <= start and (high is None or start <= high))
             for start in self._starts
         ]
 
@@ -58,24 +58,24 @@ class Routing:
 
     def __init__(self, rules: Iterable[PeerRules]) -> None:
         """Raises `ValueError` when two peers have one number."""
-        held = sorted(rules, key=lambda rule: rule.number)
-        peers = {rule.number: rule for rule in held}
-        if len(peers) != len(held):
+        items = sorted(rules, key=lambda rule: rule.number)
+        peers = {rule.number: rule for rule in items}
+        if len(peers) != len(items):
             raise ValueError("two peers have one number: each needs its own bit")
         self.rules: Mapping[int, PeerRules] = MappingProxyType(peers)
         self._subscriptions: dict[tuple[tuple[bytes, ...], tuple[bytes, ...]], int] = {}
-        self._sizes = Ranges((rule.min_size, rule.max_size, rule.bit) for rule in held)
-        self._hops = Ranges((rule.min_hops, rule.max_hops, rule.bit) for rule in held)
+        self._sizes = Ranges((rule.min_size, rule.max_size, rule.bit) for rule in items)
+        self._hops = Ranges((rule.min_hops, rule.max_hops, rule.bit) for rule in items)
         self._excluding: defaultdict[bytes, int] = defaultdict(int)
-        for rule in held:
+        for rule in items:
             for site in rule.excluded:
                 self._excluding[site] |= rule.bit
-        self._reads_path = bool(self._excluding) or any(rule.min_hops or rule.max_hops is not None for rule in held)
-        self._unhashed = _union(rule.bit for rule in held if not rule.hashfeed)
-        self._hashed = _hash_tables(held)
-        self._picky = [rule for rule in held if rule.asks_for_traits]
-        self._indifferent = _union(rule.bit for rule in held if not rule.asks_for_traits)
-        self._choices: dict[_TraitKey, int] = {}
+        self._reads_path = bool(self._excluding) or any(rule.min_hops or rule.max_hops is not None for rule in items)
+        self._unhashed = _union(rule.bit for rule in items if not rule.hashfeed)
+        self._hashed = _hash_tables(items)
+        self._trait_rules = [rule for rule in items if rule.uses_traits]
+        self._without_trait_rules = _union(rule.bit for rule in items if not rule.uses_traits)
+        self._trait_cache: dict[_TraitKey, int] = {}
 
     def route(self, article: Article) -> int:
         """The peers that want an article, as a bitmap."""
@@ -88,13 +88,13 @@ class Routing:
             peers = self._by_path(article.path, peers)
         if peers and self._hashed:
             peers &= self._by_hash(article.message_id)
-        if self._picky and peers & ~self._indifferent:
-            peers &= self._by_traits(Traits(article))
+        if self._trait_rules and peers & ~self._without_trait_rules:
+            peers &= self._by_traits(ArticleTraits(article))
         return peers
 
-    def explain(self, article: Article) -> list[Judgement]:
+    def explain(self, article: Article) -> list[RoutingDecision]:
         """For each peer, in the order of their numbers, whether it wants an article and else why not."""
-        return [Judgement(number, rule.refusal(article)) for number, rule in self.rules.items()]
+        return [RoutingDecision(number, rule.refusal(article)) for number, rule in self.rules.items()]
 
     def _subscribe(self, groups: tuple[bytes, ...], distributions: tuple[bytes, ...]) -> int:
         # To say why the groups stop an article takes long: so what they stop is left out first.
@@ -114,15 +114,15 @@ class Routing:
                 peers &= ~self._excluding[site]
         return peers
 
-    def _by_traits(self, traits: Traits) -> int:
+    def _by_traits(self, traits: ArticleTraits) -> int:
         """The peers that are content with the traits of an article, known for each combination that came lately."""
         key = (traits.followups, traits.spread, traits.kinds, traits.originator)
-        peers = self._choices.get(key)
+        peers = self._trait_cache.get(key)
         if peers is None:
-            if len(self._choices) >= _CACHED_TRAITS:
-                self._choices.clear()
-            content = _union(rule.bit for rule in self._picky if rule.traits_refusal(traits) is None)
-            peers = self._choices[key] = self._indifferent | content
+            if len(self._trait_cache) >= _CACHED_TRAITS:
+                self._trait_cache.clear()
+            matching = _union(rule.bit for rule in self._trait_rules if rule.traits_refusal(traits) is None)
+            peers = self._trait_cache[key] = self._without_trait_rules | matching
         return peers
 
     def _by_hash(self, message_id: bytes) -> int:
@@ -140,7 +140,7 @@ def _hash_tables(rules: list[PeerRules]) -> list[tuple[_Hash, Ranges]]:
     for rule in rules:
         for share in rule.hashfeed:
             tables[share.modulus, share.offset, share.sums].append((share.first, share.last, rule.bit))
-    return [(way, Ranges(ranges)) for way, ranges in tables.items()]
+    return [(method, Ranges(ranges)) for method, ranges in tables.items()]
 
 
 def _union(bitmaps: Iterable[int]) -> int:

@@ -6,10 +6,10 @@ from typing import NamedTuple
 
 from forebay.outfeed.incoming.article import Article
 from forebay.outfeed.incoming.hashfeed import HashShare
-from forebay.outfeed.incoming.traits import ALL, Traits, wanted
+from forebay.outfeed.incoming.traits import ALL, ArticleTraits, wanted
 from forebay.outfeed.incoming.wildmat import Match, Wildmat, compile_wildmat
 
-_TOLD_GROUPS = 5
+_MAX_REPORTED_GROUPS = 5
 
 
 class Refusal(NamedTuple):
@@ -84,7 +84,7 @@ class PeerRules:
         return compile_wildmat(self.groups)
 
     @property
-    def asks_for_traits(self) -> bool:
+    def uses_traits(self) -> bool:
         """Whether some rule needs more of an article than every article was read for."""
         limits = (self.max_followups, self.max_spread)
         return bool(self.article_types or self.originators) or any(limit is not None for limit in limits)
@@ -96,7 +96,7 @@ class PeerRules:
             or self._path_refusal(article)
             or self._size_refusal(article)
             or self._hops_refusal(article)
-            or (self.traits_refusal(Traits(article)) if self.asks_for_traits else None)
+            or (self.traits_refusal(ArticleTraits(article)) if self.uses_traits else None)
             or self._hash_refusal(article)
         )
 
@@ -123,7 +123,7 @@ class PeerRules:
 
     def _excluded(self, groups: tuple[bytes, ...]) -> str:
         """The first groups that a pattern excludes, each with it."""
-        deciders = [(group, self.wildmat.decider(group)) for group in groups[:_TOLD_GROUPS]]
+        deciders = [(group, self.wildmat.decider(group)) for group in groups[:_MAX_REPORTED_GROUPS]]
         return "".join(f"; {_text(group)} is excluded by {pattern}" for group, pattern in deciders if pattern)
 
     def _required_groups_refusal(self, groups: tuple[bytes, ...]) -> Refusal | None:
@@ -183,11 +183,11 @@ class PeerRules:
             return None
         return Refusal("maxHops", f"it passed through {hops} sites, at most {self.max_hops} wanted")
 
-    def traits_refusal(self, traits: Traits) -> Refusal | None:
+    def traits_refusal(self, traits: ArticleTraits) -> Refusal | None:
         """The first rule about traits that stops an article."""
         return self._followups_refusal(traits) or self._kind_refusal(traits) or self._originator_refusal(traits)
 
-    def _followups_refusal(self, traits: Traits) -> Refusal | None:
+    def _followups_refusal(self, traits: ArticleTraits) -> Refusal | None:
         if self.max_followups is not None and traits.followups > self.max_followups:
             return Refusal(
                 "maxFollowups", f"followups go to {traits.followups} groups, at most {self.max_followups} wanted"
@@ -196,14 +196,14 @@ class PeerRules:
             return Refusal("maxSpread", f"groups and followups make {traits.spread}, at most {self.max_spread} wanted")
         return None
 
-    def _kind_refusal(self, traits: Traits) -> Refusal | None:
+    def _kind_refusal(self, traits: ArticleTraits) -> Refusal | None:
         if not self.article_types or wanted(self.article_types, traits.kinds):
             return None
         return Refusal(
             "articleTypes", f"it is {', '.join(sorted(traits.kinds - {ALL}))}, against {','.join(self.article_types)}"
         )
 
-    def _originator_refusal(self, traits: Traits) -> Refusal | None:
+    def _originator_refusal(self, traits: ArticleTraits) -> Refusal | None:
         if not self.originators:
             return None
         if not traits.originator:

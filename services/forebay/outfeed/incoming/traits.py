@@ -14,7 +14,7 @@ _NAMES = (
 _HEADER = re.compile(rb"(?i)\r\n(" + b"|".join(_NAMES) + rb"): (" + _BODY + rb")")
 _FIRST = re.compile(rb"[^\s;]+")
 ALL = "all"
-LOOKED_AT = 64 * 1024
+MAX_SCANNED_BYTES = 64 * 1024
 """Octets of an article in which its kind shows, if at all."""
 _YENC = re.compile(rb"\r\n=ybegin [^\r\n]*line=[^\r\n]*name=")
 _UUENCODE = re.compile(rb"\r\nbegin [0-7]{3,4} [^\r\n]+\r\n(?:M[ -`]{60}\r\n|[ -L][ -`]+\r\n[` ]?\r\nend\r\n)")
@@ -29,7 +29,7 @@ _ENCODINGS = {"yenc": _YENC, "uuencode": _UUENCODE, "base64": _BASE64, "binhex":
 _CONTENTS = {"pgp": _PGP, "postscript": _POSTSCRIPT}
 
 
-class Traits:
+class ArticleTraits:
     """The traits of one article."""
 
     def __init__(self, article: Article) -> None:
@@ -46,7 +46,7 @@ class Traits:
     @cached_property
     def kinds(self) -> frozenset[str]:
         """What it is: control message, text, binary and so on."""
-        return kinds_of(self.headers, self._article.wire)
+        return detect_kinds(self.headers, self._article.wire)
 
     @cached_property
     def followups(self) -> int:
@@ -70,11 +70,11 @@ class Traits:
         return found[0] if found else b""
 
 
-def kinds_of(headers: Mapping[bytes, bytes], content: bytes) -> frozenset[str]:
+def detect_kinds(headers: Mapping[bytes, bytes], content: bytes) -> frozenset[str]:
     """The kinds of an article. `headers` are by name in small letters."""
-    beginning = content[:LOOKED_AT]
+    beginning = content[:MAX_SCANNED_BYTES]
     encodings = _encodings(headers, beginning)
-    contents = {name for name, looks in _CONTENTS.items() if looks.search(beginning)}
+    contents = {name for name, pattern in _CONTENTS.items() if pattern.search(beginning)}
     sort = "binary" if encodings else "text"
     return frozenset({ALL, sort} | _by_headers(headers) | _by_type(headers, beginning) | encodings | contents)
 
@@ -96,7 +96,7 @@ def _by_type(headers: Mapping[bytes, bytes], beginning: bytes) -> set[str]:
 
 def _encodings(headers: Mapping[bytes, bytes], beginning: bytes) -> set[str]:
     """How files are written in the body. A text in base64 is no file."""
-    found = {name for name, looks in _ENCODINGS.items() if looks.search(beginning)}
+    found = {name for name, pattern in _ENCODINGS.items() if pattern.search(beginning)}
     is_text = headers.get(b"content-type", b"text/").lower().startswith(b"text/")
     if is_text and headers.get(b"content-transfer-encoding", b"").lower() == b"base64":
         found.discard("base64")

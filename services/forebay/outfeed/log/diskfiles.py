@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from forebay.msgstore.disk import Buffer, Disk
 
-FULL = frozenset({errno.ENOSPC, errno.EDQUOT})
+DISK_FULL_ERRNOS = frozenset({errno.ENOSPC, errno.EDQUOT})
 """Error numbers of a disk without room."""
 
 
@@ -19,13 +19,13 @@ def read_file(disk: Disk, name: str, start: int = 0, end: int | None = None) -> 
         file.close()
 
 
-def write_fresh(disk: Disk, name: str, pieces: Sequence[Buffer]) -> None:
+def write_fresh(disk: Disk, name: str, chunks: Sequence[Buffer]) -> None:
     """Write a durable file that is to be renamed; what an earlier try left is replaced, a failed one leaves none."""
     if disk.exists(name):
         disk.unlink(name)
     file = disk.create(name)
     try:
-        file.append(pieces)
+        file.append(chunks)
         file.datasync()
     except OSError:
         with suppress(OSError):
@@ -35,7 +35,7 @@ def write_fresh(disk: Disk, name: str, pieces: Sequence[Buffer]) -> None:
         file.close()
 
 
-def cut_file(disk: Disk, name: str, size: int) -> None:
+def truncate_file(disk: Disk, name: str, size: int) -> None:
     """Cut a file durably."""
     file = disk.open(name)
     try:

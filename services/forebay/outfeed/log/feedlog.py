@@ -18,11 +18,11 @@ from forebay.msgstore.committer import Committer
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.errors import DiskFullError, StoreFailedError
 from forebay.outfeed.errors import LogFullError
-from forebay.outfeed.log.diskfiles import FULL
+from forebay.outfeed.log.diskfiles import DISK_FULL_ERRNOS
 from forebay.outfeed.log.logfiles import LogFiles
-from forebay.outfeed.log.logrecovery import Recovered, leave_mark, recover
+from forebay.outfeed.log.logrecovery import Recovered, recover, write_clean_marker
 from forebay.outfeed.log.logwriter import Batch, LogWriter
-from forebay.outfeed.log.ownership import Ownership, Pending
+from forebay.outfeed.log.ownership import Ownership, PendingChanges
 from forebay.outfeed.log.ownershipjournal import OwnershipJournal, changes
 from forebay.outfeed.token import Token, message_key
 
@@ -58,7 +58,7 @@ class LogThread:
         try:
             return await asyncio.get_running_loop().run_in_executor(self._pool, work)
         except OSError as error:
-            if error.errno in FULL:
+            if error.errno in DISK_FULL_ERRNOS:
                 raise DiskFullError("feed log: the disk is full; free some of it") from error
             raise StoreFailedError(f"feed log: {error}; restart after checking the disk") from error
 
@@ -67,7 +67,7 @@ class LogThread:
         self._pool.shutdown()
 
 
-class LogRoom:
+class LogCapacity:
     """Measured at each flush; what is appended since is added."""
 
     def __init__(self, limit: int, files: LogFiles, ownership: Ownership, writer: LogWriter) -> None:
@@ -83,7 +83,7 @@ class LogRoom:
     @property
     def backlog(self) -> int:
         """Octets of records that some peer's checkpoint had not passed at the last flush, and of those since."""
-        return self._measured + self._writer.octets - self._measured_at
+        return self._measured + self._writer.size_bytes - self._measured_at
 
     @property
     def is_full(self) -> bool:
@@ -99,12 +99,12 @@ class LogRoom:
 
     def measure(self) -> None:
         """Look where the slowest checkpoint is."""
-        self._measured_at = self._writer.octets
+        self._measured_at = self._writer.size_bytes
         front = self._ownership.front()
-        self._measured = 0 if front is None else self._files.octets_from(front >> SEGMENT_BITS, front & SLOT_MASK)
+        self._measured = 0 if front is None else self._files.bytes_from(front >> SEGMENT_BITS, front & SLOT_MASK)
 
 
-class LogUpkeep:
+class LogCompactor:
     """Called by the feed log alone, one method at a time. All raise `DiskFullError`, and `StoreFailedError`."""
 
     def __init__(self, files: LogFiles, ownership: Ownership, journal: OwnershipJournal, thread: LogThread) -> None:
@@ -116,7 +116,7 @@ class LogUpkeep:
     async def delete_dead(self, history_mark: int) -> None:
         """Delete segments that nobody needs. The history on disk has everything up to `history_mark`, a seq."""
         segments = self._ownership.segments
-        dead = [number for number in self._settled(history_mark) if segments[number].dead]
+        dead = [number for number in self._candidates(history_mark) if segments[number].dead]
         if dead:
             await self._thread.run(lambda: self._files.delete(dead))
             for number in dead:
@@ -126,7 +126,7 @@ class LogUpkeep:
     async def compact_sparse(self, history_mark: int) -> None:
         """Rewrite segments of which little is needed."""
         segments, touched = self._ownership.segments, self._ownership.touched
-        for number in self._settled(history_mark):
+        for number in self._candidates(history_mark):
             live = segments[number].live()
             if not live:
                 continue  # it died just now, and is deleted next time
@@ -143,14 +143,14 @@ class LogUpkeep:
         # Bits may have been cleared meanwhile, but none was set.
         self._ownership.segments[number] = self._ownership.segments[number].keep(live)
 
-    async def shorten_journal(self) -> None:
+    async def compact_journal(self) -> None:
         """Have the journal say what it says in fewer words, once it has grown."""
         if self._journal.grown:
             segments = [segment.copy() for segment in self._ownership.segments.values()]
             checkpoints = dict(self._ownership.checkpoints)
             await self._thread.run(lambda: self._journal.replace(state(segments, checkpoints)))
 
-    def _settled(self, history_mark: int) -> list[int]:
+    def _candidates(self, history_mark: int) -> list[int]:
         """Segments with cleared bits that are appended to no more and whose articles are in the history on disk."""
         newest = max(self._ownership.segments, default=-1)
         end = history_mark + 1 >> SEGMENT_BITS
@@ -175,11 +175,11 @@ class FeedLog:
         self._writer = LogWriter(disk, recovered.files, recovered.next_number, settings.reserve)
         self._committer: Committer[Batch] = Committer("feedlog-append", self._writer.commit, limit=MAX_PENDING)
         self._thread = LogThread()
-        self._upkeep = LogUpkeep(self._files, self._ownership, self._journal, self._thread)
+        self._compactor = LogCompactor(self._files, self._ownership, self._journal, self._thread)
         self._maintenance = asyncio.Lock()
         self._closed = False
         self._flushes = 0
-        self.room = LogRoom(settings.limit, self._files, self._ownership, self._writer)
+        self.capacity = LogCapacity(settings.limit, self._files, self._ownership, self._writer)
 
     @classmethod
     def open(cls, disk: Disk, settings: FeedLogSettings) -> "FeedLog":
@@ -207,9 +207,9 @@ class FeedLog:
         return self._peers.items()
 
     @property
-    def octets(self) -> int:
+    def size_bytes(self) -> int:
         """Size of all segments."""
-        return self._files.octets_from(-1, 0)
+        return self._files.bytes_from(-1, 0)
 
     def checkpoint(self, peer: int) -> int:
         """Articles of the peer up to this seq belong to its spill streams, later ones to the log; -1 for none."""
@@ -262,7 +262,7 @@ class FeedLog:
         Raises `LogFullError` when the backlog is over its limit, `DiskFullError` when the disk has no room,
         `StoreFailedError` when it failed; nothing is kept then.
         """
-        self.room.check()
+        self.capacity.check()
         if not records:
             return self.head
         batch = Batch(records)
@@ -307,7 +307,7 @@ class FeedLog:
             if pending := self._ownership.take():
                 await self._make_durable(pending)
             self.flushed = number
-            self.room.measure()
+            self.capacity.measure()
             return pending.keys
 
     # Peers
@@ -334,7 +334,7 @@ class FeedLog:
     def set_attached(self, peers: Iterable[int]) -> None:
         """Count only the articles of these peers against the limit, so that a detached one cannot stop the intake."""
         self._ownership.detached = frozenset(self.peers.values()).difference(peers)
-        self.room.measure()
+        self.capacity.measure()
 
     async def remove_peer(self, uid: str) -> AsyncIterator[list[bytes]]:
         """Clear all bits of a peer that is routed to no more, then free its number; yields what `flush` returns.
@@ -364,9 +364,9 @@ class FeedLog:
         async with self._maintenance:
             self._admit()
             try:
-                await self._upkeep.delete_dead(self.history_mark)
-                await self._upkeep.compact_sparse(self.history_mark)
-                await self._upkeep.shorten_journal()
+                await self._compactor.delete_dead(self.history_mark)
+                await self._compactor.compact_sparse(self.history_mark)
+                await self._compactor.compact_journal()
             except DiskFullError:
                 return
 
@@ -381,7 +381,7 @@ class FeedLog:
         try:
             keys = await self.flush()
             self._committer.close()
-            await self._thread.run(lambda: leave_mark(self._disk))
+            await self._thread.run(lambda: write_clean_marker(self._disk))
         finally:
             self._committer.close()
             self._thread.close()
@@ -389,7 +389,7 @@ class FeedLog:
             self._journal.close()
         return keys
 
-    async def _make_durable(self, pending: Pending) -> None:
+    async def _make_durable(self, pending: PendingChanges) -> None:
         try:
             await self._thread.run(lambda: self._journal.append(changes(pending)))
         except BaseException:

@@ -107,7 +107,7 @@ class LogFiles:
                 del self.indexes[number]
         self._disk.sync_folder(FOLDER)
 
-    def octets_from(self, number: int, slot: int) -> int:
+    def bytes_from(self, number: int, slot: int) -> int:
         """Octets of all segments from a slot of one on; exact to a few hundred records."""
         later = sum(index.size for other, index in list(self.indexes.items()) if other > number)
         index = self.indexes.get(number)

@@ -11,7 +11,7 @@ from forebay.feedlog.releases import KIND, journal_name, journal_number, replay,
 from forebay.feedlog.segmentbits import SegmentBits
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.errors import FormatError
-from forebay.outfeed.log.diskfiles import cut_file, read_file
+from forebay.outfeed.log.diskfiles import read_file, truncate_file
 from forebay.outfeed.log.logfiles import LogFiles
 from forebay.outfeed.log.ownership import GroupNames, Ownership
 from forebay.outfeed.log.ownershipjournal import OwnershipJournal
@@ -40,7 +40,7 @@ def recover(disk: Disk) -> Recovered:
 
     Raises `FormatError` when a file is of a newer release, or when it is not known whose the bits are.
     """
-    was_clean = _take_mark(disk)
+    was_clean = _consume_clean_marker(disk)
     _prepare(disk, LOG_FOLDER)
     _prepare(disk, JOURNAL_FOLDER)
     files = LogFiles(disk)
@@ -52,19 +52,19 @@ def recover(disk: Disk) -> Recovered:
     journal = _recover_journal(disk, ownership, files, was_clean=was_clean)
     peers = _recover_peers(disk, ownership)
     ownership.touched.update(ownership.segments)
-    if _clear_strays(ownership, set(peers.items().values())):
+    if _clear_unknown_peers(ownership, set(peers.items().values())):
         journal.replace(state(list(ownership.segments.values()), ownership.checkpoints))
     next_number = numbers[-1] + 1 if numbers else 0
     return Recovered(files, ownership, journal, peers, next_number, was_clean)
 
 
-def leave_mark(disk: Disk) -> None:
+def write_clean_marker(disk: Disk) -> None:
     """Say that the log was closed and all of it is on disk."""
     disk.create(CLEAN).close()
     disk.sync_folder()
 
 
-def _take_mark(disk: Disk) -> bool:
+def _consume_clean_marker(disk: Disk) -> bool:
     if not disk.exists(CLEAN):
         return False
     disk.unlink(CLEAN)
@@ -72,26 +72,26 @@ def _take_mark(disk: Disk) -> bool:
     return True
 
 
-def _prepare(disk: Disk, folder: str) -> None:
-    disk.make_folder(folder)
-    for name in disk.names(folder):
+def _prepare(disk: Disk, directory: str) -> None:
+    disk.make_folder(directory)
+    for name in disk.names(directory):
         if name.endswith(".new"):
-            disk.unlink(f"{folder}/{name}")
+            disk.unlink(f"{directory}/{name}")
 
 
 def _load(disk: Disk, files: LogFiles, number: int, groups: GroupNames, *, may_be_torn: bool) -> SegmentBits:
     entries, data, gaps = files.load(number)
     name = segment_name(number)
-    files.indexes[number].size = _settle_damage(disk, name, data, gaps, files, may_be_torn=may_be_torn)
+    files.indexes[number].size = _handle_damage(disk, name, data, gaps, files, may_be_torn=may_be_torn)
     return _bits(number, entries, groups)
 
 
-def _settle_damage(disk: Disk, name: str, data: bytes, gaps: list[Gap], files: LogFiles, *, may_be_torn: bool) -> int:
+def _handle_damage(disk: Disk, name: str, data: bytes, gaps: list[Gap], files: LogFiles, *, may_be_torn: bool) -> int:
     """Cut a torn tail off, tell of all other gaps; returns the size of the file."""
     size = len(data)
     tail = torn_tail(data, gaps) if may_be_torn else None
     if tail is not None:
-        cut_file(disk, name, tail)
+        truncate_file(disk, name, tail)
         gaps.pop()
         size = tail
     files.note(name, gaps)
@@ -118,7 +118,7 @@ def _recover_journal(disk: Disk, ownership: Ownership, files: LogFiles, *, was_c
     gaps: list[Gap] = []
     for begin, end in scan(data, gaps, content_start(data, KIND, name)):
         replay(data, begin, end, ownership.segments, ownership.checkpoints)
-    _settle_damage(disk, name, data, gaps, files, may_be_torn=not was_clean)
+    _handle_damage(disk, name, data, gaps, files, may_be_torn=not was_clean)
     return OwnershipJournal.open(disk, numbers[-1])
 
 
@@ -133,14 +133,14 @@ def _recover_peers(disk: Disk, ownership: Ownership) -> PeerNumbers:
     return peers
 
 
-def _clear_strays(ownership: Ownership, known: set[int]) -> bool:
+def _clear_unknown_peers(ownership: Ownership, known: set[int]) -> bool:
     """Clear the bits of numbers that belong to no peer, which only a damaged journal leaves; tells whether any were."""
-    strays = False
+    cleared = False
     for segment in ownership.segments.values():
         for peer in set(segment.peers) - known:
             if segment.count_owed(peer):
-                strays = True
+                cleared = True
                 segment.clear_run(peer, 0, SLOT_MASK + 1)
     for peer in ownership.checkpoints.keys() - known:
         del ownership.checkpoints[peer]
-    return strays
+    return cleared

@@ -19,9 +19,9 @@ from forebay.feedlog.logsegment import (
 )
 from forebay.msgstore.disk import Disk, File
 from forebay.msgstore.errors import DiskFullError, StoreFailedError
-from forebay.outfeed.log.diskfiles import FULL
+from forebay.outfeed.log.diskfiles import DISK_FULL_ERRNOS
 from forebay.outfeed.log.logfiles import LogFiles
-from forebay.outfeed.log.ownership import Written
+from forebay.outfeed.log.ownership import DurableRecords
 from forebay.outfeed.log.segmentindex import SegmentIndex
 
 
@@ -34,13 +34,13 @@ class Batch:
 
 
 @dataclass(slots=True)
-class _Open:
+class _OpenSegment:
     number: int
     file: File
     count: int = 0
 
 
-class _Piece(NamedTuple):
+class _Chunk(NamedTuple):
     number: int
     first_slot: int
     offset: int
@@ -52,15 +52,15 @@ class LogWriter:
 
     def __init__(self, disk: Disk, files: LogFiles, next_number: int, reserve: int) -> None:
         """reserve: octets of free disk below which nothing is appended, so that releases still can be."""
-        self.octets = 0
+        self.size_bytes = 0
         """Octets appended so far."""
-        self.written: deque[Written] = deque()
+        self.written: deque[DurableRecords] = deque()
         """What became durable and is not yet in the bits; taken by the event loop."""
         self._disk = disk
         self._files = files
         self._next_number = next_number
         self._reserve = reserve
-        self._current: _Open | None = None
+        self._current: _OpenSegment | None = None
         self._failed = False
 
     def commit(self, batches: list[Batch]) -> None:
@@ -74,15 +74,15 @@ class LogWriter:
             raise DiskFullError(f"feed log: less than {self._reserve} octets of disk are free; free some")
         touched = [self._current] if self._current else []
         try:
-            pieces = self._write(list(chain.from_iterable(batch.records for batch in batches)), touched)
+            chunks = self._write(list(chain.from_iterable(batch.records for batch in batches)), touched)
         except OSError as error:
-            if error.errno in FULL and not self._failed:
+            if error.errno in DISK_FULL_ERRNOS and not self._failed:
                 raise DiskFullError("feed log: the disk is full; free some of it") from error
             self._failed = True
             raise StoreFailedError(f"feed log: write failed ({error}); restart after checking the disk") from error
         self._sync(touched)
-        self._publish(pieces)
-        seq = (pieces[0].number << SEGMENT_BITS) + pieces[0].first_slot
+        self._publish(chunks)
+        seq = (chunks[0].number << SEGMENT_BITS) + chunks[0].first_slot
         for batch in batches:
             batch.first = seq
             seq += len(batch.records)
@@ -93,9 +93,9 @@ class LogWriter:
             self._current.file.close()
             self._current = None
 
-    def _write(self, records: list[LogRecord], touched: list[_Open]) -> list[_Piece]:
+    def _write(self, records: list[LogRecord], touched: list[_OpenSegment]) -> list[_Chunk]:
         before = [(segment, segment.count, segment.file.size()) for segment in touched]
-        pieces: list[_Piece] = []
+        chunks: list[_Chunk] = []
         done = 0
         try:
             while done < len(records):
@@ -103,23 +103,23 @@ class LogWriter:
                 some = records[done : done + SEGMENT_ENTRIES - segment.count]
                 encoded = encode(some, (segment.number << SEGMENT_BITS) + segment.count)
                 offset = segment.file.append([encoded.data])
-                pieces.append(_Piece(segment.number, segment.count, offset, encoded))
+                chunks.append(_Chunk(segment.number, segment.count, offset, encoded))
                 segment.count += len(some)
                 done += len(some)
         except BaseException:
             self._roll_back(before, touched[len(before) :])
             raise
-        return pieces
+        return chunks
 
-    def _open_segment(self, touched: list[_Open]) -> _Open:
+    def _open_segment(self, touched: list[_OpenSegment]) -> _OpenSegment:
         if self._current is None or self._current.count == SEGMENT_ENTRIES:
             number = self._next_number if self._current is None else self._current.number + 1
-            self._current = _Open(number, self._disk.create(segment_name(number)))
+            self._current = _OpenSegment(number, self._disk.create(segment_name(number)))
             touched.append(self._current)
             self._current.file.append([header(KIND, number)])
         return self._current
 
-    def _roll_back(self, before: list[tuple[_Open, int, int]], fresh: list[_Open]) -> None:
+    def _roll_back(self, before: list[tuple[_OpenSegment, int, int]], fresh: list[_OpenSegment]) -> None:
         """Leave everything as it was before the commit."""
         self._failed = True
         self._current = None
@@ -132,7 +132,7 @@ class LogWriter:
             self._current = segment
         self._failed = False
 
-    def _sync(self, touched: list[_Open]) -> None:
+    def _sync(self, touched: list[_OpenSegment]) -> None:
         try:
             for segment in touched:
                 segment.file.datasync()
@@ -144,10 +144,10 @@ class LogWriter:
         for segment in touched[:-1]:
             segment.file.close()
 
-    def _publish(self, pieces: list[_Piece]) -> None:
-        for number, first_slot, offset, encoded in pieces:
+    def _publish(self, chunks: list[_Chunk]) -> None:
+        for number, first_slot, offset, encoded in chunks:
             index = self._files.indexes.setdefault(number, SegmentIndex())
             slots = range(first_slot, first_slot + len(encoded.starts))
             index.add(slots, encoded.starts, offset, offset + len(encoded.data))
-            self.octets += len(encoded.data)
-            self.written.append(Written(number, encoded.bits, encoded.width, encoded.groups))
+            self.size_bytes += len(encoded.data)
+            self.written.append(DurableRecords(number, encoded.bits, encoded.width, encoded.groups))

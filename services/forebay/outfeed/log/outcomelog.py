@@ -24,7 +24,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 TICK = 0.25
 """Seconds between two looks of the thread at what waits: waking it for each batch would cost the loop far more."""
-PIECE = 256
+WRITE_BATCH = 256
 """Batches written at once."""
 _PLAIN = bytes(set(range(0x20, 0x7F)) - {ord('"'), ord("\\")})
 """Octets that stand for themselves in a JSON string."""
@@ -121,7 +121,7 @@ class OutcomeLog:
         self._try(self._files.close)
 
     def _write_waiting(self) -> None:
-        while batch := [self._waiting.popleft() for _ in range(min(len(self._waiting), PIECE))]:
+        while batch := [self._waiting.popleft() for _ in range(min(len(self._waiting), WRITE_BATCH))]:
             articles = sum(len(item.tokens) for item in batch)
             self._taken += articles
             if not self._try(lambda: self._write(batch)):

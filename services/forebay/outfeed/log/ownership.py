@@ -17,7 +17,7 @@ READ_SPAN = 4096
 """Records that may be gone through for one read."""
 
 
-class Written(NamedTuple):
+class DurableRecords(NamedTuple):
     """Records of one segment that became durable, in the form memory keeps them."""
 
     number: int
@@ -27,7 +27,7 @@ class Written(NamedTuple):
 
 
 @dataclass(slots=True)
-class Pending:
+class PendingChanges:
     """What changed since the last flush."""
 
     releases: defaultdict[tuple[int, int], list[int]] = field(default_factory=lambda: defaultdict(list))
@@ -80,7 +80,7 @@ class Ownership:
         self.groups = GroupNames()
         self.touched: set[int] = set()
         """Segments in which bits were cleared since they were last looked at by whoever tidies up."""
-        self._pending = Pending()
+        self._pending = PendingChanges()
         self._fronts: dict[int, int] = {}
 
     @property
@@ -91,7 +91,7 @@ class Ownership:
             return 0
         return newest.base + (newest.slots[-1] + 1 if newest.slots else 0)
 
-    def admit(self, written: Written) -> None:
+    def admit(self, written: DurableRecords) -> None:
         """Records became durable."""
         segment = self.segments.get(written.number)
         if segment is None:
@@ -207,16 +207,16 @@ class Ownership:
         self._fronts[peer] = start
         return start if start < self.head else None
 
-    def take(self) -> Pending:
+    def take(self) -> PendingChanges:
         """What is to be made durable now."""
-        pending, self._pending = self._pending, Pending()
+        pending, self._pending = self._pending, PendingChanges()
         return pending
 
-    def restore(self, pending: Pending) -> None:
+    def restore(self, pending: PendingChanges) -> None:
         """It could not be made durable: it is part of the next flush."""
         later, self._pending = self._pending, pending
-        for place, slots in later.releases.items():
-            pending.releases[place] += slots
+        for key, slots in later.releases.items():
+            pending.releases[key] += slots
         pending.checkpoints.update(later.checkpoints)
         pending.keys += later.keys
 

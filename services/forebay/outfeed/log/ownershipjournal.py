@@ -11,13 +11,13 @@ from forebay.feedlog.releases import FOLDER, KIND, checkpoints, journal_name, re
 from forebay.msgstore.disk import Disk, File
 from forebay.msgstore.errors import StoreFailedError
 from forebay.outfeed.log.diskfiles import write_fresh
-from forebay.outfeed.log.ownership import Pending
+from forebay.outfeed.log.ownership import PendingChanges
 
 MIN_GROWTH = 1 << 20
 """Octets a journal may always grow before it is replaced."""
 
 
-def changes(pending: Pending) -> list[bytes]:
+def changes(pending: PendingChanges) -> list[bytes]:
     """Frames for what is to be flushed."""
     frames = list(checkpoints(pending.checkpoints))
     for (number, peer), slots in pending.releases.items():

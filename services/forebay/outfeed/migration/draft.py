@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 
-class Place(NamedTuple):
+class SourceLocation(NamedTuple):
     """Where something stands."""
 
     file: str
@@ -18,23 +18,23 @@ class Place(NamedTuple):
 class Note(NamedTuple):
     """One thing that could not be carried over, or not as it was."""
 
-    place: Place
+    location: SourceLocation
     subject: str
     """The key or the flag, behind the peer's name where only one peer is meant."""
     reason: str
     """Why, and what to do where something is to be done."""
 
     def __str__(self) -> str:
-        return f"{self.place}: {self.subject}: {self.reason}"
+        return f"{self.location}: {self.subject}: {self.reason}"
 
 
 @dataclass
-class Draft:
+class PeerDraft:
     """What is known of a peer so far."""
 
     site: str
     """Its name in INN's files."""
-    place: Place
+    location: SourceLocation
     """Where it is described."""
     spec: dict[str, Any] = field(default_factory=dict)
     """As a manifest has it."""
@@ -50,11 +50,11 @@ class Draft:
             held = held.setdefault(part, {})
         held[name] = value
 
-    def note(self, place: Place, subject: str, reason: str) -> None:
+    def note(self, location: SourceLocation, subject: str, reason: str) -> None:
         """Something is not carried over as it was, which does not change what the peer gets."""
-        self.notes.append(Note(place, f"{self.site}: {subject}", reason))
+        self.notes.append(Note(location, f"{self.site}: {subject}", reason))
 
-    def lose(self, place: Place, subject: str, reason: str) -> None:
+    def pause_with_note(self, location: SourceLocation, subject: str, reason: str) -> None:
         """A rule is lost that kept articles from the peer, or decided which it gets: until someone has looked, none."""
         self.put("pause", True)
-        self.note(place, subject, f"{reason}; the peer is paused until you have looked")
+        self.note(location, subject, f"{reason}; the peer is paused until you have looked")

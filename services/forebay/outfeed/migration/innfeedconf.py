@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from forebay.outfeed.errors import MigrationError
-from forebay.outfeed.migration.draft import Place
+from forebay.outfeed.migration.draft import SourceLocation
 
-DEEPEST_INCLUDE = 10
+MAX_INCLUDE_DEPTH = 10
 BLOCKS = ("peer", "group")
 Value = bool | int | float | str
 _TOKEN = re.compile(
@@ -36,7 +36,7 @@ class ConfToken(NamedTuple):
     """`word`, `string`, `character`, `sign` or `include`."""
     text: str
     """What it stands for, without quotes and escapes."""
-    place: Place
+    location: SourceLocation
 
     @property
     def value(self) -> Value:
@@ -56,19 +56,21 @@ def conf_tokens(file: str, text: str) -> Iterator[ConfToken]:
     while position < len(text):
         found = _TOKEN.match(text, position)
         if found is None:
-            raise MigrationError(Place(file, line), f"{text[position]} begins a text that has no end: close it")
+            raise MigrationError(
+                SourceLocation(file, line), f"{text[position]} begins a text that has no end: close it"
+            )
         if found["space"] is None:
-            yield _token(found, Place(file, line))
+            yield _token(found, SourceLocation(file, line))
         line += text.count("\n", position, found.end())
         position = found.end()
 
 
-def _token(found: re.Match[str], place: Place) -> ConfToken:
+def _token(found: re.Match[str], location: SourceLocation) -> ConfToken:
     if found["include"] is not None:
-        return ConfToken("include", found["path"], place)
+        return ConfToken("include", found["path"], location)
     kind = found.lastgroup or ""
     text = found[kind]
-    return ConfToken(kind, _ESCAPE.sub(_unescaped, text) if kind in ("string", "character") else text, place)
+    return ConfToken(kind, _ESCAPE.sub(_unescaped, text) if kind in ("string", "character") else text, location)
 
 
 def _unescaped(found: re.Match[str]) -> str:
@@ -81,7 +83,7 @@ class Setting(NamedTuple):
 
     key: str
     value: Value
-    place: Place
+    location: SourceLocation
 
 
 @dataclass
@@ -89,15 +91,15 @@ class Scope:
     """The settings of the file itself, of a group or of a peer."""
 
     name: str
-    place: Place
-    around: "Scope | None" = None
+    location: SourceLocation
+    parent: "Scope | None" = None
     """The group that it stands in, or the file; None for the file."""
     settings: dict[str, Setting] = field(default_factory=dict)
     """Its own, by key."""
 
     def find(self, key: str) -> Setting | None:
         """A setting of its own, else of the closest scope around that has it; None where none has."""
-        return self.settings.get(key) or (self.around.find(key) if self.around else None)
+        return self.settings.get(key) or (self.parent.find(key) if self.parent else None)
 
 
 @dataclass
@@ -120,7 +122,7 @@ def read_innfeed_conf(file: Path, text: str, load: Callable[[Path], str]) -> Inn
 
     Raises `MigrationError` where innfeed could not read it either, and what `load` raises.
     """
-    conf = InnfeedConf(Scope("", Place(str(file), 1)))
+    conf = InnfeedConf(Scope("", SourceLocation(str(file), 1)))
     _Reader(conf, file.parent, load).read(file, text)
     return conf
 
@@ -128,9 +130,9 @@ def read_innfeed_conf(file: Path, text: str, load: Callable[[Path], str]) -> Inn
 class _Reader:
     """Takes the file in token by token; blocks may be opened in one file and closed in another."""
 
-    def __init__(self, conf: InnfeedConf, folder: Path, load: Callable[[Path], str]) -> None:
+    def __init__(self, conf: InnfeedConf, directory: Path, load: Callable[[Path], str]) -> None:
         self._conf = conf
-        self._folder = folder
+        self._directory = directory
         self._load = load
         self._scope = conf.top
         self._tokens: Iterator[ConfToken] = iter(())
@@ -139,21 +141,23 @@ class _Reader:
         self._tokens = self._with_includes(file, text, 0)
         for token in self._tokens:
             self._statement(token)
-        if self._scope.around:
-            raise MigrationError(self._scope.place, f"the block of {self._scope.name} has no end: close it by }}")
+        if self._scope.parent:
+            raise MigrationError(self._scope.location, f"the block of {self._scope.name} has no end: close it by }}")
 
     def _with_includes(self, file: Path, text: str, depth: int) -> Iterator[ConfToken]:
         for token in conf_tokens(str(file), text):
             if token.kind != "include":
                 yield token
-            elif depth == DEEPEST_INCLUDE:
-                raise MigrationError(token.place, f"$INCLUDE goes deeper than {DEEPEST_INCLUDE} files: does it loop?")
+            elif depth == MAX_INCLUDE_DEPTH:
+                raise MigrationError(
+                    token.location, f"$INCLUDE goes deeper than {MAX_INCLUDE_DEPTH} files: does it loop?"
+                )
             else:
-                path = self._folder / token.text
+                path = self._directory / token.text
                 yield from self._with_includes(path, self._load(path), depth + 1)
 
     def _statement(self, first: ConfToken) -> None:
-        if first == ("sign", "}", first.place):
+        if first == ("sign", "}", first.location):
             self._close(first)
             return
         second = self._next(first)
@@ -163,36 +167,38 @@ class _Reader:
             self._open(first.text.lower(), second)
         else:
             problem = f"{first.text!r} begins neither KEY: VALUE nor a peer or group; a value with a colon needs quotes"
-            raise MigrationError(first.place, problem)
+            raise MigrationError(first.location, problem)
 
     def _next(self, before: ConfToken) -> ConfToken:
         token = next(self._tokens, None)
         if token is None:
-            raise MigrationError(before.place, f"the file ends after {before.text!r}: finish what begins there")
+            raise MigrationError(before.location, f"the file ends after {before.text!r}: finish what begins there")
         return token
 
     def _set(self, key: ConfToken, value: ConfToken) -> None:
         if value.kind == "sign":
-            raise MigrationError(key.place, f"{key.text} has no value: give one, or remove the key")
+            raise MigrationError(key.location, f"{key.text} has no value: give one, or remove the key")
         if key.text in self._scope.settings:
-            raise MigrationError(key.place, f"{key.text} is given twice: remove one")
-        self._scope.settings[key.text] = Setting(key.text, value.value, key.place)
+            raise MigrationError(key.location, f"{key.text} is given twice: remove one")
+        self._scope.settings[key.text] = Setting(key.text, value.value, key.location)
 
     def _open(self, kind: str, name: ConfToken) -> None:
         brace = self._next(name)
-        if brace != ("sign", "{", brace.place):
-            raise MigrationError(name.place, f"{kind} {name.text} has no block: open one by {{")
+        if brace != ("sign", "{", brace.location):
+            raise MigrationError(name.location, f"{kind} {name.text} has no block: open one by {{")
         if self._scope.name in self._conf.peers:
-            raise MigrationError(name.place, f"{kind} {name.text} stands within peer {self._scope.name}: move it out")
-        self._scope = Scope(name.text, name.place, self._scope)
+            raise MigrationError(
+                name.location, f"{kind} {name.text} stands within peer {self._scope.name}: move it out"
+            )
+        self._scope = Scope(name.text, name.location, self._scope)
         if kind == "group":
             self._conf.groups.append(self._scope)
         elif name.text in self._conf.peers:
-            raise MigrationError(name.place, f"peer {name.text} is given twice: remove one")
+            raise MigrationError(name.location, f"peer {name.text} is given twice: remove one")
         else:
             self._conf.peers[name.text] = self._scope
 
     def _close(self, brace: ConfToken) -> None:
-        if self._scope.around is None:
-            raise MigrationError(brace.place, "} closes nothing: remove it")
-        self._scope = self._scope.around
+        if self._scope.parent is None:
+            raise MigrationError(brace.location, "} closes nothing: remove it")
+        self._scope = self._scope.parent

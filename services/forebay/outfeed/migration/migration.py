@@ -8,7 +8,7 @@ from pathlib import Path
 import yaml
 
 from forebay.outfeed.errors import MigrationError
-from forebay.outfeed.migration.draft import Note, Place
+from forebay.outfeed.migration.draft import Note, SourceLocation
 from forebay.outfeed.migration.innfeedconf import InnfeedConf, read_innfeed_conf
 from forebay.outfeed.migration.newsfeeds import Newsfeeds, read_newsfeeds
 from forebay.outfeed.migration.peermanifests import Manifest, PeerManifest, outfeed_manifests, peer_manifests
@@ -24,7 +24,7 @@ _LOOKS_LIKE = {
 def kind_of(path: Path, text: str) -> str:
     """Which of the two files it is, by its name, else by what it holds; empty where it is neither."""
     named = next((kind for kind in _LOOKS_LIKE if kind in path.name), "")
-    return named or next((kind for kind, looks in _LOOKS_LIKE.items() if looks.search(text)), "")
+    return named or next((kind for kind, pattern in _LOOKS_LIKE.items() if pattern.search(text)), "")
 
 
 @dataclass(frozen=True)
@@ -67,12 +67,12 @@ def migrate(files: Sequence[tuple[Path, str]], outfeed: str, load: Callable[[Pat
         elif feeds is None and kind == NEWSFEEDS:
             feeds = read_newsfeeds(str(path), text)
         else:
-            raise MigrationError(Place(str(path), 1), f"is a second {kind}: give one of each server at a time")
+            raise MigrationError(SourceLocation(str(path), 1), f"is a second {kind}: give one of each server at a time")
     translation = Translator(conf, feeds).translate()
     peers = list(peer_manifests(translation.drafts, outfeed))
     notes = [*translation.notes, *(note for peer in peers for note in peer.notes)]
     order = {str(path): number for number, (path, _) in enumerate(files)}
-    notes.sort(key=lambda note: (order.get(note.place.file, len(order)), note.place))
+    notes.sort(key=lambda note: (order.get(note.location.file, len(order)), note.location))
     return Migration(outfeed_manifests(outfeed), [peer for peer in peers if peer.manifest], notes)
 
 

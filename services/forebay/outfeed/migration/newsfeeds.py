@@ -8,12 +8,12 @@ from pathlib import PurePosixPath
 from typing import NamedTuple
 
 from forebay.outfeed.errors import MigrationError
-from forebay.outfeed.migration.draft import Note, Place
+from forebay.outfeed.migration.draft import Note, SourceLocation
 
 _VARIABLE = re.compile(r"([!@]?)\$([A-Za-z][A-Za-z0-9_]*)")
 _ASSIGNMENT = re.compile(r"\$([A-Za-z][A-Za-z0-9_]*)=(.*)")
 ME = "ME"
-DEEPEST = 10
+MAX_FUNNEL_DEPTH = 10
 """Funnels that one may lead through."""
 _SECONDS = re.compile(r"--delay(?:=|\s+)([0-9]+)|-d\s*([0-9]+)")
 
@@ -23,7 +23,7 @@ class Entry:
     """One feed, or ME."""
 
     name: str
-    place: Place
+    location: SourceLocation
     excludes: tuple[str, ...]
     patterns: tuple[str, ...]
     distributions: tuple[str, ...]
@@ -59,32 +59,32 @@ def read_newsfeeds(file: str, text: str) -> Newsfeeds:
     """Read a file. Raises `MigrationError` where a line is no entry."""
     feeds = Newsfeeds()
     variables: dict[str, str] = {}
-    for place, line in _logical_lines(file, text):
+    for location, line in _logical_lines(file, text):
         if not line.strip() or line.startswith("#"):
             continue
         if line.startswith("$"):
-            name, value = _assignment(place, line)
+            name, value = _assignment(location, line)
             variables[name] = _expanded(value, variables)
         else:
-            _add(feeds, _entry(place, _expanded(line, variables)))
+            _add(feeds, _entry(location, _expanded(line, variables)))
     if feeds.me is None:
-        feeds.notes.append(Note(Place(file, 1), ME, "there is no such entry, with which INN would not start"))
+        feeds.notes.append(Note(SourceLocation(file, 1), ME, "there is no such entry, with which INN would not start"))
     return feeds
 
 
 def _add(feeds: Newsfeeds, entry: Entry) -> None:
     items = (*entry.excludes, *entry.patterns, *entry.distributions, *entry.flags)
     if lost := next((item for item in items if _VARIABLE.search(item)), None):
-        raise MigrationError(entry.place, f"{entry.name}: {lost} names a variable that is not set before it")
+        raise MigrationError(entry.location, f"{entry.name}: {lost} names a variable that is not set before it")
     if entry.name != ME:
         feeds.entries.append(entry)
     elif feeds.me is None:
         feeds.me = entry
     else:
-        raise MigrationError(entry.place, f"there is a second entry {ME}, and INN takes one: remove one")
+        raise MigrationError(entry.location, f"there is a second entry {ME}, and INN takes one: remove one")
 
 
-def _logical_lines(file: str, text: str) -> Iterator[tuple[Place, str]]:
+def _logical_lines(file: str, text: str) -> Iterator[tuple[SourceLocation, str]]:
     """Lines joined where one ends in a backslash, each with the place where it begins."""
     whole, begins = "", 0
     for number, line in enumerate(text.split("\n"), 1):
@@ -94,16 +94,16 @@ def _logical_lines(file: str, text: str) -> Iterator[tuple[Place, str]]:
         if line.endswith("\\"):
             whole += line[:-1]
             continue
-        yield Place(file, begins), whole + line
+        yield SourceLocation(file, begins), whole + line
         whole, begins = "", 0
     if whole:
-        yield Place(file, begins), whole
+        yield SourceLocation(file, begins), whole
 
 
-def _assignment(place: Place, line: str) -> tuple[str, str]:
+def _assignment(location: SourceLocation, line: str) -> tuple[str, str]:
     found = _ASSIGNMENT.fullmatch(line.rstrip())
     if found is None:
-        raise MigrationError(place, f"{line.strip()} sets no variable: write $NAME=VALUE")
+        raise MigrationError(location, f"{line.strip()} sets no variable: write $NAME=VALUE")
     return found[1], found[2]
 
 
@@ -117,16 +117,16 @@ def _expanded(line: str, variables: dict[str, str]) -> str:
     return _VARIABLE.sub(value, line)
 
 
-def _entry(place: Place, line: str) -> Entry:
+def _entry(location: SourceLocation, line: str) -> Entry:
     fields = line.split(":", 3)
     if len(fields) < 3:
         problem = f"{line.strip()!r:.60} is no entry: give SITE:PATTERNS:FLAGS:PARAMETER"
-        raise MigrationError(place, problem)
+        raise MigrationError(location, problem)
     site, _, excludes = fields[0].partition("/")
     patterns, _, distributions = fields[1].partition("/")
     return Entry(
         name=site.strip(),
-        place=place,
+        location=location,
         excludes=_items(excludes),
         patterns=_items(patterns),
         distributions=_items(distributions),
@@ -139,7 +139,7 @@ def _items(text: str) -> tuple[str, ...]:
     return tuple(item for part in text.split(",") if (item := part.strip()))
 
 
-def funnel_of(entry: Entry) -> Funnel | None:
+def innfeed_funnel(entry: Entry) -> Funnel | None:
     """What an entry runs, if it is innfeed."""
     if entry.kind not in "cx":
         return None
@@ -147,28 +147,28 @@ def funnel_of(entry: Entry) -> Funnel | None:
         words = shlex.split(entry.parameter)
     except ValueError:
         words = entry.parameter.split()
-    return _of_command(words)
+    return _parse_command(words)
 
 
-def _of_command(words: Sequence[str]) -> Funnel | None:
+def _parse_command(words: Sequence[str]) -> Funnel | None:
     program, *arguments = [word for word in words if word != "exec"] or [""]
     name = PurePosixPath(program).name
     if name == "delayer" and "--" in arguments:
         cut = arguments.index("--")
-        inner = _of_command(arguments[cut + 1 :])
+        inner = _parse_command(arguments[cut + 1 :])
         found = _SECONDS.search(" ".join(arguments[:cut]))
         return inner and inner._replace(delay=int(found[1] or found[2]) if found else 0)
     if name == "startinnfeed" and arguments and not arguments[0].startswith("-"):
-        return _of_command(arguments)
+        return _parse_command(arguments)
     if name not in ("innfeed", "startinnfeed"):
         return None
     return Funnel(any(re.fullmatch(r"-[a-zA-Z]*y[a-zA-Z]*", argument) for argument in arguments))
 
 
-def end_of(entry: Entry, entries: Mapping[str, Entry]) -> Entry | None:
+def resolve_funnel(entry: Entry, entries: Mapping[str, Entry]) -> Entry | None:
     """The entry that a funnel leads to; None where it leads nowhere. `entries` are by name in small letters."""
     found: Entry | None = entry
-    for _ in range(DEEPEST):
+    for _ in range(MAX_FUNNEL_DEPTH):
         if found is None or found.kind != "m":
             return found
         found = entries.get(found.parameter.lower())

@@ -7,11 +7,11 @@ from typing import Any, NamedTuple
 from forebay.api import Violation, read_objects
 from forebay.api.v1alpha1 import API_VERSION
 from forebay.api.violations import Path
-from forebay.outfeed.migration.draft import Draft, Note
+from forebay.outfeed.migration.draft import Note, PeerDraft
 
 Manifest = dict[str, Any]
 
-DECIDING = frozenset(
+SELECTION_FIELDS = frozenset(
     {
         "groups",
         "requiredGroups",
@@ -33,9 +33,9 @@ DECIDING = frozenset(
     }
 )
 """Fields that decide which articles a peer gets."""
-NEEDED = frozenset({"hosts", "outfeedRef"})
+REQUIRED_FIELDS = frozenset({"hosts", "outfeedRef"})
 """Fields without which there is no peer."""
-LONGEST_NAME = 253
+MAX_NAME_LENGTH = 253
 PASSWORD = "password"  # noqa: S105 - the name of a key
 
 
@@ -48,16 +48,16 @@ class PeerManifest(NamedTuple):
     notes: list[Note]
 
 
-def peer_manifests(drafts: Iterable[Draft], outfeed: str) -> Iterator[PeerManifest]:
+def peer_manifests(drafts: Iterable[PeerDraft], outfeed: str) -> Iterator[PeerManifest]:
     """The drafts as Peerfeeds of an Outfeed; one that cannot be one is only in the notes, with an empty manifest."""
     taken: set[str] = set()
     for draft in drafts:
         name = _name(draft.site, taken)
         taken.add(name)
         if name != draft.site:
-            draft.note(draft.place, "metadata.name", f"names of resources are of another form: it is called {name}")
+            draft.note(draft.location, "metadata.name", f"names of resources are of another form: it is called {name}")
         secret = _login(draft, name)
-        manifest = _sound(draft, name, outfeed)
+        manifest = _valid_manifest(draft, name, outfeed)
         yield PeerManifest(manifest, secret if manifest else None, draft.notes)
 
 
@@ -67,11 +67,11 @@ def outfeed_manifests(name: str) -> list[Manifest]:
     return [spill, _manifest("Outfeed", name, {"spillRef": {"name": "main"}, "listeners": {"nntp": {}}})]
 
 
-def _login(draft: Draft, name: str) -> Manifest | None:
+def _login(draft: PeerDraft, name: str) -> Manifest | None:
     if not draft.username and not draft.password:
         return None
     if not draft.username or not draft.password:
-        draft.note(draft.place, "username, password", "one of them is missing, so there is no login")
+        draft.note(draft.location, "username, password", "one of them is missing, so there is no login")
         return None
     secret = f"{name}-login"
     draft.put("auth", {"username": draft.username, "passwordFrom": {"secretRef": {"name": secret, "key": PASSWORD}}})
@@ -83,16 +83,18 @@ def _login(draft: Draft, name: str) -> Manifest | None:
     }
 
 
-def _sound(draft: Draft, name: str, outfeed: str) -> Manifest:
+def _valid_manifest(draft: PeerDraft, name: str, outfeed: str) -> Manifest:
     """The manifest without the fields that would be refused; empty when it needs one of those."""
     spec = {"outfeedRef": {"name": outfeed}, **draft.spec}
     while found := _violations(name, outfeed, spec):
         for violation in found:
             top = str(violation.path[1]) if len(violation.path) > 1 else ""
-            if top in NEEDED or top not in spec:
-                draft.note(draft.place, violation.field, f"{violation.description}; the peer is left out")
+            if top in REQUIRED_FIELDS or top not in spec:
+                draft.note(draft.location, violation.field, f"{violation.description}; the peer is left out")
                 return {}
-            (draft.lose if top in DECIDING else draft.note)(draft.place, violation.field, violation.description)
+            (draft.pause_with_note if top in SELECTION_FIELDS else draft.note)(
+                draft.location, violation.field, violation.description
+            )
         for path in sorted({violation.path[1:] for violation in found}, key=_in_order, reverse=True):
             _remove(spec, path)
         spec |= {"pause": True} if draft.spec.get("pause") else {}
@@ -127,6 +129,6 @@ def _manifest(kind: str, name: str, spec: Manifest) -> Manifest:
 def _name(site: str, taken: set[str]) -> str:
     """A name of RFC 1123 as near to the site's as can be, that none has yet."""
     words = [re.sub(r"[^a-z0-9-]", "-", word).strip("-")[:63].rstrip("-") for word in site.lower().split(".")]
-    base = ".".join(filter(None, words))[: LONGEST_NAME - 5].strip("-.") or "peer"
+    base = ".".join(filter(None, words))[: MAX_NAME_LENGTH - 5].strip("-.") or "peer"
     numbered = (f"{base}-{number}" for number in range(2, len(taken) + 3))
     return base if base not in taken else next(name for name in numbered if name not in taken)

@@ -3,11 +3,11 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from forebay.outfeed.migration.draft import Draft, Note, Place
+from forebay.outfeed.migration.draft import Note, PeerDraft, SourceLocation
 from forebay.outfeed.migration.innfeedconf import InnfeedConf, Scope
 from forebay.outfeed.migration.innfeedkeys import KEYS
-from forebay.outfeed.migration.newsfeeds import ME, Entry, Funnel, Newsfeeds, end_of, funnel_of
-from forebay.outfeed.migration.siteflags import carry_flags
+from forebay.outfeed.migration.newsfeeds import ME, Entry, Funnel, Newsfeeds, innfeed_funnel, resolve_funnel
+from forebay.outfeed.migration.siteflags import convert_flags
 
 NOT_FED = "is not fed by innfeed, so it is left out"
 
@@ -16,7 +16,7 @@ NOT_FED = "is not fed by innfeed, so it is left out"
 class Translation:
     """What was made of INN's files."""
 
-    drafts: list[Draft] = field(default_factory=list)
+    drafts: list[PeerDraft] = field(default_factory=list)
     notes: list[Note] = field(default_factory=list)
     """What concerns no peer alone."""
 
@@ -37,112 +37,114 @@ class Translator:
         if self._feeds:
             self._translation.notes += self._feeds.notes
             for entry in self._feeds.entries:
-                self._take_entry(entry)
+                self._translate_entry(entry)
         if self._conf:
             self._translation.notes += conf_notes(self._conf)
             for peer in self._conf.peers.values():
-                self._take_rest(peer)
+                self._translate_unfed_peer(peer)
         return self._translation
 
-    def _note(self, place: Place, subject: str, reason: str) -> None:
-        self._translation.notes.append(Note(place, subject, reason))
+    def _note(self, location: SourceLocation, subject: str, reason: str) -> None:
+        self._translation.notes.append(Note(location, subject, reason))
 
-    def _take_entry(self, entry: Entry) -> None:
-        if funnel_of(entry):
+    def _translate_entry(self, entry: Entry) -> None:
+        if innfeed_funnel(entry):
             return
-        end = end_of(entry, self._entries)
-        funnel = funnel_of(end) if end else None
+        end = resolve_funnel(entry, self._entries)
+        funnel = innfeed_funnel(end) if end else None
         if end is None:
-            self._note(entry.place, entry.name, f"there is no entry {entry.parameter}, so it is left out")
+            self._note(entry.location, entry.name, f"there is no entry {entry.parameter}, so it is left out")
         elif funnel is None:
-            self._note(entry.place, entry.name, f"{_kind(end)}: {NOT_FED}")
+            self._note(entry.location, entry.name, f"{_kind(end)}: {NOT_FED}")
         else:
-            self._take_site(entry, funnel)
+            self._translate_site(entry, funnel)
 
-    def _take_site(self, entry: Entry, funnel: Funnel) -> None:
-        draft = Draft(entry.name, entry.place)
-        peer = self._peer_of(entry)
+    def _translate_site(self, entry: Entry, funnel: Funnel) -> None:
+        draft = PeerDraft(entry.name, entry.location)
+        peer = self._find_peer(entry)
         if peer is None and self._conf and not funnel.names_are_hosts:
             reason = "innfeed.conf has no such peer and innfeed is run without -y, so it is left out"
-            self._note(entry.place, entry.name, reason)
+            self._note(entry.location, entry.name, reason)
             return
         draft.put("hosts", [peer.name if peer else entry.name])
         if peer:
             self._fed.add(peer.name)
         elif self._conf is None and not funnel.names_are_hosts:
             draft.note(
-                entry.place, "hosts", "the site's name is taken for its host: innfeed.conf, which tells, is missing"
+                entry.location, "hosts", "the site's name is taken for its host: innfeed.conf, which tells, is missing"
             )
         if scope := peer or (self._conf and self._conf.top):
-            carry_settings(draft, scope)
-        if not self._carry_subscription(draft, entry):
+            convert_settings(draft, scope)
+        if not self._convert_subscription(draft, entry):
             return
-        carry_flags(draft, entry)
+        convert_flags(draft, entry)
         if funnel.delay:
             draft.put("delay", f"{funnel.delay}s")
         self._translation.drafts.append(draft)
 
-    def _peer_of(self, entry: Entry) -> Scope | None:
+    def _find_peer(self, entry: Entry) -> Scope | None:
         peers: Mapping[str, Scope] = self._conf.peers if self._conf else {}
         alike = (peer for name, peer in peers.items() if name.lower() == entry.name.lower())
         return peers.get(entry.name) or next(alike, None)
 
-    def _carry_subscription(self, draft: Draft, entry: Entry) -> bool:
+    def _convert_subscription(self, draft: PeerDraft, entry: Entry) -> bool:
         """Patterns, distributions and exclusions; False when the entry asks for nothing at all."""
         me = self._feeds.me if self._feeds else None
         patterns = [*(me.patterns if me else ()), *entry.patterns] or ["*"]
         groups = list(without_leading_negations(patterns))
         if not any(not pattern.startswith("@") for pattern in groups):
-            self._note(entry.place, entry.name, f"{','.join(patterns)} asks for no group, so it is left out")
+            self._note(entry.location, entry.name, f"{','.join(patterns)} asks for no group, so it is left out")
             return False
         draft.put("groups", groups)
-        distributions = both(me.distributions if me else (), entry.distributions)
+        distributions = intersect_distributions(me.distributions if me else (), entry.distributions)
         if distributions is None:
             reason = f"no distribution passes both {ME}'s list and its own, and articles without one pass"
-            draft.lose(entry.place, "distributions", reason)
+            draft.pause_with_note(entry.location, "distributions", reason)
         elif distributions:
             draft.put("distributions", distributions)
         if not any(flag.startswith("A") and "p" in flag for flag in entry.flags):
             draft.put("pathIdentity", [entry.name])
-        if excluded := _once([*entry.excludes, *(me.excludes if me else ())]):
+        if excluded := _unique([*entry.excludes, *(me.excludes if me else ())]):
             draft.put("excludePath", excluded)
         return True
 
-    def _take_rest(self, peer: Scope) -> None:
+    def _translate_unfed_peer(self, peer: Scope) -> None:
         """A peer of innfeed.conf that no entry was found for."""
         if peer.name in self._fed:
             return
         if self._feeds:
-            self._note(peer.place, f"peer {peer.name}", "newsfeeds sends it nothing, so it is left out")
+            self._note(peer.location, f"peer {peer.name}", "newsfeeds sends it nothing, so it is left out")
             return
-        draft = Draft(peer.name, peer.place)
+        draft = PeerDraft(peer.name, peer.location)
         draft.put("hosts", [peer.name])
-        carry_settings(draft, peer)
-        draft.lose(peer.place, "groups", "what it gets is said in newsfeeds, which is missing")
+        convert_settings(draft, peer)
+        draft.pause_with_note(peer.location, "groups", "what it gets is said in newsfeeds, which is missing")
         self._translation.drafts.append(draft)
 
 
-def carry_settings(draft: Draft, scope: Scope) -> None:
+def convert_settings(draft: PeerDraft, scope: Scope) -> None:
     """Put the settings of a peer, its own and those it inherits, into a draft."""
     for name, key in KEYS.items():
-        setting = scope.find(name) if key.carry else None
-        if setting is None or key.carry is None:
+        setting = scope.find(name) if key.convert else None
+        if setting is None or key.convert is None:
             continue
         try:
-            key.carry(draft, setting)
+            key.convert(draft, setting)
         except ValueError as error:
-            draft.note(setting.place, name, f"{error}, so the default stays")
+            draft.note(setting.location, name, f"{error}, so the default stays")
 
 
 def conf_notes(conf: InnfeedConf) -> Iterator[Note]:
     """A note on each key that is not carried over, where it is found first."""
-    told: set[str] = set()
+    reported: set[str] = set()
     for scope in conf.scopes:
         for setting in scope.settings.values():
             key = KEYS.get(setting.key)
-            if setting.key not in told and (key is None or key.carry is None):
-                told.add(setting.key)
-                yield Note(setting.place, setting.key, key.where if key else "innfeed knows no such key either")
+            if setting.key not in reported and (key is None or key.convert is None):
+                reported.add(setting.key)
+                yield Note(
+                    setting.location, setting.key, key.description if key else "innfeed knows no such key either"
+                )
 
 
 def without_leading_negations(patterns: list[str]) -> Iterator[str]:
@@ -154,7 +156,7 @@ def without_leading_negations(patterns: list[str]) -> Iterator[str]:
             yield pattern
 
 
-def _once(names: Iterable[str]) -> list[str]:
+def _unique(names: Iterable[str]) -> list[str]:
     """The names, each once; case does not matter."""
     found: dict[str, str] = {}
     for name in names:
@@ -176,7 +178,7 @@ def passes(distributions: Sequence[str], word: str) -> bool:
     return not distributions or any(listed.startswith("!") for listed in distributions)
 
 
-def both(one: Sequence[str], other: Sequence[str]) -> list[str] | None:
+def intersect_distributions(one: Sequence[str], other: Sequence[str]) -> list[str] | None:
     """The list that lets pass what both do; None where they have nothing in common."""
     words = list(dict.fromkeys(listed.removeprefix("!").lower() for listed in (*one, *other)))
     agreed = {word: passes(one, word) and passes(other, word) for word in words}

@@ -27,9 +27,9 @@ class Connections(NamedTuple):
     """That there may be."""
 
 
-def figures(peers: Iterable[Peer], now: float) -> list[Json]:
+def peer_stats(peers: Iterable[Peer], now: float) -> list[Json]:
     """One object a peer, by name; `now` is the time of the wall clock in seconds."""
-    return [_figures(peer_status(peer, now), peer_refusals(peer)) for peer in peers]
+    return [_stats(peer_status(peer, now), peer_refusals(peer)) for peer in peers]
 
 
 def accept_percentage(counters: pb.PeerCounters) -> float | None:
@@ -40,13 +40,13 @@ def accept_percentage(counters: pb.PeerCounters) -> float | None:
 
 def connections(status: pb.PeerStatus) -> Connections:
     """The connections of a peer, counted."""
-    active = sum(1 for line in status.connections if line.in_flight)
+    active = sum(1 for connection in status.connections if connection.in_flight)
     sleeping = status.max_connections if status.state == pb.PEER_STATE_BACKING_OFF else 0
     return Connections(active, len(status.connections) - active, sleeping, status.max_connections)
 
 
-def _figures(status: pb.PeerStatus, said: pb.PeerRefusals) -> Json:
-    lines = status.connections
+def _stats(status: pb.PeerStatus, refusals: pb.PeerRefusals) -> Json:
+    open_connections = status.connections
     oldest = status.oldest_queued_age.ToMilliseconds() / 1000 if status.HasField("oldest_queued_age") else None
     return {
         "name": status.name,
@@ -57,10 +57,10 @@ def _figures(status: pb.PeerStatus, said: pb.PeerRefusals) -> Json:
         "accept_pct": accept_percentage(status.counters),
         "articles_per_second": round(status.articles_per_second, 1),
         "connections": connections(status)._asdict(),
-        "streaming": any(line.streaming for line in lines) if lines else None,
-        "no_check": any(line.no_check for line in lines) if lines else None,
-        "tls": all(line.tls for line in lines) if lines else None,
-        "compressed": all(line.compressed for line in lines) if lines else None,
+        "streaming": any(connection.streaming for connection in open_connections) if open_connections else None,
+        "no_check": any(connection.no_check for connection in open_connections) if open_connections else None,
+        "tls": all(connection.tls for connection in open_connections) if open_connections else None,
+        "compressed": all(connection.compressed for connection in open_connections) if open_connections else None,
         "window": status.window,
         "queue": _queue(status),
         "backlog": _backlog(status.backlog),
@@ -75,7 +75,7 @@ def _figures(status: pb.PeerStatus, said: pb.PeerRefusals) -> Json:
                 "text": each.text,
                 "articles": each.articles,
             }
-            for each in said.refusals
+            for each in refusals.refusals
         ],
     }
 
@@ -87,11 +87,11 @@ def _backlog(backlog: pb.Backlog) -> Json:
 
 
 def _queue(status: pb.PeerStatus) -> Json:
-    fullness = status.queue_fullness
+    occupancy = status.queue_fullness
     return {
         "length": status.queue_length,
-        "size": fullness.size,
-        "mean": round(fullness.mean, 1),
-        "longest": fullness.longest,
-        "looks": dict(zip(BUCKETS, fullness.looks, strict=True)),
+        "size": occupancy.size,
+        "mean": round(occupancy.mean, 1),
+        "longest": occupancy.longest,
+        "looks": dict(zip(BUCKETS, occupancy.looks, strict=True)),
     }

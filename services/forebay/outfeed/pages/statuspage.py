@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 from aiohttp import web
 
-from forebay.outfeed.pages.status_data import Json, figures
+from forebay.outfeed.pages.status_data import Json, peer_stats
 from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.peering.peer_counters import BUCKETS
 from forebay.runtime.clock import Clock
@@ -46,7 +46,7 @@ class StatusPage:
     def _told(self) -> list[Json]:
         now = self._clock.monotonic()
         if now >= self._until:
-            self._figures, self._until = figures(self._look(), self._clock.wall()), now + LIFE
+            self._figures, self._until = peer_stats(self._look(), self._clock.wall()), now + LIFE
         return self._figures
 
     def _json(self, told: list[Json]) -> Json:

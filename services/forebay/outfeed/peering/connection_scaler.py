@@ -4,11 +4,11 @@ from dataclasses import dataclass
 
 PERIOD = 10
 """Looks, one a second, over which articles are counted before another number of connections is tried."""
-REST = 6
+COOLDOWN_PERIODS = 6
 """Periods without a trial after one that brought nothing."""
-GAIN = 1.05
+MIN_GAIN = 1.05
 """A connection more is worth it where so many times the articles go out."""
-SHARE_LENGTH = 100
+ACCEPT_RATIO_WINDOW = 100
 """About how many answers tell what share of its articles a peer takes."""
 
 
@@ -28,66 +28,66 @@ class GrowthSettings:
     """The part of the fullness that is that of the look before, from 0 up to but without 1."""
 
 
-class Climb:
+class ThroughputProbe:
     """Tries one connection more and keeps it where more articles go out for it."""
 
     def __init__(self) -> None:
         self.limit = 1
-        self._looks = 0
+        self._samples = 0
         self._settled = 0
-        self._rest = 0
-        self._tries = False
+        self._cooldown = 0
+        self._probing = False
         self._before = 0
 
     def settle(self, count: int) -> None:
         """So many articles were answered."""
         self._settled += count
 
-    def look(self, most: int) -> None:
-        """Once a second; `most` is what the limit may be at most."""
-        self._looks += 1
-        if self._looks < PERIOD:
+    def sample(self, maximum: int) -> None:
+        """Once a second; `maximum` is what the limit may be at most."""
+        self._samples += 1
+        if self._samples < PERIOD:
             return
-        settled, self._settled, self._looks = self._settled, 0, 0
-        if self._tries and settled < GAIN * self._before:
-            self.limit, self._rest = max(1, self.limit - 1), REST
-        self._tries = self._rest == 0 and settled > 0 and self.limit < most
-        self._rest = max(0, self._rest - 1)
+        settled, self._settled, self._samples = self._settled, 0, 0
+        if self._probing and settled < MIN_GAIN * self._before:
+            self.limit, self._cooldown = max(1, self.limit - 1), COOLDOWN_PERIODS
+        self._probing = self._cooldown == 0 and settled > 0 and self.limit < maximum
+        self._cooldown = max(0, self._cooldown - 1)
         self._before = settled
-        self.limit = min(most, self.limit + self._tries)
+        self.limit = min(maximum, self.limit + self._probing)
 
 
-class Growth:
-    """The limit of a peer's connections, which follows `look` and `settle`."""
+class ConnectionScaler:
+    """The limit of a peer's connections, which follows `sample` and `settle`."""
 
     def __init__(self, settings: GrowthSettings) -> None:
         self.settings = settings
-        self._climb = Climb()
+        self._probe = ThroughputProbe()
         self._by_queue = 1
         self._fullness = 0.0
-        self._share = 1.0
+        self._accept_ratio = 1.0
 
-    def limit(self, most: int) -> int:
-        """How many connections there may be, at least 1 and at most `most`."""
+    def limit(self, maximum: int) -> int:
+        """How many connections there may be, at least 1 and at most `maximum`."""
         match self.settings.by_rate, self.settings.by_queue:
             case False, False:
-                return most
+                return maximum
             case True, False:
-                limit = self._climb.limit
+                limit = self._probe.limit
             case False, True:
                 limit = self._by_queue
             case _:
-                limit = round(self._share * self._by_queue + (1 - self._share) * self._climb.limit)
-        return max(1, min(most, limit))
+                limit = round(self._accept_ratio * self._by_queue + (1 - self._accept_ratio) * self._probe.limit)
+        return max(1, min(maximum, limit))
 
     def settle(self, taken: int, declined: int) -> None:
         """The peer answered about so many articles that it takes, or does not."""
-        self._climb.settle(taken + declined)
-        decay = 1 - 1 / SHARE_LENGTH
-        self._share = 1 - (1 - self._share) * decay**taken
-        self._share *= decay**declined
+        self._probe.settle(taken + declined)
+        decay = 1 - 1 / ACCEPT_RATIO_WINDOW
+        self._accept_ratio = 1 - (1 - self._accept_ratio) * decay**taken
+        self._accept_ratio *= decay**declined
 
-    def look(self, fullness: float, most: int) -> None:
+    def sample(self, fullness: float, maximum: int) -> None:
         """Once a second; `fullness` of the queue is from 0 to 1."""
         settings = self.settings
         self._fullness = settings.filter * self._fullness + (1 - settings.filter) * 100 * fullness
@@ -95,5 +95,5 @@ class Growth:
             self._by_queue += 1
         elif self._fullness < settings.low:
             self._by_queue -= 1
-        self._by_queue = max(1, min(most, self._by_queue))
-        self._climb.look(most)
+        self._by_queue = max(1, min(maximum, self._by_queue))
+        self._probe.sample(maximum)

@@ -32,7 +32,7 @@ async def _letters(peer: Peer, size: int, after: bytes | None) -> list[DeadLette
 
 
 @dataclass(frozen=True)
-class Choice:
+class DeadLetterFilter:
     """Which dead letters are meant; the default is all."""
 
     message_ids: frozenset[bytes] = frozenset()
@@ -40,7 +40,7 @@ class Choice:
     reason: str = ""
     """Text in the reason, whatever the case of its letters; empty for any."""
 
-    def takes(self, letter: DeadLetter) -> bool:
+    def matches(self, letter: DeadLetter) -> bool:
         """Whether a letter is meant. One about nothing readable has no message-id."""
         if self.reason.casefold() not in letter.reason.casefold():
             return False
@@ -50,18 +50,18 @@ class Choice:
         return token is not None and token.message_id in self.message_ids
 
 
-async def replay(peer: Peer, choice: Choice) -> int:
+async def replay(peer: Peer, selection: DeadLetterFilter) -> int:
     """Queue dead letters again with no tries counted; returns how many.
 
     Raises `UnavailableError` while the backlog cannot be used.
     """
-    if peer.backlog.trouble:
-        raise UnavailableError(f"peer {peer.options.name}: {peer.backlog.trouble}", retry_after=RETRY_SECONDS)
+    if peer.backlog.error:
+        raise UnavailableError(f"peer {peer.options.name}: {peer.backlog.error}", retry_after=RETRY_SECONDS)
     replayed, after = 0, None
     while letters := await _letters(peer, PAGE, after):
         after = letters[-1].id
         chosen = [
-            (letter.id, token) for letter in letters if choice.takes(letter) and (token := read_token(letter.data))
+            (letter.id, token) for letter in letters if selection.matches(letter) and (token := read_token(letter.data))
         ]
         if chosen:
             replayed += await _replay(peer, chosen)

@@ -19,7 +19,7 @@ class Window:
     end: int
     """Minute of the day at which it ends; on the next day where it is not after the start."""
 
-    def holds(self, day: int, minute: int) -> bool:
+    def contains(self, day: int, minute: int) -> bool:
         """Whether a minute of a day lies within."""
         if self.start < self.end:
             return day in self.days and self.start <= minute < self.end
@@ -34,11 +34,11 @@ class FeedHours:
     windows: tuple[Window, ...]
     zone: tzinfo
 
-    def are_now(self, wall: float) -> bool:
+    def is_open(self, wall: float) -> bool:
         """Whether a time, in seconds since the epoch, lies within."""
         local = datetime.fromtimestamp(wall, self.zone)
         minute = local.hour * 60 + local.minute
-        return any(window.holds(local.weekday(), minute) for window in self.windows)
+        return any(window.contains(local.weekday(), minute) for window in self.windows)
 
 
 def feed_hours(windows: Iterable[tuple[Iterable[int], str, str]], zone: str) -> FeedHours:
@@ -46,11 +46,11 @@ def feed_hours(windows: Iterable[tuple[Iterable[int], str, str]], zone: str) -> 
 
     Raises `ValueError` where this machine does not know the time zone.
     """
-    held = tuple(Window(frozenset(days) or frozenset(range(WEEK)), _minute(a), _minute(b)) for days, a, b in windows)
+    parsed = tuple(Window(frozenset(days) or frozenset(range(WEEK)), _minute(a), _minute(b)) for days, a, b in windows)
     if zone == "UTC":
-        return FeedHours(held, UTC)
+        return FeedHours(parsed, UTC)
     try:
-        return FeedHours(held, ZoneInfo(zone))
+        return FeedHours(parsed, ZoneInfo(zone))
     except (ZoneInfoNotFoundError, ValueError, OSError) as error:
         raise ValueError(f"this machine knows no time zone {zone}; give another, as UTC or Europe/Berlin") from error
 

@@ -5,16 +5,16 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
 
-from forebay.outfeed.body_cache import Bodies
+from forebay.outfeed.body_cache import BodyCache
 from forebay.outfeed.log.feedlog import FeedLog
 from forebay.outfeed.log.outcomelog import OutcomeLog
 from forebay.outfeed.token import Token
 
-SMALLEST = 2.0
+MIN_BURST = 2.0
 """Articles that it grows to however low the rate is, so that what a late look would cost is not lost."""
 
 
-class Front(Protocol):
+class FanOutCursor(Protocol):
     """How far the feed log was fanned out to the peers. Records behind it may be on disk already."""
 
     @property
@@ -23,12 +23,12 @@ class Front(Protocol):
 
 
 @dataclass(frozen=True)
-class Shared:
+class PeerContext:
     """What all peerfeeds of an outfeed share."""
 
     feedlog: FeedLog
-    front: Front
-    bodies: Bodies
+    front: FanOutCursor
+    bodies: BodyCache
     outcomes: OutcomeLog
     now: Callable[[], int]
     """Wall clock, milliseconds since the epoch."""
@@ -50,30 +50,30 @@ class FlowSettings:
     """Articles go without their bodies."""
 
 
-class Allowance:
-    """Grows with the time, up to what a second allows, or to `SMALLEST`."""
+class RateLimiter:
+    """Grows with the time, up to what a second allows, or to `MIN_BURST`."""
 
     def __init__(self, rate: float | None, now: int) -> None:
         """`rate` is in articles a second, None sets no limit; times are in milliseconds of one clock."""
         self._rate = rate
-        self._left = 0.0
-        self._at = now
+        self._tokens = 0.0
+        self._updated_at = now
 
-    def room(self, now: int) -> int:
+    def available(self, now: int) -> int:
         """How many may go now."""
         if self._rate is None:
             return sys.maxsize
-        grown = self._left + self._rate * max(0, now - self._at) / 1000
-        self._left = min(max(SMALLEST, self._rate), grown)
-        self._at = now
-        return int(self._left)
+        grown = self._tokens + self._rate * max(0, now - self._updated_at) / 1000
+        self._tokens = min(max(MIN_BURST, self._rate), grown)
+        self._updated_at = now
+        return int(self._tokens)
 
     def spend(self, count: int) -> None:
         """So many went."""
-        self._left -= count
+        self._tokens -= count
 
 
-class Delay:
+class DelayGate:
     """Tells which articles have rested long enough; they come in the order in which they came in."""
 
     def __init__(self, seconds: float, now: Callable[[], int]) -> None:
@@ -95,11 +95,11 @@ class Delay:
         """None has rested long enough since."""
         return self._now() < self._due_at
 
-    def resting(self, tokens: list[Token]) -> list[Token]:
+    def held_back(self, tokens: list[Token]) -> list[Token]:
         """Those at the end that have not rested long enough."""
         if not self:
             return []
         latest = self._now() - self._length
-        first = next((place for place, token in enumerate(tokens) if token.arrival > latest), len(tokens))
+        first = next((index for index, token in enumerate(tokens) if token.arrival > latest), len(tokens))
         self._due_at = tokens[first].arrival + self._length if first < len(tokens) else 0
         return tokens[first:]

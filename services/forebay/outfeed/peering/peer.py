@@ -4,13 +4,13 @@ import asyncio
 from contextlib import suppress
 
 from forebay.outfeed.peering.backlog import Backlog
-from forebay.outfeed.peering.flow import Shared
-from forebay.outfeed.peering.lines import Lines
+from forebay.outfeed.peering.flow import PeerContext
+from forebay.outfeed.peering.lines import ConnectionPool
 from forebay.outfeed.peering.peerfeed import Peerfeed
 from forebay.outfeed.peering.peeroptions import PeerOptions
 from forebay.outfeed.peering.peerqueue import PeerQueue
-from forebay.outfeed.peering.poison import PoisonTest
-from forebay.outfeed.peering.spool_supervisor import Custodian
+from forebay.outfeed.peering.poison import PoisonDetector
+from forebay.outfeed.peering.spool_supervisor import SpoolSupervisor
 from forebay.runtime.backoff import BackoffSettings
 from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import Supervisor
@@ -19,7 +19,7 @@ from forebay.spill import Spill, SpillError, SpillFullError
 PAUSED_BY_SPEC = "spec.pause is set"
 OUTSIDE_HOURS = "it is not the time of spec.hours"
 PAUSED_BY_CALL = "paused by a call"
-LINE_GRACE = 10.0
+CLOSE_GRACE = 10.0
 """Seconds that articles in flight have to be answered when a line is closed."""
 RESTART = BackoffSettings(first=0.5, longest=30.0)
 
@@ -27,18 +27,18 @@ RESTART = BackoffSettings(first=0.5, longest=30.0)
 class Peer:
     """One peer. `start` sets it to work; afterwards either `stop` or `detach` ends it."""
 
-    def __init__(self, options: PeerOptions, number: int, shared: Shared, spill: Spill, clock: Clock) -> None:
+    def __init__(self, options: PeerOptions, number: int, context: PeerContext, spill: Spill, clock: Clock) -> None:
         spec = options.spec
         self.options = options
         self.number = number
         queue = PeerQueue(spec.queue.size, spec.queue.spill_fraction)
-        poison = PoisonTest(options.giving_up)
-        self.feed = Peerfeed(options.name, options.uid, number, queue, poison, shared, options.flow)
-        self.lines = self.feed.lines = Lines(options.name, self.feed, options.lines, clock)
+        poison = PoisonDetector(options.dead_letter_policy)
+        self.feed = Peerfeed(options.name, options.uid, number, queue, poison, context, options.flow)
+        self.pool = self.feed.pool = ConnectionPool(options.name, self.feed, options.pool, clock)
         self.spool = spill.spool(options.data_id, options.spool)
-        self.backlog = self.feed.backlog = Backlog(self.feed, self.spool, options.deferral, shared.now)
-        self.custodian = Custodian(self.feed, self.backlog, shared.feedlog)
-        self.held_by_call = False
+        self.backlog = self.feed.backlog = Backlog(self.feed, self.spool, options.deferral, context.now)
+        self.supervisor = SpoolSupervisor(self.feed, self.backlog, context.feedlog)
+        self.paused_by_call = False
         self._clock = clock
         self._reason = ""
         """Why no line may be open, as far as options and calls say."""
@@ -49,7 +49,7 @@ class Peer:
         name = self.options.name
         self._tasks = [
             tasks.spawn(f"peer {name}: feed log", self.feed.follow, RESTART),
-            tasks.spawn(f"peer {name}: backlog", self.custodian.run, RESTART),
+            tasks.spawn(f"peer {name}: backlog", self.supervisor.run, RESTART),
         ]
         self.poll()
 
@@ -59,28 +59,28 @@ class Peer:
         self.options = options
         self.feed.queue.size = spec.queue.size
         self.feed.queue.spill_fraction = spec.queue.spill_fraction
-        self.feed.poison.limits = options.giving_up
+        self.feed.poison.limits = options.dead_letter_policy
         self.feed.flow = options.flow
         self.spool.settings = options.spool
-        self.backlog.rest = options.deferral
-        self.lines.renew(options.lines, LINE_GRACE)
+        self.backlog.deferral_backoff = options.deferral
+        self.pool.renew(options.pool, CLOSE_GRACE)
         self._hold()
 
-    def come_back(self) -> None:
+    def on_redis_available(self) -> None:
         """Redis can be used again, as far as is known."""
-        if isinstance(self.backlog.trouble, SpillFullError):
-            self.backlog.trouble = None
-        self.custodian.come_back()
+        if isinstance(self.backlog.error, SpillFullError):
+            self.backlog.error = None
+        self.supervisor.on_redis_available()
         self.backlog.wake()
 
     def pause(self) -> None:
         """Send nothing until `resume`."""
-        self.held_by_call = True
+        self.paused_by_call = True
         self._hold()
 
     def resume(self) -> None:
         """End what `pause` began."""
-        self.held_by_call = False
+        self.paused_by_call = False
         self._hold()
 
     def poll(self) -> None:
@@ -94,13 +94,13 @@ class Peer:
             return f"misconfigured: {self.options.problem}"
         if self.options.spec.pause:
             return PAUSED_BY_SPEC
-        if self.held_by_call:
+        if self.paused_by_call:
             return PAUSED_BY_CALL
         hours = self.options.hours
-        return OUTSIDE_HOURS if hours and not hours.are_now(self._clock.wall()) else ""
+        return OUTSIDE_HOURS if hours and not hours.is_open(self._clock.wall()) else ""
 
     @property
-    def held_up(self) -> tuple[str, str]:
+    def hold_reason(self) -> tuple[str, str]:
         """The field of the Peerfeed that makes articles wait now, and what it does; empty when none does."""
         fields = {PAUSED_BY_SPEC: "pause", OUTSIDE_HOURS: "hours"}
         if reason := self._reason_to_hold():
@@ -111,9 +111,9 @@ class Peer:
     def _hold(self) -> None:
         self._reason = self._reason_to_hold()
         if self._reason:
-            self.lines.hold(self._reason, LINE_GRACE)
-        elif self.lines.held:
-            self.lines.release()
+            self.pool.hold(self._reason, CLOSE_GRACE)
+        elif self.pool.held:
+            self.pool.release()
 
     async def flush(self) -> int:
         """Move what is queued in memory to the backlog, durably; returns how many articles that were.
@@ -131,8 +131,8 @@ class Peer:
 
     async def stop(self, grace: float) -> None:
         """Let what is in flight be answered, move the rest to the backlog, and give the spool up."""
-        self.lines.hold("the service stops", grace)
-        await self.lines.gone()
+        self.pool.hold("the service stops", grace)
+        await self.pool.wait_closed()
         # The feed log still owns what Redis does not take.
         with suppress(SpillError, TimeoutError):
             if self.backlog.writable:
@@ -144,8 +144,8 @@ class Peer:
 
     async def detach(self, grace: float) -> None:
         """Close the connections and release the spool. The feed log keeps what the peer has not answered."""
-        self.lines.hold("the peer was detached", grace)
-        await self.lines.gone()
+        self.pool.hold("the peer was detached", grace)
+        await self.pool.wait_closed()
         await self._end_tasks()
         # Otherwise the lease expires by itself.
         with suppress(SpillError, TimeoutError):

@@ -3,16 +3,16 @@
 from collections import Counter
 from dataclasses import dataclass, field
 
-SPOOLED = ("overflow", "on-close", "sleeping")
+SPOOL_REASONS = ("overflow", "on-close", "sleeping")
 """Why articles go to the backlog: the queue is full or the backlog first; the last connection ended; none is up."""
 BUCKETS = ("empty", "below 25 %", "below 50 %", "below 75 %", "below 100 %", "full")
 """What each bucket stands for; the limits are those of innfeed's status file."""
-SECONDS = 5
+RATE_WINDOW_SECONDS = 5
 """Over about so many seconds."""
 
 
 @dataclass(slots=True)
-class Ledger:
+class PeerCounters:
     """Counts of articles of one peer.
 
     `queued`, `deferred` and `in_flight` rise and fall; all others only rise. `offered` begins with what was
@@ -47,10 +47,10 @@ class Ledger:
     bytes_rejected: int = 0
     bytes_deferred: int = 0
     """Octets of articles that were put off, each time."""
-    put_offs: int = 0
+    deferrals: int = 0
     """How often an article was put off; a remark, as all below."""
     spooled: Counter[str] = field(default_factory=Counter)
-    """Articles that went towards the backlog, by why: `SPOOLED`."""
+    """Articles that went towards the backlog, by why: `SPOOL_REASONS`."""
     unspooled: int = 0
     """Articles that were read back from it."""
     restored: int = 0
@@ -74,11 +74,11 @@ class Ledger:
         """0 in a sound ledger."""
         return self.offered - self.settled - self.owed
 
-    def offer(self, count: int, octets: int = 0) -> None:
+    def offer(self, count: int, size: int = 0) -> None:
         """`count` articles were routed to this peer, or recovered for it."""
         self.offered += count
         self.queued += count
-        self.bytes_offered += octets
+        self.bytes_offered += size
 
     def recover(self, deferred: int, dead: int) -> None:
         """What Redis holds is known now: of all that is owed so much is deferred, and so much given up.
@@ -112,31 +112,31 @@ class Ledger:
         self.queued -= count
         self.in_flight += count
 
-    def give_back(self, count: int) -> None:
+    def requeue(self, count: int) -> None:
         """A connection ended with `count` articles unanswered."""
         self.in_flight -= count
         self.queued += count
         self.requeued += count
 
-    def accept(self, count: int, octets: int) -> None:
+    def accept(self, count: int, size: int) -> None:
         """The peer took `count` articles that were in flight."""
         self.in_flight -= count
         self.accepted += count
-        self.bytes_accepted += octets
+        self.bytes_accepted += size
 
-    def refuse(self, count: int, octets: int) -> None:
+    def refuse(self, count: int, size: int) -> None:
         """The peer did not want `count` articles that were in flight."""
         self.in_flight -= count
         self.refused += count
-        self.bytes_refused += octets
+        self.bytes_refused += size
 
-    def reject(self, count: int, octets: int) -> None:
+    def reject(self, count: int, size: int) -> None:
         """The peer turned down `count` articles that it had been sent."""
         self.in_flight -= count
         self.rejected += count
-        self.bytes_rejected += octets
+        self.bytes_rejected += size
 
-    def bury(self, count: int) -> None:
+    def dead_letter(self, count: int) -> None:
         """`count` articles that were in flight are given up and kept as dead letters."""
         self.in_flight -= count
         self.dead_lettered += count
@@ -147,12 +147,12 @@ class Ledger:
         self.in_flight -= count
         self.dropped[reason] += count
 
-    def defer(self, count: int, octets: int) -> None:
+    def defer(self, count: int, size: int) -> None:
         """The peer put off `count` articles that were in flight."""
         self.in_flight -= count
         self.deferred += count
-        self.put_offs += count
-        self.bytes_deferred += octets
+        self.deferrals += count
+        self.bytes_deferred += size
 
     def drop(self, count: int, reason: str) -> None:
         """`count` queued articles will never be sent."""
@@ -172,26 +172,26 @@ class Ledger:
         self.queued += count
 
 
-class Fullness:
+class QueueOccupancy:
     """Looks at a queue since the start of the service."""
 
     def __init__(self) -> None:
-        self.looks = [0] * len(BUCKETS)
+        self.samples = [0] * len(BUCKETS)
         """How often the queue was found so full, by bucket."""
-        self.longest = 0
+        self.max_length = 0
         """Articles in it at the most."""
         self._sum = 0
 
     @property
     def mean(self) -> float:
         """Articles in it on the average."""
-        looks = sum(self.looks)
-        return self._sum / looks if looks else 0.0
+        samples = sum(self.samples)
+        return self._sum / samples if samples else 0.0
 
-    def look(self, length: int, size: int) -> None:
+    def sample(self, length: int, size: int) -> None:
         """The queue has `length` articles now, and room for `size`."""
-        self.looks[bucket(length, size)] += 1
-        self.longest = max(self.longest, length)
+        self.samples[bucket(length, size)] += 1
+        self.max_length = max(self.max_length, length)
         self._sum += length
 
 
@@ -202,14 +202,14 @@ def bucket(length: int, size: int) -> int:
     return 5 if length >= size else 1 + 4 * length // size
 
 
-class Rate:
+class RateMeter:
     """Follows a count that only rises, looked at once a second."""
 
     def __init__(self) -> None:
         self.per_second = 0.0
         self._count = 0
 
-    def look(self, count: int) -> None:
+    def sample(self, count: int) -> None:
         """So many are done by now."""
-        self.per_second += (count - self._count - self.per_second) / SECONDS
+        self.per_second += (count - self._count - self.per_second) / RATE_WINDOW_SECONDS
         self._count = count

@@ -8,27 +8,26 @@ from typing import TYPE_CHECKING
 import structlog
 
 from forebay.outfeed.log.checkpoint import Checkpoint
-from forebay.outfeed.peering.flow import Allowance, Delay, FlowSettings, Shared
-from forebay.outfeed.peering.peer_counters import Fullness, Ledger, Rate
+from forebay.outfeed.peering.flow import DelayGate, FlowSettings, PeerContext, RateLimiter
+from forebay.outfeed.peering.peer_counters import PeerCounters, QueueOccupancy, RateMeter
 from forebay.outfeed.peering.peerqueue import PeerQueue
-from forebay.outfeed.peering.poison import PoisonTest
+from forebay.outfeed.peering.poison import PoisonDetector
 from forebay.outfeed.peering.provenance import foreign_seqs
-from forebay.outfeed.peering.reply_counter import ReplyTexts
-from forebay.outfeed.sending.feed import Bodies as Loaded
-from forebay.outfeed.sending.feed import OnLoaded, Outcome
+from forebay.outfeed.peering.reply_counter import ReplyCounter
+from forebay.outfeed.sending.feed import Bodies, OnLoaded, Outcome
 from forebay.outfeed.sending.headfeed import without_bodies
 from forebay.outfeed.token import Token
 from forebay.spill import Dropped, Kind
 
 if TYPE_CHECKING:
     from forebay.outfeed.peering.backlog import Backlog
-    from forebay.outfeed.peering.lines import Lines
+    from forebay.outfeed.peering.lines import ConnectionPool
 
 log = structlog.stdlib.get_logger(__name__)
-CATCH_UP = 1000
+CATCH_UP_BATCH = 1000
 """Records read from the feed log at once."""
 _size = attrgetter("size")
-BROKE = "the connection broke at this article"
+DISCONNECT_REASON = "the connection broke at this article"
 """What stands for the answer then."""
 
 
@@ -45,8 +44,8 @@ class Peerfeed:
         uid: str,
         number: int,
         queue: PeerQueue,
-        poison: PoisonTest,
-        shared: Shared,
+        poison: PoisonDetector,
+        context: PeerContext,
         flow: FlowSettings,
     ) -> None:
         """`number` is the peer's bit in the feed log's bitmaps."""
@@ -55,24 +54,24 @@ class Peerfeed:
         self.number = number
         self.queue = queue
         self.poison = poison
-        self.ledger = Ledger()
-        self.replies = ReplyTexts()
-        self.fullness = Fullness()
-        self.lines: Lines
+        self.ledger = PeerCounters()
+        self.replies = ReplyCounter()
+        self.occupancy = QueueOccupancy()
+        self.pool: ConnectionPool
         self.backlog: Backlog
-        self.cursor = shared.feedlog.checkpoint(number) + 1
+        self.cursor = context.feedlog.checkpoint(number) + 1
         """The first article of the feed log that was not handed out."""
         self.live = False
-        self.rate = Rate()
+        self.rate = RateMeter()
         self._flow = flow
-        self._allowance = Allowance(flow.rate, shared.now())
-        self._delay = Delay(flow.delay, shared.now)
-        self._shared = shared
-        self._log = shared.feedlog
+        self._rate_limiter = RateLimiter(flow.rate, context.now())
+        self._delay = DelayGate(flow.delay, context.now)
+        self._context = context
+        self._log = context.feedlog
         self._window = Checkpoint(self.cursor - 1)
         self._spilled: set[int] = set()
         self._behind = asyncio.Event()
-        self._settlers: dict[Outcome, Callable[[list[Token], str], None]] = {
+        self._handlers: dict[Outcome, Callable[[list[Token], str], None]] = {
             Outcome.ACCEPTED: self._accepted,
             Outcome.REFUSED: self._refused,
             Outcome.REJECTED: self._rejected,
@@ -81,14 +80,14 @@ class Peerfeed:
             Outcome.MISSING: self._missing,
         }
         # Articles beyond the front are counted when they are offered.
-        self.ledger.offer(self._log.count_owed(number) - self._log.count_owed(number, shared.front.head))
+        self.ledger.offer(self._log.count_owed(number) - self._log.count_owed(number, context.front.head))
 
     @property
     def checkpoint(self) -> int:
         """Up to here the feed log owns nothing of this peer's."""
         if len(self._window):
             return self._window.low_water
-        return (self._shared.front.head if self.live else self.cursor) - 1
+        return (self._context.front.head if self.live else self.cursor) - 1
 
     @property
     def flow(self) -> FlowSettings:
@@ -98,9 +97,9 @@ class Peerfeed:
     @flow.setter
     def flow(self, flow: FlowSettings) -> None:
         if flow.rate != self._flow.rate:
-            self._allowance = Allowance(flow.rate, self._shared.now())
+            self._rate_limiter = RateLimiter(flow.rate, self._context.now())
         self._flow = flow
-        self._delay = Delay(flow.delay, self._shared.now)
+        self._delay = DelayGate(flow.delay, self._context.now)
         if self._delay:
             self.live = False
         self._behind.set()
@@ -111,7 +110,7 @@ class Peerfeed:
         """Articles that were just logged and are for this peer."""
         self.ledger.offer(len(tokens), sum(token.size for token in tokens))
         if self.live and not self.queue.overflowing:
-            self._hand_out(tokens)
+            self._dispatch(tokens)
         else:
             self.live = False
             self._behind.set()
@@ -121,36 +120,36 @@ class Peerfeed:
         while True:
             await self._behind.wait()
             self._behind.clear()
-            while not self.live and self._has_place():
+            while not self.live and self._has_capacity():
                 if not self._catch_up():
                     break
                 await asyncio.sleep(0)
 
     def _catch_up(self) -> bool:
         """Hand out the next of the feed log; whether there may be more."""
-        front, start = self._shared.front.head, self.cursor
+        front, start = self._context.front.head, self.cursor
         if self._delay.holds_all:
             return False
-        tokens, cursor = self._log.read(start, CATCH_UP, self.number)
+        tokens, cursor = self._log.read(start, CATCH_UP_BATCH, self.number)
         tokens = [token for token in tokens if token.seq < front and token.seq not in self._spilled]
-        if resting := self._delay.resting(tokens):
-            tokens, cursor = tokens[: -len(resting)], resting[0].seq
+        if held_back := self._delay.held_back(tokens):
+            tokens, cursor = tokens[: -len(held_back)], held_back[0].seq
         if tokens:
-            self._hand_out(tokens)
+            self._dispatch(tokens)
         self.cursor = min(cursor, front)
         if self.cursor == front:
             self.live = not self._delay
             self._spilled.clear()
         return self.cursor > start
 
-    def _has_place(self) -> bool:
+    def _has_capacity(self) -> bool:
         if not self._flow.keeps_backlog:
             return True
-        if self.lines.is_up and len(self.queue.fresh) <= self.queue.size // 2:
+        if self.pool.is_up and len(self.queue.fresh) <= self.queue.size // 2:
             return True
         return self.backlog.writable and not self.queue.overflowing
 
-    def _hand_out(self, tokens: list[Token]) -> None:
+    def _dispatch(self, tokens: list[Token]) -> None:
         self._window.add([token.seq for token in tokens])
         self.cursor = tokens[-1].seq + 1
         spilling = len(self.queue.spilling)
@@ -158,10 +157,10 @@ class Peerfeed:
             self.queue.push(tokens)
         else:
             self.queue.spilling.extend(tokens)
-        if self.lines.is_up:
-            self.lines.wake()
+        if self.pool.is_up:
+            self.pool.wake()
         else:
-            self.lines.want()
+            self.pool.connect_if_needed()
         if self.queue.spilling:
             self._overflowed(len(self.queue.spilling) - spilling)
 
@@ -170,33 +169,33 @@ class Peerfeed:
         if not self._flow.keeps_backlog:
             return True
         behind = self.queue.spilling or self.queue.resent or self.backlog.has_unread
-        return self.lines.is_up and not (self._flow.backlog_first and behind)
+        return self.pool.is_up and not (self._flow.backlog_first and behind)
 
     def _overflowed(self, count: int) -> None:
         if self._flow.keeps_backlog:
-            self.ledger.spooled["overflow" if self.lines.is_up else "sleeping"] += count
+            self.ledger.spooled["overflow" if self.pool.is_up else "sleeping"] += count
             self.backlog.wake()
         else:
             self._discard(self.queue.take_spilling(len(self.queue.spilling)), "no-backlog")
 
     def oldest_in_log(self) -> int | None:
         """When the first article came in that was not handed out, milliseconds since the epoch."""
-        front = self._shared.front.head
+        front = self._context.front.head
         tokens = [] if self.live else self._log.read(self.cursor, 1, self.number)[0]
         return tokens[0].arrival if tokens and tokens[0].seq < front else None
 
     def poll(self) -> None:
         """Once a second: go on with whatever can go on."""
-        self.rate.look(self.ledger.settled)
-        self.fullness.look(len(self.queue.fresh), self.queue.size)
-        self.lines.poll(self._waiting(), min(1.0, len(self.queue.fresh) / self.queue.size))
+        self.rate.sample(self.ledger.settled)
+        self.occupancy.sample(len(self.queue.fresh), self.queue.size)
+        self.pool.poll(self._waiting(), min(1.0, len(self.queue.fresh) / self.queue.size))
         self._behind.set()
         self.backlog.wake()
 
     def _waiting(self) -> int:
         """Articles that could be sent now."""
-        resting = self._log.count_owed(self.number, self.cursor) if self._delay.holds_some else 0
-        queued = max(0, self.ledger.queued - resting)
+        held_back = self._log.count_owed(self.number, self.cursor) if self._delay.holds_some else 0
+        queued = max(0, self.ledger.queued - held_back)
         return queued or self.ledger.deferred
 
     # What the backlog asks for (`backlogowner.Owner`, `custody.Ward`)
@@ -213,15 +212,15 @@ class Peerfeed:
         """Whether `needs` is true of each."""
         return self._log.holds_all(self.number, seqs)
 
-    def logged_of(self, seqs: list[int]) -> set[int]:
+    def filter_logged(self, seqs: list[int]) -> set[int]:
         """Those of which `logged` is true."""
-        return self._window.waiting_of(seqs)
+        return self._window.filter_pending(seqs)
 
-    def disown(self, seqs: Iterable[int]) -> None:
+    def mark_handed_off(self, seqs: Iterable[int]) -> None:
         """These are safe on Redis: the feed log need not keep them for this peer."""
         self._window.done(seqs)
 
-    def spilled_already(self, seqs: set[int]) -> None:
+    def skip_spilled(self, seqs: set[int]) -> None:
         """Redis has these, which the feed log would hand out still."""
         self._spilled = seqs
 
@@ -243,49 +242,51 @@ class Peerfeed:
     @property
     def is_sending(self) -> bool:
         """A line is up that takes what is read back."""
-        return self.lines.is_up
+        return self.pool.is_up
 
     def refilled(self) -> None:
         """There is something to send again."""
-        self.lines.wake()
+        self.pool.wake()
 
-    # What lines ask for (`lines.Source`)
+    # What lines ask for (`pool.Source`)
 
     def take(self, limit: int) -> list[Token]:
         """The next tokens to send; none while what was put off cannot be kept."""
         if self.backlog.congested:
             return []
-        limit = min(limit, self._allowance.room(self._shared.now()))
+        limit = min(limit, self._rate_limiter.available(self._context.now()))
         spilling_too = not self.backlog.writable
         # What was on a line that broke comes first: one of it may be what the peer breaks at.
-        resent_first = self._flow.backlog_first or self.lines.breaks.careful
+        resent_first = self._flow.backlog_first or self.pool.disconnects.isolating
         tokens = self.queue.take(limit, spilling_too=spilling_too, resent_first=resent_first)
-        self._allowance.spend(len(tokens))
+        self._rate_limiter.spend(len(tokens))
         self.ledger.send(len(tokens))
-        if self.queue.running_dry:
+        if self.queue.running_low:
             self.backlog.wake()
             if not self.live:
                 self._behind.set()
         return tokens
 
-    def load(self, tokens: Sequence[Token], later: OnLoaded) -> Loaded | None:
+    def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:
         """Bodies in wire form."""
-        bodies = self._shared.bodies
+        bodies = self._context.bodies
         if not self._flow.headers_only:
-            return bodies.load(tokens, later)
-        loaded = bodies.load(tokens, lambda read: later(read if isinstance(read, Exception) else without_bodies(read)))
+            return bodies.load(tokens, on_loaded)
+        loaded = bodies.load(
+            tokens, lambda read: on_loaded(read if isinstance(read, Exception) else without_bodies(read))
+        )
         return loaded and without_bodies(loaded)
 
     def suspect(self, tokens: list[Token]) -> None:
         """The peer fails at these and not at others."""
         self.poison.suspect(tokens)
 
-    def give_back(self, tokens: list[Token]) -> None:
+    def requeue(self, tokens: list[Token]) -> None:
         """A line ended with these unanswered."""
-        self.ledger.give_back(len(tokens))
+        self.ledger.requeue(len(tokens))
         fresh, resent = self.backlog.by_origin(tokens)
         self.queue.put_back(fresh, resent)
-        self.lines.wake()
+        self.pool.wake()
 
     def connected(self) -> None:
         """The first line is up."""
@@ -303,17 +304,17 @@ class Peerfeed:
 
     def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
         """An answer, or what stands for one."""
-        self._settlers[outcome](tokens, reply)
+        self._handlers[outcome](tokens, reply)
         self.replies.add(outcome, reply, len(tokens))
         if reply:
             self.ledger.answers[reply[:3]] += len(tokens)
-        self._shared.outcomes.add(self.name, outcome.value, reply, tokens)
+        self._context.outcomes.add(self.name, outcome.value, reply, tokens)
 
     def _discard(self, tokens: list[Token], reason: str) -> None:
         """Queued articles that are not kept for the peer."""
         self.ledger.drop(len(tokens), reason)
         self._finish(tokens)
-        self._shared.outcomes.add(self.name, "dropped", reason, tokens)
+        self._context.outcomes.add(self.name, "dropped", reason, tokens)
 
     def _record_dropped(self, dropped: Dropped, tokens: list[Token]) -> None:
         """A limit or a compaction removed these from Redis."""
@@ -327,18 +328,18 @@ class Peerfeed:
             ledger.expire(len(tokens))
         else:
             ledger.drop(len(tokens), dropped.reason)
-        self._shared.outcomes.add(self.name, "expired" if expired else "dropped", dropped.reason, tokens)
+        self._context.outcomes.add(self.name, "expired" if expired else "dropped", dropped.reason, tokens)
 
     def _accepted(self, tokens: list[Token], reply: str) -> None:
-        self.ledger.accept(len(tokens), _octets(tokens))
+        self.ledger.accept(len(tokens), _total_size(tokens))
         self._answered(tokens)
 
     def _refused(self, tokens: list[Token], reply: str) -> None:
-        self.ledger.refuse(len(tokens), _octets(tokens))
+        self.ledger.refuse(len(tokens), _total_size(tokens))
         self._answered(tokens)
 
     def _rejected(self, tokens: list[Token], reply: str) -> None:
-        self.ledger.reject(len(tokens), _octets(tokens))
+        self.ledger.reject(len(tokens), _total_size(tokens))
         if reply.startswith("431"):
             log.warning("a 431 to TAKETHIS counts as rejected", peer=self.name, articles=len(tokens), reply=reply)
         self._answered(tokens)
@@ -348,7 +349,7 @@ class Peerfeed:
         self._finish(tokens)
 
     def _finish(self, tokens: list[Token]) -> None:
-        self.disown([token.seq for token in self.backlog.finish(tokens)])
+        self.mark_handed_off([token.seq for token in self.backlog.finish(tokens)])
         self._log.release(self.number, tokens)
 
     def _missing(self, tokens: list[Token], reply: str) -> None:
@@ -358,36 +359,36 @@ class Peerfeed:
         self._finish(tokens)
 
     def _deferred(self, tokens: list[Token], reply: str) -> None:
-        again, given_up = self.poison.deferred(tokens, self._shared.now())
-        self._put_off(again)
-        self._bury(given_up, reply)
+        retry, dead_letters = self.poison.deferred(tokens, self._context.now())
+        self._defer(retry)
+        self._dead_letter(dead_letters, reply)
 
     def _failed(self, tokens: list[Token], reply: str) -> None:
-        again, given_up = self.poison.failed(tokens)
-        self._put_off(again)
-        self._bury(given_up, reply)
-        if self.poison.peer_is_wrong:
-            self.lines.fail(f"the peer answers nothing but errors: {reply}")
+        retry, dead_letters = self.poison.failed(tokens)
+        self._defer(retry)
+        self._dead_letter(dead_letters, reply)
+        if self.poison.peer_is_failing:
+            self.pool.fail(f"the peer answers nothing but errors: {reply}")
 
     def broke(self, token: Token) -> None:
         """The peer broke the connection at this article: it makes way for the others."""
-        self.replies.add(Outcome.FAILED, BROKE, 1)
-        self._shared.outcomes.add(self.name, Outcome.FAILED.value, BROKE, [token])
-        again, given_up = self.poison.broke([token])
-        self._put_off(again)
-        self._bury(given_up, BROKE)
+        self.replies.add(Outcome.FAILED, DISCONNECT_REASON, 1)
+        self._context.outcomes.add(self.name, Outcome.FAILED.value, DISCONNECT_REASON, [token])
+        retry, dead_letters = self.poison.broke([token])
+        self._defer(retry)
+        self._dead_letter(dead_letters, DISCONNECT_REASON)
 
-    def _bury(self, tokens: list[Token], reply: str) -> None:
+    def _dead_letter(self, tokens: list[Token], reply: str) -> None:
         if tokens:
             log.warning("articles are given up", peer=self.name, articles=len(tokens), reply=reply)
-            self.ledger.bury(len(tokens))
-            self.backlog.bury(tokens, reply)
-            self._shared.outcomes.add(self.name, "dead-lettered", reply, tokens)
+            self.ledger.dead_letter(len(tokens))
+            self.backlog.dead_letter(tokens, reply)
+            self._context.outcomes.add(self.name, "dead-lettered", reply, tokens)
 
-    def _put_off(self, tokens: list[Token]) -> None:
-        self.ledger.defer(len(tokens), _octets(tokens))
+    def _defer(self, tokens: list[Token]) -> None:
+        self.ledger.defer(len(tokens), _total_size(tokens))
         self.backlog.defer(tokens)
 
 
-def _octets(tokens: Iterable[Token]) -> int:
+def _total_size(tokens: Iterable[Token]) -> int:
     return sum(map(_size, tokens))

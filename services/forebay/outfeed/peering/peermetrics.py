@@ -5,8 +5,8 @@ from collections.abc import Iterable
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from forebay.outfeed.peering.peer import Peer
-from forebay.outfeed.peering.peer_counters import SPOOLED
-from forebay.outfeed.peering.peerstatus import Place, peer_state, waiting_ages
+from forebay.outfeed.peering.peer_counters import SPOOL_REASONS
+from forebay.outfeed.peering.peerstatus import WaitingPlace, peer_state, waiting_ages
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 
 _COLUMNS = ("offered", "accepted", "refused", "rejected", "expired", "dead_lettered")
@@ -37,9 +37,9 @@ def peer_metrics(peers: Iterable[Peer], now: float) -> Iterable[Metric]:
         for peer in peers:
             family.add_metric([peer.options.name], getattr(peer.feed.ledger, gauge))
         yield family
-    yield from _lines(peers)
-    yield from _on_redis(peers)
-    yield from _octets(peers)
+    yield from _connections(peers)
+    yield from _backlog_depths(peers)
+    yield from _byte_counters(peers)
     yield _answers(peers)
     yield from _spooling(peers)
     yield _ages(peers, now)
@@ -54,7 +54,7 @@ def _family(column: str, peers: list[Peer]) -> Metric:
     return family
 
 
-def _lines(peers: list[Peer]) -> Iterable[Metric]:
+def _connections(peers: list[Peer]) -> Iterable[Metric]:
     up = GaugeMetricFamily("forebay_outfeed_connections", "Connections that are up.", labels=["peer"])
     requeued = CounterMetricFamily(
         "forebay_outfeed_requeued", "Articles given back unanswered by a lost connection.", labels=["peer"]
@@ -67,27 +67,27 @@ def _lines(peers: list[Peer]) -> Iterable[Metric]:
     )
     for peer in peers:
         name, (state, _) = [peer.options.name], peer_state(peer)
-        up.add_metric(name, len(peer.lines.open))
+        up.add_metric(name, len(peer.pool.open))
         requeued.add_metric(name, peer.feed.ledger.requeued)
         for number, word in _STATES.items():
             states.add_metric([*name, word], number == state)
-        if peer.lines.error_cause:
-            errors.add_metric([*name, peer.lines.error_cause], 1)
+        if peer.pool.error_cause:
+            errors.add_metric([*name, peer.pool.error_cause], 1)
     yield from (up, requeued, states, errors)
 
 
-def _on_redis(peers: list[Peer]) -> Iterable[Metric]:
+def _backlog_depths(peers: list[Peer]) -> Iterable[Metric]:
     entries = GaugeMetricFamily("forebay_outfeed_backlog_entries", "Entries on Redis.", labels=["peer", "stream"])
-    octets = GaugeMetricFamily("forebay_outfeed_backlog_bytes", "Octets of them.", labels=["peer", "stream"])
+    sizes = GaugeMetricFamily("forebay_outfeed_backlog_bytes", "Octets of them.", labels=["peer", "stream"])
     for peer in peers:
         for stream in ("backlog", "deferred", "resend", "dead"):
             depth = getattr(peer.spool.state, stream)
             entries.add_metric([peer.options.name, stream], depth.entries)
-            octets.add_metric([peer.options.name, stream], depth.bytes)
-    yield from (entries, octets)
+            sizes.add_metric([peer.options.name, stream], depth.bytes)
+    yield from (entries, sizes)
 
 
-def _octets(peers: list[Peer]) -> Iterable[Metric]:
+def _byte_counters(peers: list[Peer]) -> Iterable[Metric]:
     for column, documentation in _BYTES.items():
         family = CounterMetricFamily(f"forebay_outfeed_{column}_bytes", documentation, labels=["peer"])
         for peer in peers:
@@ -108,7 +108,7 @@ def _answers(peers: list[Peer]) -> Metric:
 
 
 def _spooling(peers: list[Peer]) -> Iterable[Metric]:
-    put_offs = CounterMetricFamily("forebay_outfeed_put_offs", "How often an article was put off.", labels=["peer"])
+    deferrals = CounterMetricFamily("forebay_outfeed_put_offs", "How often an article was put off.", labels=["peer"])
     spooled = CounterMetricFamily(
         "forebay_outfeed_spooled", "Articles that went to the backlog, by why.", labels=["peer", "reason"]
     )
@@ -121,11 +121,11 @@ def _spooling(peers: list[Peer]) -> Iterable[Metric]:
     for peer in peers:
         name, ledger = [peer.options.name], peer.feed.ledger
         restored.add_metric(name, ledger.restored)
-        put_offs.add_metric(name, ledger.put_offs)
+        deferrals.add_metric(name, ledger.deferrals)
         unspooled.add_metric(name, ledger.unspooled)
-        for reason in SPOOLED:
+        for reason in SPOOL_REASONS:
             spooled.add_metric([*name, reason], ledger.spooled[reason])
-    yield from (put_offs, spooled, unspooled, restored)
+    yield from (deferrals, spooled, unspooled, restored)
 
 
 def _ages(peers: list[Peer], now: float) -> Metric:
@@ -136,6 +136,6 @@ def _ages(peers: list[Peer], now: float) -> Metric:
     )
     for peer in peers:
         ages = waiting_ages(peer.feed, now)
-        for place in Place:
-            family.add_metric([peer.options.name, place], ages.get(place, 0) / 1000)
+        for location in WaitingPlace:
+            family.add_metric([peer.options.name, location], ages.get(location, 0) / 1000)
     return family

@@ -7,12 +7,12 @@ from socket import AF_INET, AF_INET6, AF_UNSPEC
 from forebay.api.v1alpha1 import Family, Growth, HashMethod, Network, Peerfeed, PeerfeedSpec, Weekday
 from forebay.outfeed.incoming.hashfeed import HashShare
 from forebay.outfeed.incoming.rules import PeerRules
-from forebay.outfeed.peering.backlog import DeferralRest
+from forebay.outfeed.peering.backlog import DeferralBackoff
 from forebay.outfeed.peering.connection_scaler import GrowthSettings
 from forebay.outfeed.peering.feed_hours import FeedHours, feed_hours
 from forebay.outfeed.peering.flow import FlowSettings
-from forebay.outfeed.peering.lines import LineSettings
-from forebay.outfeed.peering.poison import GivingUp
+from forebay.outfeed.peering.lines import PoolSettings
+from forebay.outfeed.peering.poison import DeadLetterPolicy
 from forebay.outfeed.sending.connection import ConnectionSettings
 from forebay.outfeed.sending.dialer import NetworkSettings
 from forebay.outfeed.sending.handshake import Login
@@ -21,7 +21,7 @@ from forebay.outfeed.sending.peertls import TlsSettings
 from forebay.runtime.backoff import BackoffSettings
 from forebay.spill import SpoolSettings
 
-Place = tuple[str, int]
+HostPort = tuple[str, int]
 """Host and port."""
 
 
@@ -32,11 +32,11 @@ class PeerOptions:
     name: str
     uid: str
     spec: PeerfeedSpec
-    lines: LineSettings
+    pool: PoolSettings
     spool: SpoolSettings
-    deferral: DeferralRest
+    deferral: DeferralBackoff
     flow: FlowSettings
-    giving_up: GivingUp
+    dead_letter_policy: DeadLetterPolicy
     hours: FeedHours | None = None
     """When the peer may be fed; None: always."""
     adopted_id: str | None = None
@@ -55,7 +55,7 @@ class PeerOptions:
 
 
 def options(
-    peerfeed: Peerfeed, target: Place | None, login: Login | None = None, tls: TlsSettings | None = None
+    peerfeed: Peerfeed, target: HostPort | None, login: Login | None = None, tls: TlsSettings | None = None
 ) -> PeerOptions:
     """`target` is where the Outfeed listens that the resource names as its target, if it names one; `login` and `tls`
     are what its `auth` and `tls` stand for. Raises `ValueError` where this machine does not know its time zone.
@@ -66,21 +66,23 @@ def options(
         name=peerfeed.metadata.name,
         uid=peerfeed.metadata.uid,
         spec=spec,
-        lines=_lines(spec, hosts, login, tls),
+        pool=_pool_settings(spec, hosts, login, tls),
         spool=SpoolSettings(
             rotate_bytes=spec.backlog.rotate_bytes,
             rotate_age=spec.backlog.rotate_age.total_seconds(),
             limit_bytes=spec.backlog.max_bytes,
             limit_age=_seconds(spec.backlog.max_age),
         ),
-        deferral=DeferralRest(
+        deferral=DeferralBackoff(
             spec.deferral.min_age.total_seconds(), spec.deferral.factor, spec.deferral.longest.total_seconds()
         ),
         flow=FlowSettings(
             spec.delay.total_seconds(), spec.backlog.first, spec.backlog.enabled, spec.max_rate, spec.headfeed
         ),
         hours=_hours(spec),
-        giving_up=GivingUp(spec.dead_letter.max_tries, spec.deferral.max_tries, _seconds(spec.deferral.max_age)),
+        dead_letter_policy=DeadLetterPolicy(
+            spec.dead_letter.max_tries, spec.deferral.max_tries, _seconds(spec.deferral.max_age)
+        ),
     )
 
 
@@ -126,12 +128,14 @@ def _shares(spec: PeerfeedSpec) -> tuple[HashShare, ...]:
     )
 
 
-def _lines(spec: PeerfeedSpec, hosts: tuple[Place, ...], login: Login | None, tls: TlsSettings | None) -> LineSettings:
+def _pool_settings(
+    spec: PeerfeedSpec, hosts: tuple[HostPort, ...], login: Login | None, tls: TlsSettings | None
+) -> PoolSettings:
     connections = spec.connections
     growth = connections.growth
-    return LineSettings(
+    return PoolSettings(
         hosts=hosts,
-        most=connections.max,
+        max_connections=connections.max,
         reconnect=_reconnect(spec),
         connection=_connection(spec, tls),
         initial=min(connections.initial, connections.max),

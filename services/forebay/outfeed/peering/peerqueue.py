@@ -32,7 +32,7 @@ class PeerQueue:
         return len(self.spilling) >= self.size
 
     @property
-    def running_dry(self) -> bool:
+    def running_low(self) -> bool:
         """So little is left to send that it is time to read more."""
         return len(self.fresh) + len(self.resent) <= self.size // 4
 

@@ -4,9 +4,9 @@ from enum import StrEnum
 
 from google.protobuf.timestamp_pb2 import Timestamp
 
-from forebay.outfeed.peering.lines import Line
+from forebay.outfeed.peering.lines import PooledConnection
 from forebay.outfeed.peering.peer import Peer
-from forebay.outfeed.peering.peer_counters import Ledger
+from forebay.outfeed.peering.peer_counters import PeerCounters
 from forebay.outfeed.peering.peerfeed import Peerfeed
 from forebay.outfeed.sending.feed import Outcome
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
@@ -19,7 +19,7 @@ _REFUSED = {
 }
 
 
-class Place(StrEnum):
+class WaitingPlace(StrEnum):
     """Where articles wait."""
 
     LOG = "log"
@@ -34,21 +34,21 @@ class Place(StrEnum):
     """In R on Redis, or read back from it."""
 
 
-_PLACES = {place: pb.WaitingPlace.Value(f"WAITING_PLACE_{place.name}") for place in Place}
+_PLACES = {place: pb.WaitingPlace.Value(f"WAITING_PLACE_{place.name}") for place in WaitingPlace}
 
 
-def oldest_arrivals(feed: Peerfeed) -> dict[Place, int]:
+def oldest_arrivals(feed: Peerfeed) -> dict[WaitingPlace, int]:
     """When the oldest article came in, milliseconds since the epoch, by place; no entry where nothing waits.
 
     What is on Redis counts from when its segment was opened: what was put off again is older than told.
     """
     queue, state = feed.queue, feed.backlog.spool.state
-    found: dict[Place, list[int | None]] = {
-        Place.LOG: [feed.oldest_in_log()],
-        Place.QUEUE: [tokens[0].arrival if tokens else None for tokens in (queue.fresh, queue.spilling)],
-        Place.BACKLOG: [state.oldest_backlog],
-        Place.DEFERRED: [state.oldest_deferred, feed.backlog.oldest_put_off],
-        Place.RESEND: [state.oldest_resend, queue.resent[0].arrival if queue.resent else None],
+    found: dict[WaitingPlace, list[int | None]] = {
+        WaitingPlace.LOG: [feed.oldest_in_log()],
+        WaitingPlace.QUEUE: [tokens[0].arrival if tokens else None for tokens in (queue.fresh, queue.spilling)],
+        WaitingPlace.BACKLOG: [state.oldest_backlog],
+        WaitingPlace.DEFERRED: [state.oldest_deferred, feed.backlog.oldest_pending_deferral],
+        WaitingPlace.RESEND: [state.oldest_resend, queue.resent[0].arrival if queue.resent else None],
     }
     arrivals = {place: [each for each in times if each is not None] for place, times in found.items()}
     return {place: min(times) for place, times in arrivals.items() if times}
@@ -56,15 +56,15 @@ def oldest_arrivals(feed: Peerfeed) -> dict[Place, int]:
 
 def peer_state(peer: Peer) -> tuple[pb.PeerState, str]:
     """What the sending side of a peer is doing, and why."""
-    lines = peer.lines
-    if lines.held:
-        return pb.PEER_STATE_PAUSED, lines.held
-    if lines.is_up:
+    pool = peer.pool
+    if pool.held:
+        return pb.PEER_STATE_PAUSED, pool.held
+    if pool.is_up:
         return pb.PEER_STATE_CONNECTED, ""
-    if lines.dialling:
-        return pb.PEER_STATE_CONNECTING, lines.last_error
-    if lines.next_try_in > 0:
-        return pb.PEER_STATE_BACKING_OFF, lines.last_error
+    if pool.dialling:
+        return pb.PEER_STATE_CONNECTING, pool.last_error
+    if pool.next_try_in > 0:
+        return pb.PEER_STATE_BACKING_OFF, pool.last_error
     return pb.PEER_STATE_IDLE, ""
 
 
@@ -76,42 +76,42 @@ def peer_status(peer: Peer, now: float) -> pb.PeerStatus:
         uid=peer.options.uid,
         state=state,
         reason=reason,
-        connections=[_connection(line) for line in peer.lines.open],
+        connections=[_connection(pooled) for pooled in peer.pool.open],
         counters=_counters(peer.feed.ledger),
         backlog=_backlog(peer),
         window=peer.options.spec.window,
         queue_length=len(peer.feed.queue),
-        last_error=peer.lines.last_error,
+        last_error=peer.pool.last_error,
         articles_per_second=peer.feed.rate.per_second,
-        error_reason=peer.lines.error_cause or "",
-        max_connections=peer.lines.settings.most,
+        error_reason=peer.pool.error_cause or "",
+        max_connections=peer.pool.settings.max_connections,
         queue_fullness=_fullness(peer.feed),
     )
-    for why, count in peer.feed.ledger.dropped.items():
-        status.dropped_by_reason.add(reason=why, articles=count)
+    for drop_reason, count in peer.feed.ledger.dropped.items():
+        status.dropped_by_reason.add(reason=drop_reason, articles=count)
     ages = waiting_ages(peer.feed, now)
     for place, age in ages.items():
         status.waiting_ages.add(place=_PLACES[place]).age.FromMilliseconds(age)
     if ages:
         status.oldest_queued_age.FromMilliseconds(max(ages.values()))
-    if peer.lines.last_error_at is not None:
-        status.last_error_time.CopyFrom(_timestamp(peer.lines.last_error_at))
+    if peer.pool.last_error_at is not None:
+        status.last_error_time.CopyFrom(_timestamp(peer.pool.last_error_at))
     if state == pb.PEER_STATE_BACKING_OFF:
-        status.next_attempt_time.CopyFrom(_timestamp(now + peer.lines.next_try_in))
+        status.next_attempt_time.CopyFrom(_timestamp(now + peer.pool.next_try_in))
     return status
 
 
-def _connection(line: Line) -> pb.ConnectionStatus:
-    outcomes = line.outcomes
+def _connection(pooled: PooledConnection) -> pb.ConnectionStatus:
+    outcomes = pooled.outcomes
     return pb.ConnectionStatus(
-        id=line.number,
-        address=line.address,
-        connected_since=_timestamp(line.opened),
-        in_flight=line.connection.unanswered,
-        streaming=line.connection.streams,
-        no_check=line.connection.skips_check,
-        tls=line.is_secured,
-        compressed=line.connection.compresses,
+        id=pooled.number,
+        address=pooled.address,
+        connected_since=_timestamp(pooled.opened),
+        in_flight=pooled.connection.unanswered,
+        streaming=pooled.connection.streams,
+        no_check=pooled.connection.skips_check,
+        tls=pooled.is_secured,
+        compressed=pooled.connection.compresses,
         accepted=outcomes[Outcome.ACCEPTED],
         refused=outcomes[Outcome.REFUSED],
         rejected=outcomes[Outcome.REJECTED],
@@ -119,7 +119,7 @@ def _connection(line: Line) -> pb.ConnectionStatus:
     )
 
 
-def _counters(ledger: Ledger) -> pb.PeerCounters:
+def _counters(ledger: PeerCounters) -> pb.PeerCounters:
     return pb.PeerCounters(
         offered=ledger.offered,
         accepted=ledger.accepted,
@@ -137,7 +137,7 @@ def _counters(ledger: Ledger) -> pb.PeerCounters:
         offered_bytes=ledger.bytes_offered,
         refused_bytes=ledger.bytes_refused,
         put_off_bytes=ledger.bytes_deferred,
-        put_offs=ledger.put_offs,
+        put_offs=ledger.deferrals,
         missing=ledger.dropped["missing"],
         spooled_overflow=ledger.spooled["overflow"],
         spooled_on_close=ledger.spooled["on-close"],
@@ -146,14 +146,16 @@ def _counters(ledger: Ledger) -> pb.PeerCounters:
     )
 
 
-def waiting_ages(feed: Peerfeed, now: float) -> dict[Place, int]:
+def waiting_ages(feed: Peerfeed, now: float) -> dict[WaitingPlace, int]:
     """Milliseconds that the oldest article has waited in each place where some wait."""
     return {place: max(0, int(now * 1000) - arrival) for place, arrival in oldest_arrivals(feed).items()}
 
 
 def _fullness(feed: Peerfeed) -> pb.QueueFullness:
-    fullness = feed.fullness
-    return pb.QueueFullness(size=feed.queue.size, mean=fullness.mean, longest=fullness.longest, looks=fullness.looks)
+    occupancy = feed.occupancy
+    return pb.QueueFullness(
+        size=feed.queue.size, mean=occupancy.mean, longest=occupancy.max_length, looks=occupancy.samples
+    )
 
 
 def peer_refusals(peer: Peer) -> pb.PeerRefusals:

@@ -9,13 +9,13 @@ from forebay.outfeed.sending.feed import Outcome
 
 COUNTED = (Outcome.REFUSED, Outcome.REJECTED, Outcome.DEFERRED, Outcome.FAILED)
 """Outcomes whose replies are counted."""
-MOST_TEXTS = 40
+MAX_TEXTS = 40
 """Texts that are told apart for one peer; a text that comes later counts as `OTHER`."""
-LONGEST = 120
+MAX_TEXT_LENGTH = 120
 """Characters of a text that are kept."""
 OTHER = "other"
 
-_READ = 400
+_MAX_REPLY_LENGTH = 400
 """Characters of a reply that are looked at."""
 _MESSAGE_ID = re.compile(r"<[^<>\s]+@[^<>\s]*>?")
 _ADDRESS = re.compile(
@@ -38,15 +38,15 @@ class ReplyCount(NamedTuple):
 
 def normalised(reply: str) -> str:
     """A reply, with its code; `<id>`, `"..."`, `host` and `#` stand for what differs from article to article."""
-    text = reply[:_READ]
+    text = reply[:_MAX_REPLY_LENGTH]
     code, rest = (text[:3], text[3:]) if text[:3].isdigit() else ("", text)
     rest = _MESSAGE_ID.sub("<id>", rest)
     rest = _QUOTED.sub(lambda quoted: quoted[0] if quoted[1] else '"..."', rest)
     rest = _HOST.sub("host", _ADDRESS.sub("host", rest))
-    return " ".join((code + _NUMBER.sub("#", rest)).split())[:LONGEST]
+    return " ".join((code + _NUMBER.sub("#", rest)).split())[:MAX_TEXT_LENGTH]
 
 
-class ReplyTexts:
+class ReplyCounter:
     """Counts for one peer since the start of the service."""
 
     def __init__(self) -> None:
@@ -65,7 +65,7 @@ class ReplyTexts:
         if outcome not in COUNTED:
             return
         key = outcome, normalised(reply)
-        if key in self._counts or len(self._counts) < MOST_TEXTS:
+        if key in self._counts or len(self._counts) < MAX_TEXTS:
             self._counts[key] += articles
         else:
             self._others[outcome] += articles

@@ -11,7 +11,7 @@ import structlog
 from forebay.feedlog.logsegment import SEGMENT_BITS, SEGMENT_ENTRIES, SLOT_MASK
 from forebay.outfeed.log.feedlog import FeedLog
 from forebay.outfeed.peering.backlog import Backlog
-from forebay.outfeed.peering.peer_counters import Ledger
+from forebay.outfeed.peering.peer_counters import PeerCounters
 from forebay.outfeed.peering.provenance import foreign_seqs
 from forebay.outfeed.token import Token, read_token
 from forebay.spill import Entry, Kind, LeaseLostError, SpillAnswerError, SpillError, Spool
@@ -21,7 +21,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 RETRY_SECONDS = 5.0
 """Between two tries to take a spool over, where nothing says earlier that Redis is back."""
-ORPHANS = 1000
+RESTORE_BATCH = 1000
 """Lost entries put back at once."""
 
 
@@ -47,12 +47,12 @@ class SeqSet:
         return bits is not None and bool(bits[(seq & SLOT_MASK) >> 3] & 1 << (seq & 7))
 
 
-class Ward(Protocol):
+class SpoolOwner(Protocol):
     """The peerfeed whose spool is kept."""
 
     name: str
     number: int
-    ledger: Ledger
+    ledger: PeerCounters
 
     @property
     def cursor(self) -> int:
@@ -64,35 +64,35 @@ class Ward(Protocol):
     def logged(self, seq: int) -> bool:
         """Whether an article was handed out of the feed log and is still its own."""
 
-    def disown(self, seqs: Iterable[int]) -> None:
+    def mark_handed_off(self, seqs: Iterable[int]) -> None:
         """These are safe on Redis."""
 
-    def spilled_already(self, seqs: set[int]) -> None:
+    def skip_spilled(self, seqs: set[int]) -> None:
         """Redis has these, which the feed log would hand out still."""
 
 
-class Inventory:
+class SpoolInventory:
     """What the streams of a spool hold of the articles that the peer still needs, each counted once.
 
     The peer is fed while the streams are read, so what is counted is asked for at the end.
     """
 
-    def __init__(self, ward: Ward, lacks: Callable[[int], bool]) -> None:
+    def __init__(self, owner: SpoolOwner, lacks: Callable[[int], bool]) -> None:
         """`lacks` tells whether nothing of an article that is needed is in memory or in flight."""
         self.found = SeqSet()
         self._lacks = lacks
         self._ahead: set[int] = set()
         self._dead = array("Q")
         self._deferred = array("Q")
-        self._ward = ward
+        self._owner = owner
 
     def add(self, kind: Kind, entries: Sequence[Entry]) -> list[Token]:
         """Take note of entries of one kind of stream, and return their tokens."""
-        ward = self._ward
-        cursor = ward.cursor
+        owner = self._owner
+        cursor = owner.cursor
         tokens = [token for entry in entries if (token := _token(kind, entry))]
         for token in tokens:
-            if not ward.needs(token.seq) or not self.found.add(token.seq):
+            if not owner.needs(token.seq) or not self.found.add(token.seq):
                 continue
             if token.seq >= cursor:
                 self._ahead.add(token.seq)
@@ -105,7 +105,7 @@ class Inventory:
     @property
     def ahead(self) -> set[int]:
         """Seqs from the cursor on."""
-        return {seq for seq in self._ahead if seq >= self._ward.cursor}
+        return {seq for seq in self._ahead if seq >= self._owner.cursor}
 
     @property
     def dead(self) -> int:
@@ -128,64 +128,64 @@ def _token(kind: Kind, entry: Entry) -> Token | None:
         return None
 
 
-class Custodian:
+class SpoolSupervisor:
     """Keeps a spool for as long as its peer exists."""
 
-    def __init__(self, ward: Ward, backlog: Backlog, feedlog: FeedLog) -> None:
+    def __init__(self, owner: SpoolOwner, backlog: Backlog, feedlog: FeedLog) -> None:
         self.audited = False
         """Nothing is missing on Redis, or what was missing has been put back."""
-        self._ward = ward
+        self._owner = owner
         self._backlog = backlog
         self._log = feedlog
         self._history: tuple[str, int] | None = None
         """The Redis run and the spool's epoch at the last take-over; while both stay, the last audit holds."""
-        self._back = asyncio.Event()
+        self._redis_available = asyncio.Event()
 
-    def come_back(self) -> None:
+    def on_redis_available(self) -> None:
         """Redis can be used again, as far as is known."""
-        self._back.set()
+        self._redis_available.set()
 
     async def run(self) -> None:
         """Take the spool over and drain it, again and again."""
         while True:
-            self._back.clear()
+            self._redis_available.clear()
             try:
                 await self._take_over()
                 await self._backlog.drain()
             except LeaseLostError as error:
-                self._backlog.trouble = error
-                log.warning("the spool was lost, it is taken over again", peer=self._ward.name, reason=str(error))
+                self._backlog.error = error
+                log.warning("the spool was lost, it is taken over again", peer=self._owner.name, reason=str(error))
             except SpillError as error:
-                self._lose(error)
+                self._record_error(error)
                 await self._wait()
 
-    def _lose(self, error: SpillError) -> None:
-        if self._backlog.trouble is None:
-            log.warning("the backlog cannot be used", peer=self._ward.name, reason=str(error))
-        self._backlog.trouble = error
+    def _record_error(self, error: SpillError) -> None:
+        if self._backlog.error is None:
+            log.warning("the backlog cannot be used", peer=self._owner.name, reason=str(error))
+        self._backlog.error = error
 
     async def _wait(self) -> None:
         with suppress(TimeoutError):
             async with asyncio.timeout(RETRY_SECONDS):
-                await self._back.wait()
+                await self._redis_available.wait()
 
     async def _take_over(self) -> None:
         spool = self._backlog.spool
         while True:
             history = ((await spool.load()).run_id, spool.epoch)
             changed = history != self._history
-            self._backlog.lose_resend(restarted=changed)
-            self.audited = self.audited and not changed and not self._backlog.unsure.in_doubt
+            self._backlog.reset_resend(restarted=changed)
+            self.audited = self.audited and not changed and not self._backlog.unsynced.in_doubt
             await self._release_dropped()
             if self.audited or await self._audit(spool):
                 break
             # Tokens only point into a feed log. If the other directory returns, its own audit restores them.
-            log.warning("Redis does not match the data directory: rebuilding the backlog", peer=self._ward.name)
+            log.warning("Redis does not match the data directory: rebuilding the backlog", peer=self._owner.name)
             self._history = None
             await spool.clear()
         self._history = history
         self.audited = True
-        self._backlog.trouble = None
+        self._backlog.error = None
         self._backlog.wake()
 
     async def _release_dropped(self) -> None:
@@ -197,44 +197,48 @@ class Custodian:
 
         Returns False, without a repair, if the spool was written from another history of the data directory.
         """
-        ward = self._ward
-        inventory = Inventory(ward, self._backlog.lacks)
+        owner = self._owner
+        inventory = SpoolInventory(owner, self._backlog.lacks)
         async for held in spool.iterate():
-            if foreign_seqs(self._log, ward.number, inventory.add(held.kind, held.entries)):
+            if foreign_seqs(self._log, owner.number, inventory.add(held.kind, held.entries)):
                 return False
         # What a compaction has dropped before it was seen would be taken for lost.
         await self._release_dropped()
-        doubtful = self._backlog.unsure.forget()
-        ward.disown([seq for seq in doubtful if seq in inventory.found or not ward.needs(seq)])
-        ward.spilled_already(inventory.ahead)
+        doubtful = self._backlog.unsynced.forget()
+        owner.mark_handed_off([seq for seq in doubtful if seq in inventory.found or not owner.needs(seq)])
+        owner.skip_spilled(inventory.ahead)
         orphans = self._orphans(inventory.found, doubtful)
-        await self._put_back(spool, orphans)
-        ward.disown(doubtful.intersection(orphans))
-        ward.ledger.recover(inventory.deferred + self._backlog.put_off, inventory.dead + self._backlog.burying)
-        log.info("backlog audited", peer=ward.name, put_back=len(orphans), deferred=inventory.deferred)
+        await self._restore(spool, orphans)
+        owner.mark_handed_off(doubtful.intersection(orphans))
+        owner.ledger.recover(
+            inventory.deferred + self._backlog.pending_deferrals, inventory.dead + self._backlog.pending_dead_letters
+        )
+        log.info("backlog audited", peer=owner.name, restored=len(orphans), deferred=inventory.deferred)
         if orphans:
-            ward.ledger.restored += len(orphans)
-            log.warning("articles missing in Redis were requeued from the feed log", peer=ward.name, count=len(orphans))
+            owner.ledger.restored += len(orphans)
+            log.warning(
+                "articles missing in Redis were requeued from the feed log", peer=owner.name, count=len(orphans)
+            )
         return True
 
     def _orphans(self, found: SeqSet, doubtful: set[int]) -> list[int]:
         """What the peer needs and neither Redis, nor memory, nor the unread part of the feed log has."""
-        ward, backlog, cursor = self._ward, self._backlog, self._ward.cursor
+        owner, backlog, cursor = self._owner, self._backlog, self._owner.cursor
         orphans = []
-        for seq in self._log.owed(ward.number):
+        for seq in self._log.owed(owner.number):
             if seq >= cursor:
                 break
-            if seq in found or backlog.holds(seq) or (ward.logged(seq) and seq not in doubtful):
+            if seq in found or backlog.holds(seq) or (owner.logged(seq) and seq not in doubtful):
                 continue
             orphans.append(seq)
         return orphans
 
-    async def _put_back(self, spool: Spool, orphans: list[int]) -> None:
+    async def _restore(self, spool: Spool, orphans: list[int]) -> None:
         """Append lost entries to the backlog again, from their records in the feed log."""
         lost = set(orphans)
         done = 0
         for seq in orphans:
             if seq < done:
                 continue
-            tokens, done = self._log.read(seq, ORPHANS, self._ward.number)
+            tokens, done = self._log.read(seq, RESTORE_BATCH, self._owner.number)
             await spool.append(Kind.BACKLOG, [token.encode() for token in tokens if token.seq in lost])

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from forebay.msgstore.disk import Buffer
 
-LARGE = 32 * 1024
+ZERO_COPY_BYTES = 32 * 1024
 """Octets from which on a body goes to the kernel from where it lies; copying smaller ones together is cheaper."""
 
 
@@ -19,7 +19,7 @@ def takethises(message_ids: Sequence[bytes], bodies: Sequence[Buffer]) -> list[B
     parts[0::4] = [b"TAKETHIS "] * len(message_ids)
     parts[1::4] = message_ids
     parts[3::4] = bodies
-    return [b"".join(parts)] if max(map(len, bodies)) < LARGE else _gather(parts)
+    return [b"".join(parts)] if max(map(len, bodies)) < ZERO_COPY_BYTES else _gather(parts)
 
 
 def replies(code: bytes, message_ids: Sequence[bytes]) -> bytes:
@@ -31,7 +31,7 @@ def _gather(parts: list[Buffer]) -> list[Buffer]:
     gathered: list[Buffer] = []
     small: list[Buffer] = []
     for part in parts:
-        if len(part) < LARGE:
+        if len(part) < ZERO_COPY_BYTES:
             small.append(part)
         else:
             gathered += (b"".join(small), part)

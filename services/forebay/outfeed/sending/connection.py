@@ -15,11 +15,11 @@ from forebay.outfeed.sending.dialer import NetworkSettings, dial
 from forebay.outfeed.sending.ending import Cause, Ending
 from forebay.outfeed.sending.feed import Feed
 from forebay.outfeed.sending.feedwindow import FeedWindow
-from forebay.outfeed.sending.handshake import Handshake, Login, Wishes
+from forebay.outfeed.sending.handshake import Handshake, HandshakeOptions, Login
 from forebay.outfeed.sending.ihavewindow import IhaveWindow
 from forebay.outfeed.sending.nocheck import NoCheckFilter, NoCheckSettings
-from forebay.outfeed.sending.peer_transport import Channel
-from forebay.outfeed.sending.peertls import TlsSettings, context_of
+from forebay.outfeed.sending.peer_transport import PeerTransport
+from forebay.outfeed.sending.peertls import TlsSettings, ssl_context
 from forebay.outfeed.sending.replies import MAX_LINE, TOO_LONG
 
 QUIT_TIMEOUT = 5.0
@@ -54,10 +54,10 @@ class ConnectionSettings:
     nocheck: NoCheckSettings = field(default_factory=NoCheckSettings)
     """When CHECK is skipped."""
 
-    def wishes(self, login: Login | None) -> Wishes:
+    def handshake_options(self, login: Login | None) -> HandshakeOptions:
         """What is asked of the peer before the first article."""
         starttls = self.tls is not None and self.tls.starttls
-        return Wishes(starttls, login, self.compress, self.streaming, self.headfeed)
+        return HandshakeOptions(starttls, login, self.compress, self.streaming, self.headfeed)
 
 
 class Phase(Enum):
@@ -79,32 +79,32 @@ class Connection(asyncio.Protocol):
     def __init__(self, feed: Feed, settings: ConnectionSettings, login: Login | None = None) -> None:
         """`login` is what the peer is told about us, if it wants to know."""
         self.phase = Phase.CONNECTING
-        self.asked_to_end = False
+        self.close_requested = False
         """The connection ends because its owner, or its idleness, wants it to."""
         self.failed_internally = False
         """The connection ends because of an error on our side."""
         self._feed = feed
         self._settings = settings
         self._loop = asyncio.get_running_loop()
-        self._channel = Channel()
+        self._transport = PeerTransport()
         self._host = ""
         self._securing: asyncio.Task[None] | None = None
-        self._handshake = Handshake(settings.wishes(login))
+        self._handshake = Handshake(settings.handshake_options(login))
         self._greeting = b""
         self._window: FeedWindow | IhaveWindow = FeedWindow(
             feed, settings.window, NoCheckFilter(settings.nocheck), self.wake
         )
         self._paused = False
-        self._woken = False
+        self._pump_scheduled = False
         self._active_at = self._loop.time()
-        self._made_at = self._active_at
-        self._closing = ""
+        self._connected_at = self._active_at
+        self._close_reason = ""
         self._deadline = math.inf
 
     @property
-    def room(self) -> int:
+    def capacity(self) -> int:
         """How many more articles the connection would take now."""
-        return self._window.room if self.phase is Phase.FEEDING and not self._paused else 0
+        return self._window.capacity if self.phase is Phase.FEEDING and not self._paused else 0
 
     @property
     def unanswered(self) -> int:
@@ -151,62 +151,62 @@ class Connection(asyncio.Protocol):
         if tls is None or tls.starttls:
             await self._loop.create_connection(lambda: self, sock=connection)
         else:
-            context, name = context_of(tls), tls.server_name or host
+            context, name = ssl_context(tls), tls.server_name or host
             await self._loop.create_connection(lambda: self, sock=connection, ssl=context, server_hostname=name)
         if self.phase is Phase.ENDED:
-            self._channel.abort()
+            self._transport.abort()
 
     def wake(self) -> None:
         """There is something to take. Many calls before the next turn of the loop cost as much as one."""
-        if not self._woken:
-            self._woken = True
+        if not self._pump_scheduled:
+            self._pump_scheduled = True
             self._loop.call_soon(self._pump)
 
     def poll(self, now: float) -> None:
         """Go on if possible, and look at the time-outs. `now` is the loop's time."""
         if self.phase is Phase.GREETING:
-            self._check_silence(self._active_at, self._handshake.awaiting, now)
+            self._check_response_timeout(self._active_at, self._handshake.awaiting, now)
         elif self.phase is Phase.FEEDING:
             self._pump()
             self._check_window(now)
             self._check_lifetime(now)
         if now >= self._deadline:
-            self._end(Cause.WANTED, self._closing)
+            self._end(Cause.WANTED, self._close_reason)
 
     def close(self, reason: str, grace: float = 0.0) -> None:
         """End once what is on the connection is settled, or after `grace` seconds (0: at once); the rest goes back."""
         if grace > 0 and self.phase in (Phase.FEEDING, Phase.QUITTING):
-            self._run_empty(reason, self._loop.time() + grace)
+            self._drain_and_close(reason, self._loop.time() + grace)
         else:
-            self.asked_to_end = True
+            self.close_requested = True
             self._end(Cause.WANTED, reason)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """The TCP connection is there (asyncio)."""
-        self._channel.open(cast("asyncio.Transport", transport))
+        self._transport.open(cast("asyncio.Transport", transport))
         if self.phase is Phase.CONNECTING:
             self.phase = Phase.GREETING
-            self._active_at = self._made_at = self._loop.time()
+            self._active_at = self._connected_at = self._loop.time()
         # Else `_open` ends it: uvloop is not yet in charge of the socket, which would close its number a second time.
 
     def data_received(self, data: bytes) -> None:
         """The peer sent something (asyncio)."""
         self._active_at = self._loop.time()
-        self._channel.wrote = False
+        self._transport.wrote = False
         try:
-            data = self._channel.unpacked(data)
+            data = self._transport.unpacked(data)
             if self.phase is Phase.GREETING:
-                self._greet(data)
+                self._receive_handshake(data)
             elif self.phase is Phase.FEEDING:
-                self._answer(data)
+                self._receive_replies(data)
             else:
-                self._end(Cause.WANTED, self._closing)
+                self._end(Cause.WANTED, self._close_reason)
         except CompressionError as error:
             self._end(Cause.PROTOCOL_ERROR, str(error))
         except Exception as error:  # noqa: BLE001 - asyncio would report it as a lost connection
             self._fail(error)
-        if self.phase is not Phase.ENDED and not self._channel.wrote:
-            self._channel.acknowledge()
+        if self.phase is not Phase.ENDED and not self._transport.wrote:
+            self._transport.acknowledge()
 
     def eof_received(self) -> None:
         """The peer closed its side (asyncio)."""
@@ -218,7 +218,7 @@ class Connection(asyncio.Protocol):
 
     def _closed(self, reason: str) -> None:
         if self.phase is Phase.QUITTING:
-            self._end(Cause.WANTED, self._closing)
+            self._end(Cause.WANTED, self._close_reason)
         else:
             self._end(Cause.CONNECTION_LOST, reason)
 
@@ -231,13 +231,13 @@ class Connection(asyncio.Protocol):
         self._paused = False
         self._pump()
 
-    def _greet(self, data: bytes) -> None:
+    def _receive_handshake(self, data: bytes) -> None:
         self._greeting += data
         while self.phase is Phase.GREETING and b"\n" in self._greeting:
             line, _, self._greeting = self._greeting.partition(b"\n")
             self._step(line.removesuffix(b"\r"))
         if self.phase is Phase.FEEDING:
-            self._answer(self._greeting)
+            self._receive_replies(self._greeting)
         elif len(self._greeting) > MAX_LINE:
             self._end(*TOO_LONG)
 
@@ -245,8 +245,8 @@ class Connection(asyncio.Protocol):
         compressed = self._handshake.compresses
         command = self._handshake.answer(line)
         if self._handshake.compresses and not compressed:
-            self._channel.compress()
-            self._greeting = self._channel.unpacked(self._greeting)
+            self._transport.compress()
+            self._greeting = self._transport.unpacked(self._greeting)
         self._proceed(command)
 
     def _proceed(self, command: bytes) -> None:
@@ -272,58 +272,58 @@ class Connection(asyncio.Protocol):
     async def _start_tls(self) -> None:
         settings = self._settings
         try:
-            await self._channel.secure(self, settings.tls or TlsSettings(), self._host, settings.connect_timeout)
+            await self._transport.secure(self, settings.tls or TlsSettings(), self._host, settings.connect_timeout)
         except OSError as error:
             self._end(Cause.TLS_FAILED, f"the connection cannot be secured: {error}")
         else:
             self._active_at = self._loop.time()
             self._proceed(self._handshake.secured())
 
-    def _answer(self, data: bytes) -> None:
+    def _receive_replies(self, data: bytes) -> None:
         self._window.receive(data, self._loop.time(), self._pump)
-        if self._window.fault:
-            self._end(*self._window.fault)
-        elif self._window.room > 0:
+        if self._window.error:
+            self._end(*self._window.error)
+        elif self._window.capacity > 0:
             self._pump()
 
     def _pump(self) -> None:
-        self._woken = False
+        self._pump_scheduled = False
         now = self._loop.time()
         try:
             while self.phase is Phase.FEEDING and not self._paused and (batch := self._window.fill(now)):
                 self._write(batch)
         except Exception as error:  # noqa: BLE001 - the replies that were just read still have to be settled
             self._fail(error)
-        if self._window.fault:
-            self._end(*self._window.fault)
-        if self.phase is Phase.FEEDING and self._closing and self._window.empty:
+        if self._window.error:
+            self._end(*self._window.error)
+        if self.phase is Phase.FEEDING and self._close_reason and self._window.empty:
             self.phase = Phase.QUITTING
             self._deadline = min(self._deadline, now + QUIT_TIMEOUT)
             self._write([b"QUIT\r\n"])
 
     def _write(self, batch: list[Buffer]) -> None:
         if self.phase is not Phase.ENDED:
-            self._channel.write(batch)
+            self._transport.write(batch)
 
     def _check_window(self, now: float) -> None:
         waiting_since = self._window.waiting_since
         if waiting_since is not None:
-            self._check_silence(waiting_since, self._window.next_unanswered, now)
+            self._check_response_timeout(waiting_since, self._window.next_unanswered, now)
         elif self._window.empty and now - self._active_at >= self._settings.idle_timeout:
-            self._run_empty("nothing to send", now + QUIT_TIMEOUT)
+            self._drain_and_close("nothing to send", now + QUIT_TIMEOUT)
 
     def _check_lifetime(self, now: float) -> None:
-        if now - self._made_at >= self._settings.lifetime and not self._closing:
-            self._run_empty("it lasted as long as it may", now + self._settings.response_timeout)
+        if now - self._connected_at >= self._settings.lifetime and not self._close_reason:
+            self._drain_and_close("it lasted as long as it may", now + self._settings.response_timeout)
 
-    def _run_empty(self, reason: str, deadline: float) -> None:
-        self.asked_to_end = True
-        self._closing = self._closing or reason
+    def _drain_and_close(self, reason: str, deadline: float) -> None:
+        self.close_requested = True
+        self._close_reason = self._close_reason or reason
         self._deadline = min(self._deadline, deadline)
         self._window.taking = False
         self.wake()
 
-    def _check_silence(self, since: float, awaiting: str, now: float) -> None:
+    def _check_response_timeout(self, since: float, awaiting: str, now: float) -> None:
         timeout = self._settings.response_timeout
         if now - since >= timeout:
             self._end(Cause.TIMEOUT, f"no answer to {awaiting} within {timeout:g} s")
@@ -337,9 +337,9 @@ class Connection(asyncio.Protocol):
         if self.phase is Phase.ENDED:
             return
         self.phase = Phase.ENDED
-        self._channel.abort()
+        self._transport.abort()
         if self._securing:
             self._securing.cancel()
         if tokens := self._window.abandon():
-            self._feed.give_back(tokens)
+            self._feed.requeue(tokens)
         self._feed.down(self, Ending(cause, reason))

@@ -27,7 +27,7 @@ class NetworkSettings:
     dscp: int | None = None
     """Differentiated services code point (RFC 2474) of all packets; None leaves the kernel's default."""
 
-    def source_of(self, family: int) -> str | None:
+    def source_address(self, family: int) -> str | None:
         """The address that connections of a family come from."""
         return next((source for source in self.sources if (":" in source) == (family == socket.AF_INET6)), None)
 
@@ -47,7 +47,7 @@ async def dial(host: str, port: int, settings: NetworkSettings) -> socket.socket
             await loop.sock_connect(connection, address)
         except OSError as error:
             connection.close()
-            failure = failure or _plain(error)
+            failure = failure or _normalize_error(error)
         except BaseException:
             connection.close()
             raise
@@ -56,7 +56,7 @@ async def dial(host: str, port: int, settings: NetworkSettings) -> socket.socket
     raise failure or OSError(f"{host} has no address")
 
 
-def _plain(error: OSError) -> OSError:
+def _normalize_error(error: OSError) -> OSError:
     """The error in the system's words, whatever event loop it came from."""
     return OSError(error.errno, os.strerror(error.errno)) if error.errno else error
 
@@ -70,14 +70,14 @@ def _prepare(connection: socket.socket, settings: NetworkSettings) -> None:
     if settings.pacing_rate is not None:
         connection.setsockopt(socket.SOL_SOCKET, SO_MAX_PACING_RATE, settings.pacing_rate.to_bytes(8, "little"))
     if settings.dscp is not None:
-        _mark(connection, settings.dscp)
+        _set_dscp(connection, settings.dscp)
     if settings.congestion_control:
         _choose_algorithm(connection, settings.congestion_control)
-    if source := settings.source_of(connection.family):
+    if source := settings.source_address(connection.family):
         connection.bind((source, 0))
 
 
-def _mark(connection: socket.socket, dscp: int) -> None:
+def _set_dscp(connection: socket.socket, dscp: int) -> None:
     """The two bits below the code point are the kernel's, for congestion notification (RFC 3168)."""
     if connection.family == socket.AF_INET6:
         connection.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_TCLASS, dscp << 2)

@@ -39,7 +39,7 @@ class FeedConnection(Protocol):
 class Feed(Protocol):
     """The peerfeed as its connections see it. Every method is called from the event loop and returns at once.
 
-    Each token that `take` gave comes back exactly once, by `settle` or by `give_back`.
+    Each token that `take` gave comes back exactly once, by `settle` or by `requeue`.
     """
 
     def take(self, limit: int) -> list[Token]:
@@ -48,10 +48,10 @@ class Feed(Protocol):
         The feed calls `Connection.wake` when there is something again.
         """
 
-    def load(self, tokens: Sequence[Token], later: OnLoaded) -> Bodies | None:
+    def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:
         """The bodies of `tokens`, in order, in wire form with their terminating dot; None for a body that is gone.
 
-        Returns None when some are not in memory: they are then being read, and `later` is called once, from the event
+        Returns None when some are not in memory: they are then being read, and `on_loaded` is called once, from the event
         loop, with all of them or with the error that the read raised. Until then the connection asks for no other
         bodies, but goes on with CHECK.
         """
@@ -65,14 +65,14 @@ class Feed(Protocol):
     def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
         """The peer is done with `tokens`; `reply` is its answer without the message-id, such as `439 Duplicate`."""
 
-    def give_back(self, tokens: list[Token]) -> None:
+    def requeue(self, tokens: list[Token]) -> None:
         """The connection ended before these were sent or answered; they are in the order in which they were taken."""
 
     def up(self, connection: FeedConnection) -> None:
         """The peer takes articles from now on."""
 
     def down(self, connection: FeedConnection, ending: Ending) -> None:
-        """The connection ended, whether it was ever up or not. Called once, after `give_back`.
+        """The connection ended, whether it was ever up or not. Called once, after `requeue`.
 
         It is the last call, but when the feed closes the connection out of `settle`: the outcomes of the same read
         follow then.

@@ -11,9 +11,9 @@ from forebay.msgstore.disk import Buffer
 from forebay.outfeed.sending.commands import checks, replies, takethises
 from forebay.outfeed.sending.feed import Bodies, Feed, Outcome
 from forebay.outfeed.sending.nocheck import NoCheckFilter
-from forebay.outfeed.sending.replies import NAMING, TOO_LONG, Command, ReplyBuffer, split
-from forebay.outfeed.sending.reply_classifier import Company, Verdicts
-from forebay.outfeed.sending.token_run import Run, Sent, in_order, part_missing, pop_bytes, tokens_of
+from forebay.outfeed.sending.replies import MESSAGE_ID_CODES, TOO_LONG, Command, ReplyBuffer, split
+from forebay.outfeed.sending.reply_classifier import IsolatedFailureDetector, ReplyClassifier
+from forebay.outfeed.sending.token_run import SentRun, TokenRun, flatten_tokens, in_order, pop_bytes, remove_missing
 from forebay.outfeed.token import Token
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ class FeedWindow:
         self.nocheck = nocheck
         self.taking = True
         """Cleared to let the window run empty."""
-        self.fault: Ending | None = None
+        self.error: Ending | None = None
         """Why the connection has to end; set by `receive`."""
         self.unanswered = 0
         self._unsent = 0
@@ -46,16 +46,16 @@ class FeedWindow:
         self._size = size
         self._ready = ready
         self._rank = 0
-        self._recv_queue: deque[Sent] = deque()
-        self._send_queue: deque[Run] = deque()
-        self._loading: list[Run] = []
+        self._recv_queue: deque[SentRun] = deque()
+        self._send_queue: deque[TokenRun] = deque()
+        self._loading: list[TokenRun] = []
         self._bodies: Bodies | Exception | None = None
         self._lines = ReplyBuffer()
-        self._company = Company()
-        self._heard_at = 0.0
+        self._isolated = IsolatedFailureDetector()
+        self._last_reply_at = 0.0
 
     @property
-    def room(self) -> int:
+    def capacity(self) -> int:
         """How many more articles may be taken."""
         return self._size - self.unanswered - self._unsent if self.taking else 0
 
@@ -67,7 +67,7 @@ class FeedWindow:
     @property
     def waiting_since(self) -> float | None:
         """Since when the peer owes its next reply; None when it owes none."""
-        return max(self._recv_queue[0].at, self._heard_at) if self._recv_queue else None
+        return max(self._recv_queue[0].sent_at, self._last_reply_at) if self._recv_queue else None
 
     @property
     def next_unanswered(self) -> str:
@@ -87,26 +87,26 @@ class FeedWindow:
 
         `send` is called as soon as there is room, before anything is settled: the peer should not wait for accounts.
         """
-        verdicts = Verdicts(self.nocheck, self._company)
-        if piece := self._lines.add(data):
-            self._heard_at = now
-            self._answer(piece, verdicts)
+        classifier = ReplyClassifier(self.nocheck, self._isolated)
+        if chunk := self._lines.add(data):
+            self._last_reply_at = now
+            self._answer(chunk, classifier)
         if self._lines.overlong:
-            verdicts.fault = verdicts.fault or TOO_LONG
-        self.fault = verdicts.fault
-        for run in verdicts.wanted:
+            classifier.error = classifier.error or TOO_LONG
+        self.error = classifier.error
+        for run in classifier.wanted:
             self._put(run)
         # The window is consistent again before the feed hears of anything: it may close the connection.
-        if not self.fault:
+        if not self.error:
             send()
-        if suspects := self._company.found():
+        if suspects := self._isolated.found():
             self._feed.suspect(suspects)
-        for outcome, tokens, reply in verdicts.settled():
+        for outcome, tokens, reply in classifier.settled():
             self._settle(outcome, tokens, reply)
 
     def abandon(self) -> list[Token]:
         """All articles that are not settled, in the order in which they were taken; the window is empty then."""
-        sent = [(run.command, Run(run.rank, run.rest())) for run in self._recv_queue]
+        sent = [(run.command, TokenRun(run.rank, run.unanswered())) for run in self._recv_queue]
         bodies = [run for command, run in sent if command is Command.TAKETHIS]
         offers = [run for command, run in sent if command is Command.CHECK]
         tokens = in_order([*bodies, *self._loading, *self._send_queue, *offers])
@@ -117,13 +117,13 @@ class FeedWindow:
         self.taking = False
         return tokens
 
-    def _next_run(self) -> Run | None:
-        room = self.room
-        tokens = self._feed.take(room) if room > 0 else []
+    def _next_run(self) -> TokenRun | None:
+        capacity = self.capacity
+        tokens = self._feed.take(capacity) if capacity > 0 else []
         self._rank += 1
-        return Run(self._rank, tokens) if tokens else None
+        return TokenRun(self._rank, tokens) if tokens else None
 
-    def _put(self, run: Run) -> None:
+    def _put(self, run: TokenRun) -> None:
         self._send_queue.append(run)
         self._unsent += len(run.tokens)
 
@@ -133,10 +133,10 @@ class FeedWindow:
             self._put(run)
         if self._send_queue and not self._loading:
             runs = self._loading = pop_bytes(self._send_queue, BATCH_BYTES)
-            self._bodies = self._feed.load(tokens_of(runs), partial(self._loaded, runs))
+            self._bodies = self._feed.load(flatten_tokens(runs), partial(self._loaded, runs))
         return self._bodies is not None
 
-    def _loaded(self, runs: list[Run], bodies: Bodies | Exception) -> None:
+    def _loaded(self, runs: list[TokenRun], bodies: Bodies | Exception) -> None:
         if runs is self._loading:
             self._bodies = bodies
             self._ready()
@@ -148,7 +148,7 @@ class FeedWindow:
         self._loading, self._bodies = [], None
         self._unsent -= len(bodies)
         present = [body for body in bodies if body is not None]
-        missing = part_missing(runs, bodies) if len(present) < len(bodies) else []
+        missing = remove_missing(runs, bodies) if len(present) < len(bodies) else []
         message_ids: list[bytes] = []
         for run in runs:
             message_ids += self._sent(run, Command.TAKETHIS, now)
@@ -160,43 +160,43 @@ class FeedWindow:
         run = self._next_run()
         return [checks(self._sent(run, Command.CHECK, now))] if run else []
 
-    def _sent(self, run: Run, command: Command, now: float) -> list[bytes]:
+    def _sent(self, run: TokenRun, command: Command, now: float) -> list[bytes]:
         """Put the run into the recv-queue; returns its message-ids."""
         if not run.tokens:
             return []
-        sent = Sent(run.rank, run.tokens, command, now)
+        sent = SentRun(run.rank, run.tokens, command, now)
         self._recv_queue.append(sent)
         self.unanswered += len(sent)
         return sent.message_ids
 
-    def _answer(self, piece: bytes, verdicts: Verdicts) -> None:
+    def _answer(self, chunk: bytes, classifier: ReplyClassifier) -> None:
         """A run of bare replies with one code is recognised as a whole; from the first other one on, line by line."""
-        position, left = 0, piece.count(b"\n")
+        position, left = 0, chunk.count(b"\n")
         while left and self._recv_queue:
             run = self._recv_queue[0]
             count = min(left, len(run))
-            code = piece[position : position + 3]
+            code = chunk[position : position + 3]
             expected = replies(code, run.message_ids[run.answered : run.answered + count])
-            if code not in NAMING or not piece.startswith(expected, position):
+            if code not in MESSAGE_ID_CODES or not chunk.startswith(expected, position):
                 break
-            verdicts.alike(run, run.rest(count), code)
+            classifier.classify_uniform(run, run.unanswered(count), code)
             self._answered(run, count)
             position += len(expected)
             left -= count
         if left:
-            self._answer_each(split(piece[position:]), verdicts)
+            self._answer_each(split(chunk[position:]), classifier)
 
-    def _answer_each(self, lines: list[bytes], verdicts: Verdicts) -> None:
+    def _answer_each(self, lines: list[bytes], classifier: ReplyClassifier) -> None:
         remaining, left = iter(lines), len(lines)
-        while left and self._recv_queue and not verdicts.fault:
+        while left and self._recv_queue and not classifier.error:
             run = self._recv_queue[0]
-            count = verdicts.judge(run, run.rest(left), remaining)
+            count = classifier.classify(run, run.unanswered(left), remaining)
             self._answered(run, count)
             left -= count
-        if left and not verdicts.fault:
-            verdicts.unasked(next(remaining))
+        if left and not classifier.error:
+            classifier.unsolicited(next(remaining))
 
-    def _answered(self, run: Sent, count: int) -> None:
+    def _answered(self, run: SentRun, count: int) -> None:
         run.answered += count
         self.unanswered -= count
         if not len(run):

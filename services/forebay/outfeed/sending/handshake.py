@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from forebay.outfeed.sending.ending import Cause, Ending
-from forebay.outfeed.sending.replies import ENDING, ending_of, is_reply, printable
+from forebay.outfeed.sending.replies import FATAL_CODES, fatal_reply, is_reply, printable
 from forebay.runtime.secret import Secret
 
 Step = Callable[[bytes], bytes]
@@ -23,9 +23,9 @@ LOGIN_REFUSALS = {
     b"502": "the peer allows no login, so leave spec.auth out or ask its administrator",
 }
 """What the answers to AUTHINFO mean (RFC 4643, section 2.3)."""
-MOST_CAPABILITIES = 100
+MAX_CAPABILITIES = 100
 """Lines that a list of capabilities may have."""
-LONGEST = 496
+MAX_ARGUMENT_BYTES = 496
 """Octets of an argument: RFC 3977 (section 3.1) gives a command 512 with its line end, and AUTHINFO PASS needs 16."""
 
 
@@ -39,18 +39,18 @@ class Login:
 
 def argument_problem(text: str) -> str:
     """Why a text cannot be an argument of AUTHINFO (RFC 4643, section 3.1), without quoting it; empty when it can."""
-    octets = text.encode()
-    if not octets:
+    encoded = text.encode()
+    if not encoded:
         return "is empty"
-    if len(octets) > LONGEST:
-        return f"has {len(octets)} octets; NNTP takes at most {LONGEST}"
-    if any(octet <= 0x20 or octet == 0x7F for octet in octets):
+    if len(encoded) > MAX_ARGUMENT_BYTES:
+        return f"has {len(encoded)} octets; NNTP takes at most {MAX_ARGUMENT_BYTES}"
+    if any(byte <= 0x20 or byte == 0x7F for byte in encoded):
         return "holds a blank, a line end or another control character, which NNTP cannot send; take it out"
     return ""
 
 
 @dataclass(frozen=True, slots=True)
-class Wishes:
+class HandshakeOptions:
     """What is asked of the peer before the first article."""
 
     starttls: bool = False
@@ -72,7 +72,7 @@ class Handshake:
     since a server may allow streaming only to those it knows (RFC 4643, section 2.2).
     """
 
-    def __init__(self, wishes: Wishes = Wishes()) -> None:
+    def __init__(self, options: HandshakeOptions = HandshakeOptions()) -> None:
         self.done = False
         self.streams = False
         """The peer takes CHECK and TAKETHIS; else only IHAVE."""
@@ -87,8 +87,8 @@ class Handshake:
         """Arguments by label; empty where the peer was not asked or did not say."""
         self._listing = False
         """The lines that come are those of the list."""
-        self._wishes = wishes
-        self._login = wishes.login
+        self._options = options
+        self._login = options.login
         self._step: Step = self._greeting
 
     def answer(self, line: bytes) -> bytes:
@@ -103,7 +103,7 @@ class Handshake:
         # A 201 forbids posting, not feeding.
         if line[:3] not in (b"200", b"201"):
             return self._end(line, "greeted with")
-        return self._send("STARTTLS", self._starttls) if self._wishes.starttls else self._authenticate()
+        return self._send("STARTTLS", self._starttls) if self._options.starttls else self._authenticate()
 
     def _starttls(self, line: bytes) -> bytes:
         if line[:3] == b"382":
@@ -139,7 +139,7 @@ class Handshake:
         return self._refuse(Cause.AUTH_FAILED, f"{meaning}: {self.awaiting} was answered", line)
 
     def _compress(self) -> bytes:
-        return self._send("CAPABILITIES", self._list) if self._wishes.compress else self._stream()
+        return self._send("CAPABILITIES", self._list) if self._options.compress else self._stream()
 
     def _list(self, line: bytes) -> bytes:
         if line[:3] in (b"400", b"480"):
@@ -152,7 +152,7 @@ class Handshake:
         if line != b".":
             label, *arguments = line.upper().split() or [b""]
             self._capabilities[label] = arguments
-            if len(self._capabilities) > MOST_CAPABILITIES:
+            if len(self._capabilities) > MAX_CAPABILITIES:
                 return self._refuse(Cause.PROTOCOL_ERROR, "the list of capabilities has no end", line)
             return b""
         self._listing = False
@@ -167,19 +167,19 @@ class Handshake:
         return self._stream()
 
     def _stream(self) -> bytes:
-        by_ihave_alone = b"IHAVE" in self._capabilities and b"STREAMING" not in self._capabilities
-        if by_ihave_alone or not self._wishes.streaming:
+        ihave_only = b"IHAVE" in self._capabilities and b"STREAMING" not in self._capabilities
+        if ihave_only or not self._options.streaming:
             return self._ask_for_headers()
         return self._send("MODE STREAM", self._mode_stream)
 
     def _mode_stream(self, line: bytes) -> bytes:
-        if line[:3] in ENDING:
+        if line[:3] in FATAL_CODES:
             return self._end(line, "MODE STREAM was answered")
         self.streams = line[:3] == b"203"
         return self._ask_for_headers()
 
     def _ask_for_headers(self) -> bytes:
-        if self._wishes.headfeed:
+        if self._options.headfeed:
             return self._send("MODE HEADFEED", self._mode_headfeed)
         self.done = True
         return b""
@@ -198,7 +198,7 @@ class Handshake:
         return " ".join((command, *arguments)).encode() + b"\r\n"
 
     def _end(self, line: bytes, prefix: str) -> bytes:
-        self.refusal = ending_of(line, f"{prefix}: ")
+        self.refusal = fatal_reply(line, f"{prefix}: ")
         return b""
 
     def _refuse(self, cause: Cause, reason: str, line: bytes) -> bytes:
@@ -207,5 +207,5 @@ class Handshake:
 
     def _without_password(self, line: bytes) -> bytes:
         """The reply, but of one that repeats the password (some servers quote what they do not know) only its code."""
-        repeats = self._login is not None and self._login.password.reveal().encode() in line
-        return line[:3] if repeats else line
+        echoed = self._login is not None and self._login.password.reveal().encode() in line
+        return line[:3] if echoed else line

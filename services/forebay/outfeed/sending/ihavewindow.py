@@ -7,8 +7,8 @@ from forebay.outfeed.sending.ending import Cause, Ending
 from forebay.outfeed.sending.feed import Bodies, Feed, Outcome
 from forebay.outfeed.sending.nocheck import NoCheckFilter
 from forebay.outfeed.sending.replies import TOO_LONG, Command, ReplyBuffer, split
-from forebay.outfeed.sending.reply_classifier import Company, Verdicts
-from forebay.outfeed.sending.token_run import Run, Sent
+from forebay.outfeed.sending.reply_classifier import IsolatedFailureDetector, ReplyClassifier
+from forebay.outfeed.sending.token_run import SentRun, TokenRun
 from forebay.outfeed.token import Token
 
 
@@ -20,19 +20,19 @@ class IhaveWindow:
         self.nocheck = nocheck
         self.taking = True
         """Cleared to let the window run empty."""
-        self.fault: Ending | None = None
+        self.error: Ending | None = None
         """Why the connection has to end; set by `receive` and `fill`."""
         self._feed = feed
         self._ready = ready
-        self._sent: Sent | None = None
-        self._wanted: Run | None = None
+        self._sent: SentRun | None = None
+        self._wanted: TokenRun | None = None
         self._bodies: Bodies | Exception | None = None
         self._loading = False
         self._lines = ReplyBuffer()
-        self._company = Company()
+        self._isolated = IsolatedFailureDetector()
 
     @property
-    def room(self) -> int:
+    def capacity(self) -> int:
         """How many more articles may be taken."""
         return 1 if self.taking and self.empty else 0
 
@@ -49,7 +49,7 @@ class IhaveWindow:
     @property
     def waiting_since(self) -> float | None:
         """Since when the peer owes its next reply; None when it owes none."""
-        return self._sent.at if self._sent else None
+        return self._sent.sent_at if self._sent else None
 
     @property
     def next_unanswered(self) -> str:
@@ -61,27 +61,27 @@ class IhaveWindow:
         """The sender: the article that is wanted, or the next offer; empty when there is nothing to send now."""
         if self._wanted:
             return self._send_body(self._wanted, now)
-        tokens = self._feed.take(1) if self.room else []
+        tokens = self._feed.take(1) if self.capacity else []
         if not tokens:
             return []
-        self._sent = Sent(0, tokens, Command.IHAVE, now)
+        self._sent = SentRun(0, tokens, Command.IHAVE, now)
         return [b"IHAVE ", tokens[0].message_id, b"\r\n"]
 
     def receive(self, data: bytes, now: float, send: Callable[[], None] = lambda: None) -> None:
         """The receiver: settle what the reply in `data` is about. `send` is called before anything is settled."""
-        verdicts = Verdicts(self.nocheck, self._company)
+        classifier = ReplyClassifier(self.nocheck, self._isolated)
         for line in split(self._lines.add(data)):
-            self._answer(line, verdicts)
-            if verdicts.fault:
+            self._answer(line, classifier)
+            if classifier.error:
                 break
         if self._lines.overlong:
-            verdicts.fault = verdicts.fault or TOO_LONG
-        self.fault = verdicts.fault
-        if not self.fault:
+            classifier.error = classifier.error or TOO_LONG
+        self.error = classifier.error
+        if not self.error:
             send()
-        if suspects := self._company.found():
+        if suspects := self._isolated.found():
             self._feed.suspect(suspects)
-        for outcome, tokens, reply in verdicts.settled():
+        for outcome, tokens, reply in classifier.settled():
             self._feed.settle(outcome, tokens, reply)
 
     def abandon(self) -> list[Token]:
@@ -91,14 +91,14 @@ class IhaveWindow:
         self.taking = False
         return run.tokens if run else []
 
-    def _answer(self, line: bytes, verdicts: Verdicts) -> None:
+    def _answer(self, line: bytes, classifier: ReplyClassifier) -> None:
         if self._sent is None:
-            verdicts.unasked(line)
-        elif verdicts.judge(self._sent, self._sent.tokens, iter([line])):
+            classifier.unsolicited(line)
+        elif classifier.classify(self._sent, self._sent.tokens, iter([line])):
             self._sent = None
-            self._wanted = verdicts.wanted.pop() if verdicts.wanted else None
+            self._wanted = classifier.wanted.pop() if classifier.wanted else None
 
-    def _send_body(self, run: Run, now: float) -> list[Buffer]:
+    def _send_body(self, run: TokenRun, now: float) -> list[Buffer]:
         if self._bodies is None and not self._loading:
             self._loading = True
             bodies = self._feed.load(run.tokens, self._loaded)
@@ -112,10 +112,10 @@ class IhaveWindow:
         if body is None:
             self._wanted = None
             # The peer waits for an article that there is not: nothing else can be said to it.
-            self.fault = Ending(Cause.WANTED, "the article that the peer waits for is gone")
+            self.error = Ending(Cause.WANTED, "the article that the peer waits for is gone")
             self._feed.settle(Outcome.MISSING, run.tokens, "")
             return []
-        self._sent, self._wanted = Sent(0, run.tokens, Command.ARTICLE, now), None
+        self._sent, self._wanted = SentRun(0, run.tokens, Command.ARTICLE, now), None
         return [body]
 
     def _loaded(self, bodies: Bodies | Exception) -> None:

@@ -8,64 +8,64 @@ from contextlib import suppress
 
 from forebay.msgstore.disk import Buffer
 from forebay.outfeed.errors import CompressionError
-from forebay.outfeed.sending.peertls import TlsSettings, context_of
+from forebay.outfeed.sending.peertls import TlsSettings, ssl_context
 
 HIGH_WATER = 1 << 17
 """Octets that may wait to be written before the connection is told to pause."""
-LEVEL = 3
+COMPRESSION_LEVEL = 3
 """Of zlib: most of what is to be saved on text, at a third of the time of its default."""
-LARGEST = 1 << 22
+MAX_DECOMPRESSED_BYTES = 1 << 22
 """Octets that one read may unpack to. Replies need few; more is an attempt to drown us."""
 
 
-class Deflate:
+class DeflateCodec:
     """The state of both directions, which lasts as long as the connection."""
 
     def __init__(self) -> None:
-        self._packer = zlib.compressobj(LEVEL, zlib.DEFLATED, -zlib.MAX_WBITS)
-        self._unpacker = zlib.decompressobj(-zlib.MAX_WBITS)
+        self._compressor = zlib.compressobj(COMPRESSION_LEVEL, zlib.DEFLATED, -zlib.MAX_WBITS)
+        self._decompressor = zlib.decompressobj(-zlib.MAX_WBITS)
 
     def pack(self, batch: Iterable[Buffer]) -> bytes:
         """What is to be written, so that the peer can read all of it at once."""
-        packed = [self._packer.compress(part) for part in batch]
-        packed.append(self._packer.flush(zlib.Z_SYNC_FLUSH))
+        packed = [self._compressor.compress(part) for part in batch]
+        packed.append(self._compressor.flush(zlib.Z_SYNC_FLUSH))
         return b"".join(packed)
 
     def unpack(self, data: bytes) -> bytes:
         """What was read. Raises `CompressionError`."""
         try:
-            plain = self._unpacker.decompress(data, LARGEST)
+            plain = self._decompressor.decompress(data, MAX_DECOMPRESSED_BYTES)
         except zlib.error as error:
             raise CompressionError(f"the peer sent what is not compressed: {error}") from error
-        if len(plain) >= LARGEST:
+        if len(plain) >= MAX_DECOMPRESSED_BYTES:
             raise CompressionError("the peer sent more at once than replies need")
         return plain
 
 
-class Channel:
+class PeerTransport:
     """Octets out and in. `open` gives it the transport."""
 
     def __init__(self) -> None:
         self.wrote = False
         """Something was written since it was last cleared."""
         self._transport: asyncio.Transport | None = None
-        self._deflate: Deflate | None = None
+        self._deflate: DeflateCodec | None = None
 
     def open(self, transport: asyncio.Transport) -> None:
         """The transport is there."""
         transport.set_write_buffer_limits(high=HIGH_WATER)
         self._transport = transport
 
-    async def secure(self, protocol: asyncio.Protocol, tls: TlsSettings, host: str, patience: float) -> None:
-        """Go on under TLS. Raises `OSError`, of which `ssl.SSLError` is one, after `patience` seconds at the latest."""
+    async def secure(self, protocol: asyncio.Protocol, tls: TlsSettings, host: str, handshake_timeout: float) -> None:
+        """Go on under TLS. Raises `OSError`, of which `ssl.SSLError` is one, after `handshake_timeout` seconds at the latest."""
         if self._transport is None:
             return
         secured = await asyncio.get_running_loop().start_tls(
             self._transport,
             protocol,
-            context_of(tls),
+            ssl_context(tls),
             server_hostname=tls.server_name or host,
-            ssl_handshake_timeout=patience,
+            ssl_handshake_timeout=handshake_timeout,
         )
         if secured is None:
             raise ConnectionError("the connection broke")
@@ -73,7 +73,7 @@ class Channel:
 
     def compress(self) -> None:
         """All that is written and read from now on is compressed."""
-        self._deflate = Deflate()
+        self._deflate = DeflateCodec()
 
     def write(self, batch: list[Buffer]) -> None:
         """Send a batch, unless the connection broke: uvloop would raise, and `connection_lost` follows anyway."""

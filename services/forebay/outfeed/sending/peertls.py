@@ -13,17 +13,17 @@ class TlsSettings:
     """The connection begins in clear and is secured by STARTTLS; else TLS comes first."""
     server_name: str = ""
     """Name in the peer's certificate; empty: that of the host."""
-    authorities: str = ""
+    ca_bundle: str = ""
     """PEM of those whose certificates are believed; empty: those that the system believes."""
     verify: bool = True
     """Without it any certificate will do, so that only listeners are kept out."""
 
 
 @lru_cache(64)
-def context_of(settings: TlsSettings) -> ssl.SSLContext:
+def ssl_context(settings: TlsSettings) -> ssl.SSLContext:
     """What a connection is secured with. Raises `ValueError` where the authorities are no certificates."""
     try:
-        context = ssl.create_default_context(cadata=settings.authorities or None)
+        context = ssl.create_default_context(cadata=settings.ca_bundle or None)
     except (ssl.SSLError, ValueError) as error:
         raise ValueError("is no certificate in PEM") from error
     if not settings.verify:

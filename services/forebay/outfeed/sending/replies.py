@@ -12,10 +12,10 @@ TOO_LONG = Ending(Cause.PROTOCOL_ERROR, "the peer sent a line that is too long f
 
 ACCEPTED = frozenset((b"235", b"239"))
 
-ENDING = frozenset((b"400", b"480", b"483", b"502", b"503"))
+FATAL_CODES = frozenset((b"400", b"480", b"483", b"502", b"503"))
 """Codes that speak of the connection, whatever the command: nothing more can be fed over it as it is."""
 
-NAMING = frozenset((b"238", b"239", b"431", b"436", b"438", b"439"))
+MESSAGE_ID_CODES = frozenset((b"238", b"239", b"431", b"436", b"438", b"439"))
 """Codes whose first argument is the message-id (RFC 4644, sections 2.4 and 2.5); after others, text is only text."""
 
 
@@ -92,9 +92,9 @@ def is_reply(line: bytes) -> bool:
     return len(line) >= 3 and line[:3].isdigit() and line[3:4] in (b" ", b"")
 
 
-def contradicts(line: bytes, message_id: bytes) -> bool:
+def names_other_article(line: bytes, message_id: bytes) -> bool:
     """Whether the reply names another article than `message_id`."""
-    if line[:3] not in NAMING:
+    if line[:3] not in MESSAGE_ID_CODES:
         return False
     name = line[4:].split(None, 1)[:1]
     return bool(name) and name[0].startswith(b"<") and name[0] != message_id
@@ -114,8 +114,8 @@ def printable(line: bytes) -> str:
     return "".join(letter if letter.isprintable() else "\N{REPLACEMENT CHARACTER}" for letter in text)
 
 
-def ending_of(line: bytes, prefix: str = "") -> Ending:
-    """What a reply means that ends the connection (one of `ENDING`, or a greeting), told in the peer's own words."""
+def fatal_reply(line: bytes, prefix: str = "") -> Ending:
+    """What a reply means that ends the connection (one of `FATAL_CODES`, or a greeting), told in the peer's own words."""
     text = f"{prefix}{printable(line)[:200]}"
     if line[:3] == b"480":
         return Ending(Cause.AUTH_FAILED, f"the peer wants a login, see spec.auth: {text}")

@@ -9,19 +9,19 @@ from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.nocheck import NoCheckFilter
 from forebay.outfeed.sending.replies import (
     ACCEPTED,
-    ENDING,
+    FATAL_CODES,
     MAX_LINE,
     OUTCOMES,
     TOO_LONG,
     WANTED,
     Command,
-    contradicts,
-    ending_of,
+    fatal_reply,
     is_reply,
+    names_other_article,
     printable,
     without_id,
 )
-from forebay.outfeed.sending.token_run import Run, Sent
+from forebay.outfeed.sending.token_run import SentRun, TokenRun
 from forebay.outfeed.token import Token
 
 DECLINED = frozenset((b"431", b"438", b"439"))
@@ -30,23 +30,23 @@ ANY_ID = b"<>"
 """Stands for the message-id in the form that replies for the same reason have in common."""
 
 
-class Company:
+class IsolatedFailureDetector:
     """Finds the failures of one connection that were followed by a proper answer to the same command.
 
     Another command tells nothing: a peer may want every article that it is asked about, and fail at all that it gets.
     """
 
     def __init__(self) -> None:
-        self._rows: dict[Command, list[Token]] = {}
+        self._streaks: dict[Command, list[Token]] = {}
         """Failures since the last proper answer; at most what is on a connection whose peer does nothing but fail."""
         self._found: list[Token] = []
 
     def note(self, command: Command, code: bytes, tokens: list[Token]) -> None:
         """All of `tokens` got `code` as the answers to `command`, in the order of the replies."""
         if code not in OUTCOMES[command] and code != WANTED.get(command):
-            self._rows.setdefault(command, []).extend(tokens)
-        elif row := self._rows.pop(command, None):
-            self._found += row
+            self._streaks.setdefault(command, []).extend(tokens)
+        elif streak := self._streaks.pop(command, None):
+            self._found += streak
 
     def found(self) -> list[Token]:
         """Failures that are known since the last call to stand between proper answers."""
@@ -54,18 +54,18 @@ class Company:
         return found
 
 
-class Verdicts:
+class ReplyClassifier:
     """The verdicts of one read, in the order of the replies.
 
-    `wanted` holds the articles whose 238 or 335 came. `fault`, once set, is why the connection has to end; the reply
+    `wanted` holds the articles whose 238 or 335 came. `error`, once set, is why the connection has to end; the reply
     that set it and those after it settle nothing.
     """
 
-    def __init__(self, nocheck: NoCheckFilter, company: Company) -> None:
-        self.wanted: list[Run] = []
-        self.fault: Ending | None = None
+    def __init__(self, nocheck: NoCheckFilter, isolated: IsolatedFailureDetector) -> None:
+        self.wanted: list[TokenRun] = []
+        self.error: Ending | None = None
         self._nocheck = nocheck
-        self._company = company
+        self._isolated = isolated
         self._now_wanted: list[Token] = []
         self._settled: defaultdict[tuple[Outcome, bytes], list[Token]] = defaultdict(list)
         self._groups: dict[Command, dict[bytes, list[Token]]] = {command: {} for command in Command}
@@ -75,13 +75,13 @@ class Verdicts:
         for (outcome, reply), tokens in self._settled.items():
             yield outcome, tokens, printable(reply)
 
-    def alike(self, run: Sent, tokens: list[Token], code: bytes) -> None:
+    def classify_uniform(self, run: SentRun, tokens: list[Token], code: bytes) -> None:
         """All of `tokens`, which are of `run`, got `code` with their message-ids and nothing else."""
         self._group(run.command, code).extend(tokens)
         self._keep_wanted(run)
         self._count(run.command, code, tokens)
 
-    def judge(self, run: Sent, tokens: list[Token], lines: Iterator[bytes]) -> int:
+    def classify(self, run: SentRun, tokens: list[Token], lines: Iterator[bytes]) -> int:
         """Judge `tokens`, which are of `run`, by as many lines; returns how many came before a fault.
 
         Replies that are equal but for the message-id are judged once.
@@ -92,8 +92,8 @@ class Verdicts:
             form = line.replace(token[0], ANY_ID, 1)
             group = groups.get(form)
             if group is None:
-                self.fault = self._fault(line, form, token.message_id)
-                if self.fault:
+                self.error = self._fatal_error(line, form, token.message_id)
+                if self.error:
                     break
                 group = groups[form] = self._group(run.command, form)
             group.append(token)
@@ -106,20 +106,20 @@ class Verdicts:
             first = end
         return len(codes)
 
-    def unasked(self, line: bytes) -> None:
+    def unsolicited(self, line: bytes) -> None:
         """A reply came while no command was unanswered."""
-        self.fault = self._fault(line, line, b"") or _broken("a reply without a command", line)
+        self.error = self._fatal_error(line, line, b"") or _protocol_error("a reply without a command", line)
 
-    def _fault(self, line: bytes, form: bytes, message_id: bytes) -> Ending | None:
+    def _fatal_error(self, line: bytes, form: bytes, message_id: bytes) -> Ending | None:
         """Why the connection cannot go on after the reply, if so. `form` alone decides: it need not be asked twice."""
         if len(form) > MAX_LINE:
             return TOO_LONG
         if not is_reply(form):
-            return _broken("not an NNTP reply", line)
-        if form[:3] in ENDING:
-            return ending_of(line)
-        if message_id and contradicts(form, ANY_ID):
-            return _broken(f"expected the reply for {printable(message_id)}, got", line)
+            return _protocol_error("not an NNTP reply", line)
+        if form[:3] in FATAL_CODES:
+            return fatal_reply(line)
+        if message_id and names_other_article(form, ANY_ID):
+            return _protocol_error(f"expected the reply for {printable(message_id)}, got", line)
         return None
 
     def _group(self, command: Command, form: bytes) -> list[Token]:
@@ -131,18 +131,18 @@ class Verdicts:
         reply = code if code in ACCEPTED else without_id(form, ANY_ID)
         return self._settled[OUTCOMES[command].get(code, Outcome.FAILED), reply]
 
-    def _keep_wanted(self, run: Sent) -> None:
+    def _keep_wanted(self, run: SentRun) -> None:
         if self._now_wanted:
-            self.wanted.append(Run(run.rank, self._now_wanted.copy()))
+            self.wanted.append(TokenRun(run.rank, self._now_wanted.copy()))
             self._now_wanted.clear()
 
     def _count(self, command: Command, code: bytes, tokens: list[Token]) -> None:
-        self._company.note(command, code, tokens)
+        self._isolated.note(command, code, tokens)
         if code in ACCEPTED:
             self._nocheck.accepted(len(tokens))
         elif code in DECLINED:
             self._nocheck.declined(len(tokens))
 
 
-def _broken(problem: str, line: bytes) -> Ending:
+def _protocol_error(problem: str, line: bytes) -> Ending:
     return Ending(Cause.PROTOCOL_ERROR, f"{problem}: {printable(line)[:200]}")

@@ -15,7 +15,7 @@ _size = itemgetter(4)
 
 
 @dataclass(slots=True)
-class Run:
+class TokenRun:
     """Tokens that came from the feed together and are at the same stage, in order. `rank` numbers what came."""
 
     rank: int
@@ -23,11 +23,11 @@ class Run:
 
 
 @dataclass(slots=True)
-class Sent(Run):
-    """A run whose commands were sent. `at` is when; `answered` counts those whose replies came, from the first on."""
+class SentRun(TokenRun):
+    """A run whose commands were sent. `sent_at` is when; `answered` counts those whose replies came, from the first on."""
 
     command: Command
-    at: float
+    sent_at: float
     answered: int = 0
     message_ids: list[bytes] = field(init=False)
 
@@ -38,35 +38,35 @@ class Sent(Run):
         """How many are not answered."""
         return len(self.tokens) - self.answered
 
-    def rest(self, limit: int | None = None) -> list[Token]:
+    def unanswered(self, limit: int | None = None) -> list[Token]:
         """The tokens that are not answered, the first `limit` of them."""
         return self.tokens[self.answered : None if limit is None else self.answered + limit]
 
 
-def tokens_of(runs: Iterable[Run]) -> list[Token]:
+def flatten_tokens(runs: Iterable[TokenRun]) -> list[Token]:
     """All tokens of the runs."""
     return list(chain.from_iterable(run.tokens for run in runs))
 
 
-def pop_bytes(queue: deque[Run], limit: int) -> list[Run]:
+def pop_bytes(queue: deque[TokenRun], limit: int) -> list[TokenRun]:
     """Take articles from the head of the queue until they hold `limit` octets; at least one, if there is one."""
-    popped: list[Run] = []
+    popped: list[TokenRun] = []
     while queue and limit > 0:
         run = queue.popleft()
-        count = octets = 0
+        count = size = 0
         # No further than need be: of a long run every call would go through all that is left.
-        for count, octets in enumerate(accumulate(map(_size, run.tokens)), 1):  # noqa: B007
-            if octets >= limit:
+        for count, size in enumerate(accumulate(map(_size, run.tokens)), 1):  # noqa: B007
+            if size >= limit:
                 break
         if count < len(run.tokens):
-            queue.appendleft(Run(run.rank, run.tokens[count:]))
-            run = Run(run.rank, run.tokens[:count])
-        limit -= octets
+            queue.appendleft(TokenRun(run.rank, run.tokens[count:]))
+            run = TokenRun(run.rank, run.tokens[:count])
+        limit -= size
         popped.append(run)
     return popped
 
 
-def part_missing(runs: Iterable[Run], bodies: Bodies) -> list[Token]:
+def remove_missing(runs: Iterable[TokenRun], bodies: Bodies) -> list[Token]:
     """Take the tokens out of `runs` whose bodies are None, and return them."""
     missing: list[Token] = []
     remaining = iter(bodies)
@@ -77,6 +77,6 @@ def part_missing(runs: Iterable[Run], bodies: Bodies) -> list[Token]:
     return missing
 
 
-def in_order(stages: Iterable[Run]) -> list[Token]:
+def in_order(stages: Iterable[TokenRun]) -> list[Token]:
     """The tokens as they came from the feed. Of runs with equal rank the more advanced stage comes first."""
-    return tokens_of(sorted(stages, key=lambda run: run.rank))
+    return flatten_tokens(sorted(stages, key=lambda run: run.rank))

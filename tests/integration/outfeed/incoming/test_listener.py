@@ -8,8 +8,8 @@ import pytest
 import uvloop
 
 from forebay.outfeed.errors import IntakeFullError
-from forebay.outfeed.incoming.feeder import PENDING_OCTETS, Listener, ListenerSettings
-from forebay.outfeed.incoming.intake import Judged, Verdict, Want
+from forebay.outfeed.incoming.feeder import MAX_PENDING_BYTES, Listener, ListenerSettings
+from forebay.outfeed.incoming.intake import CheckResult, IntakeResult, Verdict
 from support.common.eventually import eventually
 from support.outfeed.articles import Article
 from support.outfeed.nntp import NntpSender
@@ -27,10 +27,10 @@ class RecordingIntake:
         self.open.set()
         self.full = ""
 
-    def wanted(self, message_ids: Sequence[bytes]) -> list[Want]:
-        return [Want.HAVE if message_id in self.kept else Want.SEND for message_id in message_ids]
+    def wanted(self, message_ids: Sequence[bytes]) -> list[CheckResult]:
+        return [CheckResult.HAVE if message_id in self.kept else CheckResult.SEND for message_id in message_ids]
 
-    async def take(self, articles: Sequence[bytes]) -> list[Judged]:
+    async def take(self, articles: Sequence[bytes]) -> list[IntakeResult]:
         self.batches.append(len(articles))
         await self.open.wait()
         # The later of two batches may be done first.
@@ -39,12 +39,12 @@ class RecordingIntake:
             raise IntakeFullError(self.full)
         return [self.judge(article) for article in articles]
 
-    def judge(self, article: bytes) -> Judged:
+    def judge(self, article: bytes) -> IntakeResult:
         message_id = article.partition(b"Message-ID: ")[2].partition(b"\r\n")[0]
         if message_id in self.kept:
-            return Judged(Verdict.DUPLICATE)
+            return IntakeResult(Verdict.DUPLICATE)
         self.kept[message_id] = article
-        return Judged(Verdict.ACCEPTED)
+        return IntakeResult(Verdict.ACCEPTED)
 
 
 def articles(count: int, octets: int = 100) -> list[Article]:
@@ -122,7 +122,7 @@ async def test_the_next_is_read_while_verdicts_are_awaited(serve, intake):
 async def test_a_sender_that_is_ahead_of_the_verdicts_is_not_read_from(serve, intake):
     listener = await serve()
     intake.open.clear()
-    large = articles(40, PENDING_OCTETS // 10)
+    large = articles(40, MAX_PENDING_BYTES // 10)
     async with NntpSender(listener.port) as sender:
         sender.writer.write(takethis(large))
         await eventually(lambda: sum(intake.batches) >= 10)
@@ -136,10 +136,10 @@ async def test_a_sender_that_reads_no_answers_is_not_read_from(serve):
     listener = await serve()
     reader, writer = await asyncio.open_connection("127.0.0.1", listener.port, limit=1)
     writer.write(b"HELP\r\n" * 1_000_000)
-    await eventually(lambda: listener.counts.octets > 100_000)
+    await eventually(lambda: listener.counts.bytes_read > 100_000)
     counted = -1
-    while counted != listener.counts.octets:
-        counted = listener.counts.octets
+    while counted != listener.counts.bytes_read:
+        counted = listener.counts.bytes_read
         await asyncio.sleep(0.2)
     assert counted < 5_900_000
     writer.transport.abort()
@@ -173,7 +173,7 @@ async def test_a_truncated_article_is_not_taken_and_its_connection_alone_ends(se
 
 
 async def test_a_connection_goes_on_after_an_article_over_the_limit(serve, intake):
-    listener = await serve(article_octets=1000)
+    listener = await serve(max_article_bytes=1000)
     large, small = articles(1, 500_000)[0], articles(2)[1]
     async with NntpSender(listener.port) as sender:
         sender.writer.write(takethis([large, small]))
@@ -183,9 +183,9 @@ async def test_a_connection_goes_on_after_an_article_over_the_limit(serve, intak
 
 
 async def test_changed_limits_hold_for_open_connections(serve):
-    listener = await serve(article_octets=1000)
+    listener = await serve(max_article_bytes=1000)
     async with NntpSender(listener.port) as sender:
-        listener.apply(ListenerSettings(article_octets=1_000_000))
+        listener.apply(ListenerSettings(max_article_bytes=1_000_000))
         sender.writer.write(takethis(articles(1, 500_000)))
         assert (await sender.line()).startswith(b"239")
 
@@ -200,7 +200,7 @@ async def test_a_full_intake_ends_the_connection_with_400(serve, intake):
 
 
 async def test_a_failing_intake_ends_the_connection_and_tells_nothing(serve, intake, monkeypatch):
-    def fail(article: bytes) -> Judged:
+    def fail(article: bytes) -> IntakeResult:
         raise ValueError("secret")
 
     monkeypatch.setattr(intake, "judge", fail)

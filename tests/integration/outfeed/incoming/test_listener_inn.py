@@ -5,7 +5,7 @@ import pytest
 from forebay.outfeed.errors import ArticleError
 from forebay.outfeed.incoming.article import ArticleLimits, parse
 from forebay.outfeed.incoming.feeder import Listener, ListenerSettings
-from forebay.outfeed.incoming.intake import Judged, Verdict, Want
+from forebay.outfeed.incoming.intake import CheckResult, IntakeResult, Verdict
 from support.outfeed import corpus
 
 pytestmark = pytest.mark.inn
@@ -18,7 +18,7 @@ class Collector:
         self.kept = {}
 
     def wanted(self, message_ids):
-        return [Want.HAVE if message_id in self.kept else Want.SEND for message_id in message_ids]
+        return [CheckResult.HAVE if message_id in self.kept else CheckResult.SEND for message_id in message_ids]
 
     async def take(self, articles):
         return [self.judge(article) for article in articles]
@@ -27,11 +27,11 @@ class Collector:
         try:
             article = parse(wire, limits=ArticleLimits(), wire=True)
         except ArticleError as error:
-            return Judged(Verdict.REJECTED, error.reason)
+            return IntakeResult(Verdict.REJECTED, error.reason)
         if article.message_id in self.kept:
-            return Judged(Verdict.DUPLICATE)
+            return IntakeResult(Verdict.DUPLICATE)
         self.kept[article.message_id] = article.wire
-        return Judged(Verdict.ACCEPTED)
+        return IntakeResult(Verdict.ACCEPTED)
 
 
 @pytest.fixture

@@ -38,7 +38,7 @@ async def nnrpd(inn, authority, tmp_path):
 @pytest.mark.parametrize("compress", [False, True], ids=["plain", "compressed"])
 async def test_articles_arrive_under_tls_after_a_login(nnrpd, inn, authority, compress):
     feed = RecordingFeed(tokens(COUNT))
-    tls = TlsSettings(starttls=True, authorities=authority.pem.decode())
+    tls = TlsSettings(starttls=True, ca_bundle=authority.pem.decode())
     login = Login(USER, Secret(PASSWORD))
     async with polled(feed, nnrpd.port, login, tls=tls, compress=compress) as connection:
         assert set((await settled(feed, COUNT)).values()) == {Outcome.ACCEPTED}, feed.reason
@@ -50,7 +50,7 @@ async def test_articles_arrive_under_tls_after_a_login(nnrpd, inn, authority, co
 
 
 async def test_articles_that_are_there_are_refused(nnrpd, inn, authority):
-    tls = TlsSettings(starttls=True, authorities=authority.pem.decode())
+    tls = TlsSettings(starttls=True, ca_bundle=authority.pem.decode())
     for outcome in (Outcome.ACCEPTED, Outcome.REFUSED):
         feed = RecordingFeed(tokens(3))
         async with polled(feed, nnrpd.port, Login(USER, Secret(PASSWORD)), tls=tls):

@@ -10,7 +10,7 @@ from cryptography import x509
 
 from forebay.outfeed.sending.ending import Cause
 from forebay.outfeed.sending.feed import Outcome
-from forebay.outfeed.sending.peertls import TlsSettings, context_of
+from forebay.outfeed.sending.peertls import TlsSettings, ssl_context
 from support.common.authority import Authority
 from support.common.eventually import eventually
 from support.outfeed.recordingfeed import RecordingFeed, article, tokens
@@ -153,4 +153,4 @@ async def test_a_peer_that_does_not_compress_is_fed_plainly(peer, feed):
 
 def test_authorities_that_are_none_are_told():
     with pytest.raises(ValueError, match="is no certificate in PEM"):
-        context_of(TlsSettings(authorities="nonsense"))
+        ssl_context(TlsSettings(ca_bundle="nonsense"))

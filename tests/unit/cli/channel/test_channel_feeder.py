@@ -6,9 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from forebay.cli.channel.channel_feeder import Channel
+from forebay.cli.channel.channel_feeder import ChannelFeeder
 from forebay.cli.channel.journal import Journal
-from forebay.cli.channel.lines import Stored
+from forebay.cli.channel.lines import ArticleRef
 from forebay.cli.errors import ConfigurationError, UndoneError
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime import ServiceError
@@ -21,8 +21,8 @@ class Spool:
     """Has an article for each path below /news, but for those with `gone` in their name."""
 
     async def read(self, articles):
-        assert all(isinstance(article, Stored) for article in articles)
-        return [None if "gone" in article.place else article.place.encode() for article in articles]
+        assert all(isinstance(article, ArticleRef) for article in articles)
+        return [None if "gone" in article.location else article.location.encode() for article in articles]
 
 
 class Lines:
@@ -111,7 +111,7 @@ def lines():
 
 @pytest.fixture
 def channel(client, lines):
-    return Channel(client, Spool(), lines)
+    return ChannelFeeder(client, Spool(), lines)
 
 
 async def running(channel, grace=FOREVER):
@@ -150,7 +150,7 @@ async def test_what_is_of_no_use_is_passed_over_and_counted(channel, client, lin
     client.judge(1)
     client.judge(1, pb.OUTCOME_REJECTED, "Newsgroups is missing")
     await task
-    assert (channel.missing, channel.useless) == (1, 2)
+    assert (channel.missing, channel.skipped) == (1, 2)
 
 
 async def test_an_instruction_waits_until_all_before_is_confirmed_and_holds_up_what_follows(channel, client, lines):
@@ -219,7 +219,7 @@ async def test_without_a_journal_what_is_left_at_the_end_is_told_as_lost(channel
 
 async def test_the_journal_keeps_what_is_left_and_the_next_channel_begins_with_it(client, lines, tmp_path):
     async with Journal(tmp_path / "j") as journal:
-        task = await running(Channel(client, Spool(), lines, journal), grace=0.01)
+        task = await running(ChannelFeeder(client, Spool(), lines, journal), grace=0.01)
         lines.write(*places(3), "!flush")
         await settle(100)
         client.judge(1)
@@ -230,7 +230,7 @@ async def test_the_journal_keeps_what_is_left_and_the_next_channel_begins_with_i
     assert (tmp_path / "j").read_text().splitlines() == places(2, first=1)
     second, more = Client(), Lines()
     async with Journal(tmp_path / "j") as journal:
-        task = await running(Channel(second, Spool(), more, journal))
+        task = await running(ChannelFeeder(second, Spool(), more, journal))
         more.write(*places(1, first=3))
         more.end()
         await settle(100)
@@ -246,7 +246,7 @@ async def test_the_journal_keeps_what_a_spool_that_cannot_be_read_did_not_give(c
             raise ConfigurationError("sm: no storage", "Mend it.")
 
     async with Journal(tmp_path / "j") as journal:
-        task = await running(Channel(client, Broken(), lines, journal))
+        task = await running(ChannelFeeder(client, Broken(), lines, journal))
         lines.write(*places(3))
         lines.end()
         with pytest.raises(ConfigurationError, match="no storage"):
@@ -270,7 +270,7 @@ async def test_while_verdicts_come_the_end_may_take_its_time(channel, client, li
 
 async def test_what_innd_handed_over_is_in_the_journal_before_it_is_offered(client, lines, tmp_path):
     async with Journal(tmp_path / "j") as journal:
-        task = await running(Channel(client, Spool(), lines, journal))
+        task = await running(ChannelFeeder(client, Spool(), lines, journal))
         lines.write(*places(3), "!pause west")
         await settle(100)
         assert client.offered
@@ -280,9 +280,9 @@ async def test_what_innd_handed_over_is_in_the_journal_before_it_is_offered(clie
 
 
 async def test_a_long_journal_is_written_anew(client, lines, tmp_path, monkeypatch):
-    monkeypatch.setattr("forebay.cli.channel.journal.SHRINK", 50)
+    monkeypatch.setattr("forebay.cli.channel.journal.COMPACT_BYTES", 50)
     async with Journal(tmp_path / "j") as journal:
-        task = await running(Channel(client, Spool(), lines, journal))
+        task = await running(ChannelFeeder(client, Spool(), lines, journal))
         lines.write(*places(10))
         await settle(100)
         client.judge(8)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.cli.channel.lines import Instruction, Stored, is_instruction, read_line
+from forebay.cli.channel.lines import ArticleRef, Instruction, is_instruction, read_line
 
 TOKEN = "@0502000005A4000000010000000000000000@"
 
@@ -13,13 +13,13 @@ TOKEN = "@0502000005A4000000010000000000000000@"
     ids=["Wn", "Wnm", "Wnm*", "Wmn", "blanks"],
 )
 def test_a_token_is_found_wherever_it_stands(line):
-    assert read_line(line) == Stored(TOKEN, line)
+    assert read_line(line) == ArticleRef(TOKEN, line)
     assert read_line(line).is_token
 
 
 @pytest.mark.parametrize("line", ["/news/spool/1 <1@x>", "test/feed/1"])
 def test_a_path_comes_first(line):
-    assert (read_line(line).place, read_line(line).is_token) == (line.split()[0], False)
+    assert (read_line(line).location, read_line(line).is_token) == (line.split()[0], False)
 
 
 @pytest.mark.parametrize(

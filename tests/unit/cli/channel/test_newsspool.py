@@ -2,8 +2,8 @@
 
 import pytest
 
-from forebay.cli.channel.lines import Stored
-from forebay.cli.channel.newsspool import NewsSpool, content_of
+from forebay.cli.channel.lines import ArticleRef
+from forebay.cli.channel.newsspool import NewsSpool, normalize_article
 from forebay.cli.errors import ConfigurationError
 from support.outfeed.articles import Article
 
@@ -31,7 +31,7 @@ def spool(tmp_path):
 
 
 def stored(*places):
-    return [Stored(place, place) for place in places]
+    return [ArticleRef(location, location) for location in places]
 
 
 @pytest.mark.parametrize(
@@ -45,7 +45,7 @@ def stored(*places):
     ],
 )
 def test_articles_are_as_rfc_5536_has_them(data, content):
-    assert content_of(data) == content
+    assert normalize_article(data) == content
 
 
 async def test_tokens_are_read_in_one_go(spool, tmp_path):

@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from forebay.cli.channel.standardinput import AHEAD, READ, StandardInput
+from forebay.cli.channel.standardinput import READ_AHEAD, READ_BYTES, StandardInput
 
 
 @pytest.fixture
@@ -61,11 +61,11 @@ async def test_whoever_writes_waits_while_nothing_is_taken(pipe):
     lines = StandardInput(read)
     lines.start()
     text = b"x" * 79 + b"\n"
-    count = (2 * AHEAD + 4) * READ // len(text)
+    count = (2 * READ_AHEAD + 4) * READ_BYTES // len(text)
     writing = asyncio.ensure_future(asyncio.to_thread(write_all, ends["write"], text * count))
     await asyncio.sleep(0.1)
     assert not writing.done()
-    assert len(lines._read) <= AHEAD
+    assert len(lines._read) <= READ_AHEAD
     found = asyncio.ensure_future(all_lines(lines))
     await writing
     close(ends)

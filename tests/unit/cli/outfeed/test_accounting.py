@@ -2,7 +2,7 @@ from pathlib import Path
 
 import pytest
 
-from forebay.cli.outfeed.accounting import Accounts, is_settled
+from forebay.cli.outfeed.accounting import DeliverySummary, is_settled
 from forebay.cli.outfeed.offer import Rejected, Report
 from forebay.client import Tally
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
@@ -16,7 +16,7 @@ def accounts(tally, *peers, files=10, rejected=()):
     report = Report([Path(f"{number}.article") for number in range(files)])
     report.tally = tally
     report.rejected = list(rejected)
-    return Accounts(files, report, peers)
+    return DeliverySummary(files, report, peers)
 
 
 ALL = Tally(offered=10, accepted=10)

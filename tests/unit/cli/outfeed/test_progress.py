@@ -1,4 +1,4 @@
-from forebay.cli.outfeed.accounting import Accounts
+from forebay.cli.outfeed.accounting import DeliverySummary
 from forebay.cli.outfeed.offer import Report
 from forebay.cli.outfeed.progress import LineDisplay
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
@@ -9,7 +9,7 @@ UP = {"state": pb.PEER_STATE_CONNECTED}
 
 def accounts(state, queued, accepted=0):
     counters = pb.PeerCounters(offered=queued + accepted, queued=queued, accepted=accepted)
-    return Accounts(
+    return DeliverySummary(
         9, Report([]), [pb.PeerStatus(name="west", counters=counters, backlog={"entries": queued}, **state)]
     )
 

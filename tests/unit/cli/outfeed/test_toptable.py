@@ -3,7 +3,7 @@
 import pytest
 from rich.console import Console
 
-from forebay.cli.outfeed.topview import Looks, TopTable, cells
+from forebay.cli.outfeed.topview import PeerSamples, TopTable, cells
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 
 
@@ -24,7 +24,7 @@ def look(second, *peers):
 
 
 def after(*looks, outfeed="hub:7119"):
-    found = Looks()
+    found = PeerSamples()
     for each in looks:
         found.add(outfeed, each)
     return found
@@ -68,10 +68,10 @@ def test_a_peer_that_was_deleted_is_shown_no_more():
 
 
 def test_an_outfeed_that_answers_again_is_in_no_trouble():
-    looks = Looks()
-    looks.troubles["hub:7119"] = "away"
+    looks = PeerSamples()
+    looks.errors["hub:7119"] = "away"
     looks.add("hub:7119", look(1))
-    assert looks.troubles == {}
+    assert looks.errors == {}
 
 
 @pytest.mark.parametrize(

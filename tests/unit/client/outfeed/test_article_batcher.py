@@ -3,7 +3,7 @@ import asyncio
 import pytest
 
 from forebay.client import ArticleTooLargeError, OfferSettings
-from forebay.client.outfeed.article_batcher import Supply
+from forebay.client.outfeed.article_batcher import ArticleBatcher
 from support.common.fakeclock import settle
 
 SMALL = OfferSettings(batch_articles=3, batch_octets=10, article_octets=50)
@@ -11,7 +11,7 @@ SMALL = OfferSettings(batch_articles=3, batch_octets=10, article_octets=50)
 
 async def drained(articles, settings=SMALL):
     """All batches of a supply."""
-    supply = Supply(articles, settings)
+    supply = ArticleBatcher(articles, settings)
     filling = asyncio.ensure_future(supply.fill())
     batches = []
     while batch := await supply.take():
@@ -39,7 +39,7 @@ async def test_nothing_waits_for_company():
         while article := await queue.get():
             yield article
 
-    supply = Supply(source(), SMALL)
+    supply = ArticleBatcher(source(), SMALL)
     filling = asyncio.ensure_future(supply.fill())
     queue.put_nowait(b"first")
     assert await supply.take() == [b"first"]
@@ -56,7 +56,7 @@ async def test_the_source_is_read_only_a_little_ahead():
             read.append(number)
             yield b"x"
 
-    supply = Supply(source(), SMALL)
+    supply = ArticleBatcher(source(), SMALL)
     filling = asyncio.ensure_future(supply.fill())
     await settle()
     assert len(read) == 6
@@ -67,7 +67,7 @@ async def test_the_source_is_read_only_a_little_ahead():
 
 
 async def test_a_cancelled_take_loses_nothing():
-    supply = Supply([b"a"], SMALL)
+    supply = ArticleBatcher([b"a"], SMALL)
     taking = asyncio.ensure_future(supply.take())
     await settle()
     taking.cancel()
@@ -76,7 +76,7 @@ async def test_a_cancelled_take_loses_nothing():
 
 
 async def test_what_was_read_before_a_too_large_article_is_still_there():
-    supply = Supply([b"a", b"b" * 51], SMALL)
+    supply = ArticleBatcher([b"a", b"b" * 51], SMALL)
     with pytest.raises(ArticleTooLargeError, match="article 1 has 51 octets, and gRPC takes 50"):
         await supply.fill()
     assert await supply.take() == [b"a"]

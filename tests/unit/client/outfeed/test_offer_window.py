@@ -1,7 +1,7 @@
 import pytest
 
 from forebay.client import Outcome, ProtocolError, Verdict
-from forebay.client.outfeed.offer_window import Window
+from forebay.client.outfeed.offer_window import OfferWindow
 
 
 def accepted(first, count):
@@ -10,7 +10,7 @@ def accepted(first, count):
 
 @pytest.fixture
 def window():
-    window = Window()
+    window = OfferWindow()
     window.add([b"a", b"bb"])
     window.add([b"ccc", b"dddd", b"eeeee"])
     return window
@@ -24,7 +24,7 @@ def test_articles_are_numbered_on_over_batches(window):
 
 def test_a_batch_that_has_all_its_verdicts_is_let_go(window):
     window.settle(accepted(0, 2))
-    assert window.octets == 12
+    assert window.size_bytes == 12
     assert [batch.articles for batch in window.unsettled()] == [[b"ccc", b"dddd", b"eeeee"]]
 
 
@@ -37,7 +37,7 @@ def test_of_a_batch_in_the_middle_the_rest_is_sent_again(window):
 def test_nothing_is_left_after_the_last_verdict(window):
     window.settle(accepted(0, 5))
     assert not window
-    assert window.octets == 0
+    assert window.size_bytes == 0
 
 
 @pytest.mark.parametrize(

@@ -156,15 +156,15 @@ def test_refuses(content, told):
 
 def test_refusals_name_the_limit():
     content = plain(Newsgroups=b"a,b,c")
-    assert "over the limit of 190" in reason(content, limits=ArticleLimits(article_octets=190))
-    assert "headers of" in reason(content, limits=ArticleLimits(header_octets=100))
+    assert "over the limit of 190" in reason(content, limits=ArticleLimits(max_article_bytes=190))
+    assert "headers of" in reason(content, limits=ArticleLimits(max_header_bytes=100))
     assert "3 groups, over the limit of 2" in reason(content, limits=ArticleLimits(groups=2))
 
 
 def test_limits_may_be_met():
     wire = stuff(plain())
     headers = wire.index(b"\r\n\r\n")
-    read(wire, wire=True, limits=ArticleLimits(article_octets=len(wire), header_octets=headers, groups=1))
+    read(wire, wire=True, limits=ArticleLimits(max_article_bytes=len(wire), max_header_bytes=headers, groups=1))
 
 
 @pytest.mark.parametrize(
@@ -296,5 +296,5 @@ def test_plain_and_wire_form_are_judged_alike(content):
 def test_takes_time_in_proportion_to_its_length(piece):
     large = plain(Subject=piece * 20_000, Date=piece * 20_000)
     started = time.thread_time()
-    judged(large, False, ArticleLimits(header_octets=1_000_000))
+    judged(large, False, ArticleLimits(max_header_bytes=1_000_000))
     assert time.thread_time() - started < 2

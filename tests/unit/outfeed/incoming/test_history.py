@@ -213,7 +213,7 @@ def test_days_remembered_at_once_share_no_span_with_those_forgotten(days):
     places = DayFilter(days, 0)
     for first in range(800):
         live = {places.span(day) for day in range(first, first + days)}
-        spans = {(day // places._days_a_span) for day in range(first, first + days)}
+        spans = {(day // places._days_per_span) for day in range(first, first + days)}
         assert len(live) == len(spans)
 
 

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from forebay.outfeed.incoming.idtable import HEADER_OCTETS, IdTable, TableDamagedError, halves
+from forebay.outfeed.incoming.idtable import HEADER_BYTES, IdTable, TableDamagedError, halves
 from forebay.outfeed.token import message_key
 
 
@@ -57,15 +57,15 @@ def test_is_there_again_when_opened(path):
 
 def test_room_shrinks_as_keys_are_added(path):
     table = IdTable.create(path, 7, 1024)
-    assert (table.room(), table.room(brimful=True)) == (614, 921)
+    assert (table.capacity(), table.capacity(overfill=True)) == (614, 921)
     table.add(1, 1)
-    assert (table.room(), table.room(brimful=True)) == (613, 920)
+    assert (table.capacity(), table.capacity(overfill=True)) == (613, 920)
     table.close()
 
 
 def test_takes_its_space_on_disk_at_once(path):
     IdTable.create(path, 7, 1 << 12).close()
-    assert path.stat().st_size == HEADER_OCTETS + (1 << 12) * 16
+    assert path.stat().st_size == HEADER_BYTES + (1 << 12) * 16
     assert path.stat().st_blocks * 512 >= path.stat().st_size
 
 

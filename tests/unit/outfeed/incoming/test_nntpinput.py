@@ -95,7 +95,7 @@ def test_of_a_longer_article_nothing_is_kept():
     reader.feed(b"TAKETHIS <a@b>\r\n")
     for _ in range(100):
         reader.feed(b"x" * 1000)
-    assert reader._pieces == []
+    assert reader._chunks == []
 
 
 def test_a_line_over_the_limit_is_told_without_its_argument():
@@ -114,7 +114,7 @@ def test_of_a_line_over_the_limit_little_is_kept():
 
 def test_the_article_behind_a_takethis_over_the_limit_is_still_an_article():
     over, date = read(b"TAKETHIS <" + b"x" * 600 + b"@b>\r\n" + ARTICLE + b"DATE\r\n")
-    assert (over.verb, over.argument, over.body, bool(over.fault)) == (b"TAKETHIS", b"", b"", True)
+    assert (over.verb, over.argument, over.body, bool(over.error)) == (b"TAKETHIS", b"", b"", True)
     assert date.verb == b"DATE"
 
 

@@ -4,9 +4,9 @@ from collections.abc import Sequence
 
 import pytest
 
-from forebay.outfeed.incoming.intake import Judged, Verdict, Want
+from forebay.outfeed.incoming.intake import CheckResult, IntakeResult, Verdict
 from forebay.outfeed.incoming.nntpinput import CommandReader
-from forebay.outfeed.incoming.nntpserver import Arriving, NntpServer, Turn
+from forebay.outfeed.incoming.nntpserver import MessageIdClaims, NntpServer, ReplyBatch
 
 ARTICLE = b"Message-ID: <a@b>\r\nSubject: x\r\n\r\ntext\r\n.\r\n"
 
@@ -15,14 +15,14 @@ class ScriptedIntake:
     """Wants what the test says, and records what it was asked."""
 
     def __init__(self) -> None:
-        self.want = Want.SEND
+        self.want = CheckResult.SEND
         self.asked: list[list[bytes]] = []
 
-    def wanted(self, message_ids: Sequence[bytes]) -> list[Want]:
+    def wanted(self, message_ids: Sequence[bytes]) -> list[CheckResult]:
         self.asked.append(list(message_ids))
         return [self.want] * len(message_ids)
 
-    async def take(self, articles: Sequence[bytes]) -> list[Judged]:
+    async def take(self, articles: Sequence[bytes]) -> list[IntakeResult]:
         raise NotImplementedError
 
 
@@ -33,7 +33,7 @@ def intake():
 
 @pytest.fixture
 def arriving():
-    return Arriving()
+    return MessageIdClaims()
 
 
 @pytest.fixture
@@ -41,7 +41,7 @@ def server(intake, arriving):
     return NntpServer(CommandReader(1000), intake, arriving)
 
 
-def only(turns: list[Turn]) -> Turn:
+def only(turns: list[ReplyBatch]) -> ReplyBatch:
     assert len(turns) == 1
     return turns[0]
 
@@ -96,10 +96,10 @@ def test_ends_the_connection(server, command, code):
 @pytest.mark.parametrize(
     ("want", "check", "ihave", "stat"),
     [
-        (Want.SEND, b"238 <a@b>\r\n", b"335 ", b"430 "),
-        (Want.HAVE, b"438 <a@b>\r\n", b"435 ", b"223 0 <a@b>\r\n"),
-        (Want.LATER, b"431 <a@b>\r\n", b"436 ", b"430 "),
-        (Want.PAUSED, b"431 <a@b>\r\n", b"436 ", b"403 "),
+        (CheckResult.SEND, b"238 <a@b>\r\n", b"335 ", b"430 "),
+        (CheckResult.HAVE, b"438 <a@b>\r\n", b"435 ", b"223 0 <a@b>\r\n"),
+        (CheckResult.LATER, b"431 <a@b>\r\n", b"436 ", b"430 "),
+        (CheckResult.PAUSED, b"431 <a@b>\r\n", b"436 ", b"403 "),
     ],
 )
 def test_asks_the_intake(server, intake, want, check, ihave, stat):
@@ -121,7 +121,7 @@ def test_what_one_connection_was_asked_for_the_other_need_not_send(server, intak
     assert answer(other, b"CHECK <a@b>\r\n") == b"431 <a@b>\r\n"
     assert answer(other, b"IHAVE <a@b>\r\n").startswith(b"436")
     assert answer(server, b"CHECK <a@b>\r\n") == b"238 <a@b>\r\n"
-    server.gone()
+    server.disconnected()
     assert answer(other, b"CHECK <a@b>\r\n") == b"238 <a@b>\r\n"
 
 
@@ -129,7 +129,7 @@ def test_answers_to_articles_wait_for_their_verdicts(server):
     turn = only(server.receive(b"DATE\r\nTAKETHIS <a@b>\r\n" + ARTICLE + b"CHECK <c@d>\r\n"))
     assert not turn.ready
     assert turn.articles == [ARTICLE]
-    turn.fill([Judged(Verdict.ACCEPTED)])
+    turn.fill([IntakeResult(Verdict.ACCEPTED)])
     assert turn.ready
     assert turn.answers[1:] == [b"239 <a@b>\r\n", b"238 <c@d>\r\n"]
 
@@ -137,10 +137,10 @@ def test_answers_to_articles_wait_for_their_verdicts(server):
 @pytest.mark.parametrize(
     ("judged", "takethis", "ihave"),
     [
-        (Judged(Verdict.ACCEPTED), b"239 <a@b>\r\n", b"235 article taken\r\n"),
-        (Judged(Verdict.DUPLICATE), b"439 <a@b> seen before\r\n", b"437 seen before\r\n"),
-        (Judged(Verdict.NO_PEER), b"239 <a@b>\r\n", b"235 article taken\r\n"),
-        (Judged(Verdict.REJECTED, "why"), b"439 <a@b> why\r\n", b"437 why\r\n"),
+        (IntakeResult(Verdict.ACCEPTED), b"239 <a@b>\r\n", b"235 article taken\r\n"),
+        (IntakeResult(Verdict.DUPLICATE), b"439 <a@b> seen before\r\n", b"437 seen before\r\n"),
+        (IntakeResult(Verdict.NO_PEER), b"239 <a@b>\r\n", b"235 article taken\r\n"),
+        (IntakeResult(Verdict.REJECTED, "why"), b"439 <a@b> why\r\n", b"437 why\r\n"),
     ],
 )
 def test_tells_verdicts(server, judged, takethis, ihave):
@@ -205,5 +205,5 @@ def test_a_full_intake_puts_ihave_off(server):
 
 
 def test_what_follows_an_ihave_that_was_refused_is_a_command(server, intake):
-    intake.want = Want.HAVE
+    intake.want = CheckResult.HAVE
     assert [turn.answers[0][:3] for turn in server.receive(b"IHAVE <a@b>\r\nDATE\r\n")] == [b"435", b"111"]

@@ -6,7 +6,7 @@ import binascii
 import pytest
 
 from forebay.outfeed.incoming.article import Article
-from forebay.outfeed.incoming.traits import Traits, wanted
+from forebay.outfeed.incoming.traits import ArticleTraits, wanted
 
 UUENCODED = b"begin 644 a.bin\r\n" + b"".join(
     binascii.b2a_uu(bytes(range(45))).rstrip(b"\n") + b"\r\n" for _ in range(3)
@@ -18,7 +18,7 @@ YENC = b"=ybegin part=1 line=128 size=5 name=a b.bin\r\nabc\r\n=yend size=5\r\n"
 
 def traits(headers=b"", body=b"Text.\r\n", groups=(b"a", b"b")):
     wire = b"Path: x\r\n" + headers + b"\r\n" + body + b".\r\n"
-    return Traits(Article(b"<a@b>", b"k" * 16, groups, (), b"x", None, wire))
+    return ArticleTraits(Article(b"<a@b>", b"k" * 16, groups, (), b"x", None, wire))
 
 
 @pytest.mark.parametrize(

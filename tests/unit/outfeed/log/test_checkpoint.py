@@ -28,7 +28,7 @@ def test_which_of_many_wait():
     checkpoint = Checkpoint(2)
     checkpoint.add([3, 5, 9])
     checkpoint.done([5])
-    assert checkpoint.waiting_of([1, 3, 5, 9, 12]) == {3, 9}
+    assert checkpoint.filter_pending([1, 3, 5, 9, 12]) == {3, 9}
 
 
 def test_what_was_never_handed_out_is_ignored():

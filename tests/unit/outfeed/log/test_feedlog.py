@@ -222,12 +222,12 @@ async def test_the_newest_segment_is_kept_for_its_number(disk):
 async def test_one_stuck_article_does_not_keep_a_whole_segment(disk):
     async with opened(disk) as log:
         await log.append(records(0, SEGMENT_ENTRIES + 1))
-        before = log.octets
+        before = log.size_bytes
         log.release(0, [t for t in tokens(0, SEGMENT_ENTRIES) if t.seq != 5000])
         await log.flush()
         log.history_mark = log.head - 1
         await log.tidy()
-        assert log.octets < before / 1000
+        assert log.size_bytes < before / 1000
         assert replayed(log) == [token(5000, 5000), *tokens(SEGMENT_ENTRIES, 1)]
         assert log.groups_of([5000]) == [b"misc.test"]
     async with opened(disk) as log:
@@ -256,16 +256,16 @@ async def test_a_grown_journal_is_replaced_by_a_short_one(disk, monkeypatch):
 
 async def test_too_much_behind_the_slowest_checkpoint_stops_the_intake(disk):
     async with opened(disk, FeedLogSettings(limit=20_000, reserve=0), peers=("quick", "slow")) as log:
-        while not log.room.is_full:
+        while not log.capacity.is_full:
             await log.append([record(n, 0b11) for n in range(50)])
         with pytest.raises(LogFullError, match="limit is 20000"):
             await log.append(records(0, 1))
         log.advance(0, log.head - 1)
         await log.flush()
-        assert log.room.is_full
+        assert log.capacity.is_full
         log.advance(1, log.head - 1)
         await log.flush()
-        assert log.room.backlog == 0
+        assert log.capacity.backlog == 0
         await log.append(records(0, 1))
 
 
@@ -274,10 +274,10 @@ async def test_a_peer_that_wants_nothing_does_not_hold_the_log_up(disk):
         await log.append(records(0, 1000, 0b01))
         log.release(0, tokens(0, 600))
         await log.flush()
-        assert 0 < log.room.backlog < log.octets
+        assert 0 < log.capacity.backlog < log.size_bytes
         log.advance(0, 999)
         await log.flush()
-        assert log.room.backlog == 0
+        assert log.capacity.backlog == 0
 
 
 async def test_a_full_disk_keeps_nothing_and_takes_more_later(disk):

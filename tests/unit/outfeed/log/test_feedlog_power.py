@@ -78,7 +78,7 @@ async def scenario(disk: PowerLossDisk, witness: Witness) -> None:
         await witness.append(log, 80, 5)
         log.history_mark = log.head - 1
         await log.tidy()
-        assert log.octets < 4096, "it was compacted"
+        assert log.size_bytes < 4096, "it was compacted"
         for seq in range(72, 80):
             witness.release(log, 1, range(seq, seq + 1))
             await witness.flush(log)

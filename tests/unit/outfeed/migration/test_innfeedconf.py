@@ -90,7 +90,7 @@ def test_a_key_may_be_called_peer():
 
 def test_a_place_names_the_file_and_line():
     conf = read("# one\n\npeer p {\n  a: 1\n}")
-    assert str(conf.peers["p"].settings["a"].place) == "etc/innfeed.conf:4"
+    assert str(conf.peers["p"].settings["a"].location) == "etc/innfeed.conf:4"
 
 
 def test_includes_may_open_and_close_blocks():
@@ -98,7 +98,7 @@ def test_includes_may_open_and_close_blocks():
     conf = read("$INCLUDE more.conf # here", files)
     assert values(conf.peers["p"]) == {"a": 1}
     assert values(conf.top) == {"b": 2}
-    assert str(conf.top.settings["b"].place) == "etc/body.conf:2"
+    assert str(conf.top.settings["b"].location) == "etc/body.conf:2"
 
 
 def test_an_include_of_itself_ends():

@@ -116,7 +116,11 @@ def test_values_of_peers_and_groups_reach_peerfeeds():
 def test_old_wrappers():
     found = migrate_samples(("newsfeeds", "wrappers"))
     assert found.peers == []
-    assert [(note.place.line, note.subject) for note in found.notes] == [(1, "ME"), (3, "imapfeed!"), (5, "filechan!")]
+    assert [(note.location.line, note.subject) for note in found.notes] == [
+        (1, "ME"),
+        (3, "imapfeed!"),
+        (5, "filechan!"),
+    ]
 
 
 def test_what_is_written_can_be_read(tmp_path):

@@ -91,7 +91,7 @@ def test_reads_all_fields():
     entry = only("s/x,y:a/world,!local:<1000,Tc:run: it / so")
     assert (entry.name, entry.excludes, entry.patterns) == ("s", ("x", "y"), ("a",))
     assert (entry.distributions, entry.flags) == (("world", "!local"), ("<1000", "Tc"))
-    assert (entry.parameter, str(entry.place)) == ("run: it / so", "nf:2")
+    assert (entry.parameter, str(entry.location)) == ("run: it / so", "nf:2")
 
 
 @pytest.mark.parametrize(

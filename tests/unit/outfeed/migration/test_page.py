@@ -44,7 +44,7 @@ def test_every_key_of_the_samples_is_known(sample):
 
 def test_what_is_carried_over_names_a_field_and_the_rest_says_nowhere():
     for name, known in (KEYS | FLAGS).items():
-        if known.carry:
-            assert "`" in known.where or "Secret" in known.where, name
+        if known.convert:
+            assert "`" in known.description or "Secret" in known.description, name
         else:
-            assert known.where.startswith("nowhere") or name == "Ap", name
+            assert known.description.startswith("nowhere") or name == "Ap", name

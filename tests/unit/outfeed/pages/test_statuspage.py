@@ -120,7 +120,7 @@ async def test_limits_of_the_backlog_and_what_they_cost_are_told(house, page, ma
 async def test_what_connections_are_under_is_told(house, page, made, secured, compresses):
     await house.add("west")
     made.last.open()
-    house.peers["west"].lines.open[0].is_secured, made.last.compresses = secured, compresses
+    house.peers["west"].pool.open[0].is_secured, made.last.compresses = secured, compresses
     (peer,) = Outline(await shown(page)).rows("Peers")
     assert (peer["TLS"], peer["compressed"]) == ("yes" if secured else "no", "yes" if compresses else "no")
 

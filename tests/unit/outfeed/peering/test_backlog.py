@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.outfeed.peering import deadletters
-from forebay.outfeed.peering.poison import GivingUp
+from forebay.outfeed.peering.poison import DeadLetterPolicy
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.token import decode
 from forebay.spill import Kind, SpillFullError
@@ -40,7 +40,7 @@ async def test_nothing_is_read_while_no_line_takes_it(peer):
 async def test_at_most_half_a_queue_is_read_at_once(peer):
     await peer.offer(40)
     await peer.rest()
-    peer.lines.is_up = True
+    peer.pool.is_up = True
     peer.backlog.wake()
     await peer.rest()
     assert [token.seq for token in peer.feed.queue.resent] == [0, 1, 2, 3]
@@ -121,7 +121,7 @@ async def test_what_is_put_off_out_of_the_backlog_moves_in_one_command(peer):
 
 
 async def test_what_is_given_up_out_of_the_backlog_moves_in_one_command():
-    peer = OnePeer(limits=GivingUp(failures=1))
+    peer = OnePeer(limits=DeadLetterPolicy(failures=1))
     await peer.start()
     await peer.rest()
     await sending(peer, 3)
@@ -155,7 +155,7 @@ async def test_a_full_redis_keeps_what_it_took_and_memory_keeps_the_rest(peer):
     await peer.rest()
     assert peer.spilled() == [0, 1, 2]
     assert [token.seq for token in peer.feed.queue.spilling] == [3, 4]
-    assert isinstance(peer.backlog.trouble, SpillFullError)
+    assert isinstance(peer.backlog.error, SpillFullError)
     assert peer.feed.checkpoint == 2
 
 
@@ -176,7 +176,7 @@ async def test_appending_goes_on_when_redis_has_room_again(peer):
     peer.redis.room = 0
     await peer.offer(2)
     await peer.rest()
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
     assert peer.spilled() == [0, 1]
     assert peer.backlog.writable
@@ -200,7 +200,7 @@ async def test_what_could_not_be_written_is_written_once_redis_is_back(peer):
     await peer.rest()
     assert not peer.backlog.writable
     assert peer.feed.checkpoint == -1
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
     assert peer.spilled() == [0, 1, 2]
     assert peer.feed.checkpoint == 2
@@ -217,7 +217,7 @@ async def test_an_article_whose_append_was_not_answered_is_sent_once(peer, outco
         peer.settle(outcome)
     peer.redis.mute = 1
     await peer.rest()
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
     assert peer.spilled() == [0, 1, 0, 1]
     await ripen(peer)
@@ -242,10 +242,10 @@ async def test_what_is_in_flight_when_redis_is_restarted_is_not_sent_again(peer)
     await sending(peer, 3)
     assert peer.take(2) == [0, 1]
     peer.redis.restart(lost="everything")
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
     assert peer.spilled() == [2]
-    peer.give_back([1])
+    peer.requeue([1])
     peer.settle(Outcome.ACCEPTED)
     assert sorted(await peer.send_all()) == [1, 2]
 
@@ -254,7 +254,7 @@ async def test_a_lost_entry_that_is_put_off_meanwhile_is_put_off_afresh(peer):
     await sending(peer, 2)
     peer.take()
     peer.redis.restart(lost="everything")
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
     peer.settle(Outcome.DEFERRED)
     await peer.rest()
@@ -270,8 +270,8 @@ async def test_what_was_put_off_of_both_origins_survives_an_append_that_fails(pe
     peer.redis.away = True
     peer.settle(Outcome.DEFERRED)
     await peer.rest()
-    assert peer.backlog.put_off == 2
-    peer.come_back()
+    assert peer.backlog.pending_deferrals == 2
+    peer.on_redis_available()
     await peer.rest()
     await ripen(peer)
     assert sorted(await peer.send_all()) == [0, 1]
@@ -291,7 +291,7 @@ async def test_what_a_full_redis_took_is_kept_when_redis_leaves_at_once(peer):
     await peer.offer(3)
     await peer.rest()
     peer.spool.append = append
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
     assert sorted(await peer.send_all()) == [0, 1, 2]
 
@@ -304,7 +304,7 @@ async def test_redis_that_has_room_again_at_once_is_used_again(peer):
         try:
             return await append(kind, entries)
         finally:
-            peer.tasks[0].get_loop().call_soon(peer.come_back)
+            peer.tasks[0].get_loop().call_soon(peer.on_redis_available)
 
     peer.spool.append = append_and_make_room
     await peer.offer(1)
@@ -314,7 +314,7 @@ async def test_redis_that_has_room_again_at_once_is_used_again(peer):
 
 
 async def test_what_is_given_up_stays_given_up_when_the_spool_is_lost_before_it_was_moved():
-    peer = OnePeer(limits=GivingUp(failures=1))
+    peer = OnePeer(limits=DeadLetterPolicy(failures=1))
     await peer.start()
     await peer.rest()
     await sending(peer, 1)
@@ -343,7 +343,7 @@ async def test_what_is_put_off_stays_put_off_when_the_spool_is_lost_before_it_wa
 
 
 async def test_a_letter_whose_append_was_not_answered_is_replayed_as_one_article():
-    peer = OnePeer(limits=GivingUp(failures=1))
+    peer = OnePeer(limits=DeadLetterPolicy(failures=1))
     await peer.start()
     peer.up()
     await peer.rest()
@@ -352,9 +352,9 @@ async def test_a_letter_whose_append_was_not_answered_is_replayed_as_one_article
     peer.settle(Outcome.FAILED, reply="501 bad")
     peer.redis.mute = 1
     await peer.rest()
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
-    await deadletters.replay(peer, deadletters.Choice())
+    await deadletters.replay(peer, deadletters.DeadLetterFilter())
     assert peer.feed.ledger.dead_kept == 0
     assert await peer.send_all() == [0]
     assert peer.feed.ledger.owed == 0
@@ -369,7 +369,7 @@ async def test_doubt_about_the_disk_of_redis_does_not_end_the_backlog(peer):
     peer.redis.lazy = False
     peer.backlog.wake()
     await peer.rest()
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
     assert peer.backlog.writable
     assert await peer.send_all() == [0]
@@ -382,7 +382,7 @@ async def test_a_limit_does_not_drop_what_is_in_memory_as_well(peer):
     assert (peer.spilled(), [token.seq for token in peer.feed.queue.spilling]) == ([0], [0])
     peer.up()
     assert peer.take() == [0]
-    peer.come_back()
+    peer.on_redis_available()
     peer.clock.advance(61)
     peer.spool.settings = peer.spool.settings.__class__(limit_age=60)
     await peer.rest()

@@ -230,7 +230,7 @@ async def test_redis_that_loses_the_compaction_sends_only_what_was_kept(peer):
     await compact(peer)
     await flush(peer)
     peer.redis.restart(lost="unsynced")
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
     assert peer.spilled() == FIRST + REST
     assert await peer.send_all() == REST
@@ -243,7 +243,7 @@ async def test_what_is_dropped_before_it_is_known_to_be_on_disk_is_dropped_all_t
     await compact(peer)
     assert peer.feed.ledger.expired == SIZE
     peer.redis.restart(lost="unsynced")
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
     assert await peer.send_all() == REST
     assert peer.feed.checkpoint == 3 * SIZE - 1

@@ -41,13 +41,13 @@ def at(text):
     ],
 )
 def test_windows(windows, moment, open_then):
-    assert feed_hours(windows, "UTC").are_now(at(moment)) is open_then
+    assert feed_hours(windows, "UTC").is_open(at(moment)) is open_then
 
 
 def test_times_are_those_of_the_zone():
     hours = feed_hours([((MON,), "08:00", "09:00")], "Asia/Tokyo")
-    assert hours.are_now(at("Sun 23:30") - 7 * 86_400)
-    assert not hours.are_now(at("Mon 08:30"))
+    assert hours.is_open(at("Sun 23:30") - 7 * 86_400)
+    assert not hours.is_open(at("Mon 08:30"))
 
 
 def test_a_zone_that_nobody_knows_is_told():

@@ -7,8 +7,8 @@ import pytest
 from structlog.testing import capture_logs
 
 from forebay.outfeed.log.feedlog import FeedLog
-from forebay.outfeed.masterfeed import Front
-from forebay.outfeed.peering.flow import Shared
+from forebay.outfeed.masterfeed import FanOutPosition
+from forebay.outfeed.peering.flow import PeerContext
 from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.sending.feed import Outcome
 from forebay.runtime.tasks import Supervisor
@@ -71,10 +71,10 @@ class Day:
         self.disk = PowerLossDisk()
         self.log = FeedLog.open(self.disk, SETTINGS)
         self.number = await self.log.add_peer(options.uid)
-        self.front = Front(0)
+        self.front = FanOutPosition(0)
         self.redis = MemoryRedis(self.clock)
         self.outcomes = Outcomes()
-        shared = Shared(self.log, self.front, None, self.outcomes, lambda: int(self.clock.wall() * 1000))
+        shared = PeerContext(self.log, self.front, None, self.outcomes, lambda: int(self.clock.wall() * 1000))
         self.peer = Peer(options, self.number, shared, MemorySpill(self.redis), self.clock)
         self.tasks = Supervisor(self.clock)
         self.peer.start(self.tasks)
@@ -116,21 +116,21 @@ class Day:
     def cut(self) -> None:
         """The connection breaks with what is on it; some of that the peer has taken."""
         self.has.update(token.message_id for token in self.in_flight[::2] if not is_poison(token))
-        for line in self.peer.lines.open:
+        for line in self.peer.pool.open:
             if self.in_flight:
-                line.give_back(self.in_flight)
+                line.requeue(self.in_flight)
                 self.in_flight = []
             line.connection.end()
 
     def converse(self) -> None:
         """Take a connection or turn it away, take articles, and answer some."""
-        for line in [line for line in self.peer.lines._lines if not line.is_up]:
+        for line in [line for line in self.peer.pool._lines if not line.is_up]:
             if self.is_up:
                 line.connection.open(WINDOW)
             else:
                 self.tries[-1] += 1
                 line.connection.end("cannot connect")
-        for line in self.peer.lines.open:
+        for line in self.peer.pool.open:
             self.in_flight += line.take(WINDOW - len(self.in_flight))
             kept = len(self.in_flight) // 5
             done, self.in_flight = self.in_flight[kept:], self.in_flight[:kept]

@@ -5,9 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-from forebay.outfeed.peering.backlog import DeferralRest
+from forebay.outfeed.peering.backlog import DeferralBackoff
 from forebay.outfeed.peering.flow import FlowSettings
-from forebay.outfeed.peering.poison import GivingUp, PoisonTest
+from forebay.outfeed.peering.poison import DeadLetterPolicy, PoisonDetector
 from forebay.outfeed.sending.feed import Outcome
 from forebay.spill import Kind
 from support.outfeed.onepeer import MIN_DEFERRED_AGE, OnePeer
@@ -47,7 +47,7 @@ async def test_an_article_rests_until_its_time_has_come(make):
     await peer.offer(5)
     await pass_second(peer, 59)
     assert peer.take() == []
-    assert peer.lines.polled[-1] == 0, "nothing to send now, so no line is needed"
+    assert peer.pool.polled[-1] == 0, "nothing to send now, so no line is needed"
     assert peer.feed.ledger.queued == 5
     await pass_second(peer, 1.1)
     assert peer.take() == [0, 1, 2, 3, 4]
@@ -59,7 +59,7 @@ async def test_each_article_rests_by_itself(make):
     await peer.offer(10)
     await pass_second(peer, 0.0145)
     assert peer.take() == [0, 1, 2, 3, 4]
-    assert peer.lines.polled[-1] == 0 + 5
+    assert peer.pool.polled[-1] == 0 + 5
     await pass_second(peer, 1)
     assert peer.take() == [5, 6, 7, 8, 9]
 
@@ -83,7 +83,7 @@ async def test_without_a_line_articles_go_to_the_backlog_after_their_rest(make):
     await peer.offer(5)
     await pass_second(peer, 61)
     assert peer.spilled() == [0, 1, 2, 3, 4]
-    assert peer.lines.wants
+    assert peer.pool.wants
 
 
 async def test_a_delay_that_is_taken_back_lets_articles_go_at_once(make):
@@ -229,15 +229,15 @@ async def test_without_a_backlog_a_restart_finds_what_was_in_memory(make):
     ("tries", "seconds"), [(0, 30), (1, 30), (2, 60), (3, 120), (4, 200), (100, 200), (65_535, 200)]
 )
 def test_the_rest_grows_up_to_a_bound(tries, seconds):
-    assert DeferralRest(30, 2, 200).after(tries) == seconds
+    assert DeferralBackoff(30, 2, 200).after(tries) == seconds
 
 
 def test_the_rest_is_never_shorter_than_the_first():
-    assert DeferralRest(30, 2, 10).after(5) == 30
+    assert DeferralBackoff(30, 2, 10).after(5) == 30
 
 
 async def test_what_is_put_off_again_rests_longer(make):
-    peer = await make(deferral=DeferralRest(MIN_DEFERRED_AGE, 2, 3600))
+    peer = await make(deferral=DeferralBackoff(MIN_DEFERRED_AGE, 2, 3600))
     peer.up()
     await peer.offer(2)
     for rest in (MIN_DEFERRED_AGE, 2 * MIN_DEFERRED_AGE, 4 * MIN_DEFERRED_AGE):
@@ -250,7 +250,7 @@ async def test_what_is_put_off_again_rests_longer(make):
 
 
 async def test_an_article_that_is_put_off_when_it_is_old_is_given_up(make):
-    peer = await make(limits=GivingUp(deferral_age=10))
+    peer = await make(limits=DeadLetterPolicy(deferral_age=10))
     peer.up()
     await peer.offer(2)
     peer.take()
@@ -262,11 +262,11 @@ async def test_an_article_that_is_put_off_when_it_is_old_is_given_up(make):
 
 
 def test_age_and_tries_both_give_up():
-    poison = PoisonTest(GivingUp(deferrals=2, deferral_age=10))
+    poison = PoisonDetector(DeadLetterPolicy(deferrals=2, deferral_age=10))
     fresh, tried, old = (token._replace(arrival=5000) for token in tokens(3))
-    again, given_up = poison.deferred([fresh, tried._replace(tries=1), old._replace(arrival=0)], now=10_001)
+    again, dead_letters = poison.deferred([fresh, tried._replace(tries=1), old._replace(arrival=0)], now=10_001)
     assert [token.seq for token in again] == [0]
-    assert [token.seq for token in given_up] == [1, 2]
+    assert [token.seq for token in dead_letters] == [1, 2]
 
 
 # A most a second

@@ -1,6 +1,6 @@
 import pytest
 
-from forebay.outfeed.peering.peer_counters import BUCKETS, Fullness, bucket
+from forebay.outfeed.peering.peer_counters import BUCKETS, QueueOccupancy, bucket
 
 
 @pytest.mark.parametrize(
@@ -22,9 +22,9 @@ def test_a_length_has_its_bucket(length, name):
 
 
 def test_looks_make_mean_and_longest():
-    fullness = Fullness()
-    assert (fullness.mean, fullness.longest) == (0, 0)
+    fullness = QueueOccupancy()
+    assert (fullness.mean, fullness.max_length) == (0, 0)
     for length in (0, 4, 8):
-        fullness.look(length, 8)
-    assert (fullness.mean, fullness.longest) == (4, 8)
-    assert fullness.looks == [1, 0, 0, 1, 0, 1]
+        fullness.sample(length, 8)
+    assert (fullness.mean, fullness.max_length) == (4, 8)
+    assert fullness.samples == [1, 0, 0, 1, 0, 1]

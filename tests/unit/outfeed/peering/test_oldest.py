@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.outfeed.peering.flow import FlowSettings
-from forebay.outfeed.peering.peerstatus import Place, oldest_arrivals
+from forebay.outfeed.peering.peerstatus import WaitingPlace, oldest_arrivals
 from forebay.outfeed.sending.feed import Outcome
 from support.outfeed.onepeer import MIN_DEFERRED_AGE, OnePeer
 
@@ -26,7 +26,7 @@ async def test_in_memory_it_is_the_first_of_the_queue(peer):
     peer.up()
     await peer.rest()
     await peer.offer(2)
-    assert oldest_arrivals(peer.feed) == {Place.QUEUE: peer.feed.queue.fresh[0].arrival}
+    assert oldest_arrivals(peer.feed) == {WaitingPlace.QUEUE: peer.feed.queue.fresh[0].arrival}
     peer.take()
     assert oldest_arrivals(peer.feed) == {}
 
@@ -34,7 +34,7 @@ async def test_in_memory_it_is_the_first_of_the_queue(peer):
 async def test_without_a_line_it_is_on_redis(peer):
     await peer.offer(2)
     await peer.rest()
-    assert oldest_arrivals(peer.feed) == {Place.BACKLOG: peer.spool.state.oldest_backlog}
+    assert oldest_arrivals(peer.feed) == {WaitingPlace.BACKLOG: peer.spool.state.oldest_backlog}
 
 
 async def test_what_was_put_off_is_as_old_as_its_segment(peer):
@@ -43,13 +43,13 @@ async def test_what_was_put_off_is_as_old_as_its_segment(peer):
     await peer.offer(1)
     peer.take()
     peer.settle(Outcome.DEFERRED, reply="431")
-    assert oldest_arrivals(peer.feed).keys() == {Place.DEFERRED}
+    assert oldest_arrivals(peer.feed).keys() == {WaitingPlace.DEFERRED}
     await peer.rest()
-    assert oldest_arrivals(peer.feed) == {Place.DEFERRED: peer.spool.state.oldest_deferred}
+    assert oldest_arrivals(peer.feed) == {WaitingPlace.DEFERRED: peer.spool.state.oldest_deferred}
     peer.clock.advance(MIN_DEFERRED_AGE)
     peer.feed.poll()
     await peer.rest()
-    assert oldest_arrivals(peer.feed).keys() == {Place.RESEND}
+    assert oldest_arrivals(peer.feed).keys() == {WaitingPlace.RESEND}
 
 
 async def test_what_rests_is_in_the_feed_log(resting):
@@ -57,8 +57,8 @@ async def test_what_rests_is_in_the_feed_log(resting):
     await resting.offer(1)
     await resting.rest()
     found = oldest_arrivals(resting.feed)
-    assert found.keys() == {Place.LOG}
+    assert found.keys() == {WaitingPlace.LOG}
     resting.clock.advance(61)
     resting.feed.poll()
     await resting.rest()
-    assert oldest_arrivals(resting.feed) == {Place.QUEUE: found[Place.LOG]}
+    assert oldest_arrivals(resting.feed) == {WaitingPlace.QUEUE: found[WaitingPlace.LOG]}

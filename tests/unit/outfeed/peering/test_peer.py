@@ -6,10 +6,10 @@ from types import SimpleNamespace
 import pytest
 
 from forebay.outfeed.log.feedlog import FeedLog
-from forebay.outfeed.masterfeed import Front
-from forebay.outfeed.peering.flow import Shared
-from forebay.outfeed.peering.peer import LINE_GRACE, PAUSED_BY_CALL, PAUSED_BY_SPEC, Peer
-from forebay.outfeed.peering.poison import GivingUp
+from forebay.outfeed.masterfeed import FanOutPosition
+from forebay.outfeed.peering.flow import PeerContext
+from forebay.outfeed.peering.peer import CLOSE_GRACE, PAUSED_BY_CALL, PAUSED_BY_SPEC, Peer
+from forebay.outfeed.peering.poison import DeadLetterPolicy
 from forebay.outfeed.sending.feed import Outcome
 from forebay.runtime.tasks import Supervisor
 from forebay.spill import Kind, SpillFullError, SpillUnavailableError
@@ -30,12 +30,12 @@ async def house(made):
         clock=clock,
         log=log,
         number=await log.add_peer(peer_options().uid),
-        front=Front(0),
+        front=FanOutPosition(0),
         outcomes=Outcomes(),
         spill=MemorySpill(MemoryRedis(clock)),
         tasks=Supervisor(clock),
     )
-    house.shared = Shared(log, house.front, None, house.outcomes, lambda: int(clock.wall() * 1000))
+    house.shared = PeerContext(log, house.front, None, house.outcomes, lambda: int(clock.wall() * 1000))
     yield house
     await house.tasks.close()
     await end(log)
@@ -69,7 +69,7 @@ def spilled(house, *kinds):
 
 async def test_a_started_peer_is_dialled_and_takes_its_spool_over(peer, made):
     assert made.last.place == ("peer.example", 119)
-    assert peer.custodian.audited
+    assert peer.supervisor.audited
     assert peer.backlog.writable
 
 
@@ -85,7 +85,7 @@ async def test_articles_go_from_the_log_to_a_connection(house, peer, made):
 async def test_a_pause_by_a_call_ends_the_lines_and_resume_opens_them_again(house, peer, made):
     made.last.open()
     peer.pause()
-    assert (made.last.ended, made.last.grace) == (PAUSED_BY_CALL, LINE_GRACE)
+    assert (made.last.ended, made.last.grace) == (PAUSED_BY_CALL, CLOSE_GRACE)
     await offer(house, peer, 1)
     peer.feed.poll()
     assert len(made.made) == 1
@@ -99,24 +99,24 @@ async def test_a_peer_that_is_paused_by_its_spec_is_never_dialled(house, made):
     peer = new_peer(house, pause=True)
     peer.start(house.tasks)
     await settle(IDLE)
-    assert peer.lines.held == PAUSED_BY_SPEC
+    assert peer.pool.held == PAUSED_BY_SPEC
     assert not made.made
 
 
 async def test_resume_does_not_end_a_pause_of_the_spec(house, peer):
     peer.pause()
     peer.change(peer_options(pause=True))
-    assert peer.lines.held == PAUSED_BY_SPEC
+    assert peer.pool.held == PAUSED_BY_SPEC
     peer.resume()
-    assert peer.lines.held == PAUSED_BY_SPEC
+    assert peer.pool.held == PAUSED_BY_SPEC
     peer.change(peer_options())
-    assert not peer.lines.held
+    assert not peer.pool.held
 
 
 async def test_a_change_of_the_spec_does_not_end_a_pause_by_a_call(peer):
     peer.pause()
     peer.change(peer_options(window=5))
-    assert peer.lines.held == PAUSED_BY_CALL
+    assert peer.pool.held == PAUSED_BY_CALL
 
 
 async def test_a_change_reaches_every_part(peer, made):
@@ -130,10 +130,10 @@ async def test_a_change_reaches_every_part(peer, made):
     )
     peer.change(changed)
     assert (peer.feed.queue.size, peer.feed.queue.spill_fraction) == (30, 0.2)
-    assert peer.feed.poison.limits == GivingUp(9, 8)
-    assert peer.backlog.rest.first == 50
+    assert peer.feed.poison.limits == DeadLetterPolicy(9, 8)
+    assert peer.backlog.deferral_backoff.first == 50
     assert peer.spool.settings.rotate_bytes == 1_000_000
-    assert peer.lines.settings.connection.window == 5
+    assert peer.pool.settings.connection.window == 5
     assert made.last.ended
 
 
@@ -144,15 +144,15 @@ async def test_a_change_of_the_queue_alone_leaves_the_lines_open(peer, made):
 
 
 async def test_room_on_redis_ends_the_trouble_of_a_full_one(peer):
-    peer.backlog.trouble = SpillFullError("full")
-    peer.come_back()
-    assert peer.backlog.trouble is None
+    peer.backlog.error = SpillFullError("full")
+    peer.on_redis_available()
+    assert peer.backlog.error is None
 
 
 async def test_a_redis_that_is_back_is_taken_over_before_it_is_used(peer):
-    peer.backlog.trouble = SpillUnavailableError("away")
-    peer.come_back()
-    assert peer.backlog.trouble
+    peer.backlog.error = SpillUnavailableError("away")
+    peer.on_redis_available()
+    assert peer.backlog.error
 
 
 async def test_a_flush_moves_what_is_in_memory_to_redis(house, peer, made):
@@ -245,13 +245,13 @@ async def test_outside_its_hours_a_peer_is_held_and_its_articles_are_kept(house,
     peer = new_peer(house, hours={"windows": [{"days": ["Tue"], "start": "23:00", "end": "01:00"}]})
     peer.start(house.tasks)
     await settle(IDLE)
-    assert peer.lines.held == "it is not the time of spec.hours"
+    assert peer.pool.held == "it is not the time of spec.hours"
     assert not made.made
     house.clock.advance(3600)
     peer.poll()
     await offer(house, peer, 1)
     await settle(IDLE)
-    assert peer.lines.held == ""
+    assert peer.pool.held == ""
     assert len(made.made) == 1
     made.last.open()
     house.clock.advance(2 * 3600)
@@ -262,9 +262,9 @@ async def test_outside_its_hours_a_peer_is_held_and_its_articles_are_kept(house,
 async def test_a_pause_counts_more_than_the_hours(house, made):
     peer = new_peer(house, pause=True, hours={"windows": [{"start": "22:00", "end": "23:00"}]})
     peer.start(house.tasks)
-    assert peer.lines.held == "spec.pause is set"
+    assert peer.pool.held == "spec.pause is set"
     peer.poll()
-    assert peer.lines.held == "spec.pause is set"
+    assert peer.pool.held == "spec.pause is set"
 
 
 async def test_a_peer_that_stops_stays_stopped_while_it_is_polled(house, made):
@@ -276,7 +276,7 @@ async def test_a_peer_that_stops_stays_stopped_while_it_is_polled(house, made):
     stopping = house.tasks.spawn("stop", lambda: peer.stop(5))
     await settle()
     peer.poll()
-    assert peer.lines.held == "the service stops"
+    assert peer.pool.held == "the service stops"
     made.last.unanswered = 0
     made.last.end("the service stops")
     await stopping

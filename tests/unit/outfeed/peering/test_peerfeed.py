@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from forebay.outfeed.peering.poison import WRONG_AFTER, GivingUp
+from forebay.outfeed.peering.poison import MAX_CONSECUTIVE_FAILURES, DeadLetterPolicy
 from forebay.outfeed.sending.feed import Outcome
 from forebay.spill import Kind, SpoolSettings
 from support.outfeed.onepeer import MIN_DEFERRED_AGE, OnePeer
@@ -32,18 +32,18 @@ async def test_without_a_line_articles_go_straight_to_the_backlog(peer):
     assert not peer.feed.queue.fresh
     await peer.rest()
     assert peer.spilled() == peer.spilled(Kind.BACKLOG) == list(range(20))
-    assert peer.lines.wants
+    assert peer.pool.wants
 
 
 async def test_with_a_line_articles_wait_in_memory_and_wake_it_once(peer):
     peer.up()
     await peer.rest()
-    wakes = peer.lines.wakes
+    wakes = peer.pool.wakes
     await peer.offer(5)
     await peer.rest()
     assert seqs(peer.feed.queue.fresh) == [0, 1, 2, 3, 4]
     assert not peer.spilled()
-    assert peer.lines.wakes == wakes + 1
+    assert peer.pool.wakes == wakes + 1
 
 
 async def test_the_oldest_half_of_a_full_queue_goes_to_the_backlog(peer):
@@ -74,7 +74,7 @@ async def test_what_came_from_the_backlog_goes_back_to_its_own_place(peer):
     await peer.offer(2)
     assert peer.take() == [6, 7]
     assert peer.take(2) == [0, 1]
-    peer.give_back()
+    peer.requeue()
     assert peer.take() == [6, 7]
     assert peer.take(3) == [0, 1, 2]
 
@@ -129,7 +129,7 @@ async def test_nothing_is_handed_out_while_too_much_that_was_put_off_has_no_plac
     await peer.offer(1)
     assert peer.backlog.congested
     assert peer.take() == []
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
     assert peer.take() == [8]
 
@@ -152,7 +152,7 @@ async def test_the_checkpoint_passes_an_article_only_after_its_final_reply(peer)
 
 @pytest.mark.parametrize("outcome", [None, Outcome.DEFERRED, Outcome.FAILED], ids=["spilled", "deferred", "buried"])
 async def test_the_checkpoint_passes_an_article_only_once_redis_has_it_on_disk(outcome):
-    peer = OnePeer(limits=GivingUp(failures=1))
+    peer = OnePeer(limits=DeadLetterPolicy(failures=1))
     await peer.start()
     peer.redis.lazy = True
     if outcome:
@@ -186,7 +186,7 @@ async def test_the_checkpoint_stays_before_what_was_not_handed_out(peer):
     await peer.offer(2)
     await peer.rest()
     assert peer.feed.checkpoint == -1
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
     peer.feed.poll()
     await peer.rest()
@@ -293,22 +293,22 @@ async def test_an_article_that_fails_too_often_is_given_up_and_the_rest_flows(pe
 
 
 async def test_a_peer_that_fails_at_everything_is_left_alone_and_nothing_is_given_up():
-    peer = OnePeer(size=100, limits=GivingUp(failures=1))
+    peer = OnePeer(size=100, limits=DeadLetterPolicy(failures=1))
     await peer.start()
     peer.up()
     await peer.rest()
-    await peer.offer(WRONG_AFTER)
+    await peer.offer(MAX_CONSECUTIVE_FAILURES)
     peer.take()
     peer.settle(Outcome.FAILED, reply="502 go away")
-    assert peer.lines.failures == ["the peer answers nothing but errors: 502 go away"]
+    assert peer.pool.failures == ["the peer answers nothing but errors: 502 go away"]
     await peer.rest()
     assert not peer.spilled(Kind.DEAD)
-    assert peer.feed.ledger.deferred == WRONG_AFTER
+    assert peer.feed.ledger.deferred == MAX_CONSECUTIVE_FAILURES
     await peer.close()
 
 
 async def test_an_article_that_is_put_off_too_often_is_given_up_where_a_limit_is_set():
-    peer = OnePeer(limits=GivingUp(failures=2, deferrals=2))
+    peer = OnePeer(limits=DeadLetterPolicy(failures=2, deferrals=2))
     await peer.start()
     peer.up()
     await peer.rest()
@@ -368,7 +368,7 @@ async def test_a_limit_on_what_was_put_off_is_taken_from_what_is_deferred(peer):
 async def test_lines_are_told_how_much_could_be_sent(peer):
     await peer.offer(3)
     peer.feed.poll()
-    assert peer.lines.polled[-1] == 3
+    assert peer.pool.polled[-1] == 3
 
 
 async def test_lines_are_told_of_what_is_put_off_while_there_is_nothing_else(peer):
@@ -379,7 +379,7 @@ async def test_lines_are_told_of_what_is_put_off_while_there_is_nothing_else(pee
     peer.settle(Outcome.DEFERRED)
     await peer.rest()
     peer.feed.poll()
-    assert peer.lines.polled[-1] == 1
+    assert peer.pool.polled[-1] == 1
 
 
 async def test_the_rate_follows_what_is_settled_a_second(peer):
@@ -396,6 +396,6 @@ async def test_the_rate_follows_what_is_settled_a_second(peer):
 async def test_bodies_are_asked_of_those_that_all_peers_share(peer, monkeypatch):
     loaded = []
     bodies = type("Bodies", (), {"load": lambda self, tokens, later: loaded.append((tokens, later))})()
-    monkeypatch.setattr(peer.feed, "_shared", replace(peer.feed._shared, bodies=bodies))
+    monkeypatch.setattr(peer.feed, "_context", replace(peer.feed._context, bodies=bodies))
     peer.feed.load([1], print)
     assert loaded == [([1], print)]

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
 from forebay.outfeed.peering import deadletters
-from forebay.outfeed.peering.poison import GivingUp
+from forebay.outfeed.peering.poison import DeadLetterPolicy
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.token import message_key
 from forebay.runtime.errors import UnavailableError
@@ -41,7 +41,7 @@ class OwnershipMachine(RuleBasedStateMachine):
     def __init__(self) -> None:
         super().__init__()
         self.loop = asyncio.new_event_loop()
-        self.peer = OnePeer(size=6, limits=GivingUp(failures=1))
+        self.peer = OnePeer(size=6, limits=DeadLetterPolicy(failures=1))
         self.settled: set[int] = set()
         self.unflushed: set[int] = set()
         self.removed: Counter[bytes] = Counter()
@@ -111,8 +111,8 @@ class OwnershipMachine(RuleBasedStateMachine):
 
     @precondition(lambda self: self.peer.in_flight)
     @rule(share=SHARE, turns=TURNS)
-    def give_back(self, share: float, turns: int) -> None:
-        self.peer.give_back(self.some(share))
+    def requeue(self, share: float, turns: int) -> None:
+        self.peer.requeue(self.some(share))
         self.run(settle(turns))
 
     @rule(seconds=st.sampled_from([1, MIN_DEFERRED_AGE, 400]), turns=TURNS)
@@ -124,7 +124,7 @@ class OwnershipMachine(RuleBasedStateMachine):
     @rule()
     def replay_dead_letters(self) -> None:
         try:
-            self.run(deadletters.replay(self.peer, deadletters.Choice()))
+            self.run(deadletters.replay(self.peer, deadletters.DeadLetterFilter()))
         except UnavailableError:
             self.run(settle())
 
@@ -139,7 +139,7 @@ class OwnershipMachine(RuleBasedStateMachine):
     @rule(lost=st.sampled_from(["nothing", "unsynced", "everything"]), turns=TURNS)
     def redis_restarts(self, lost: str, turns: int) -> None:
         self.peer.redis.restart(lost=lost)
-        self.peer.come_back()
+        self.peer.on_redis_available()
         self.run(settle(turns))
 
     @rule(down=st.booleans(), count=st.integers(0, 20), share=st.sampled_from([0.0, 0.5, 1.0]), turns=TURNS)
@@ -158,7 +158,7 @@ class OwnershipMachine(RuleBasedStateMachine):
     @rule(turns=TURNS)
     def redis_comes_back(self, turns: int) -> None:
         self.peer.redis.sync()
-        self.peer.come_back()
+        self.peer.on_redis_available()
         self.run(settle(turns))
 
     # The process
@@ -217,10 +217,10 @@ class OwnershipMachine(RuleBasedStateMachine):
         self.run(peer.rest())
         queue = feed.queue
         waiting = [token.seq for tokens in (queue.fresh, queue.spilling, queue.resent) for token in tokens]
-        waiting += [token.seq for token in backlog._put_off] + [buried.token.seq for buried in backlog._buried]
+        waiting += [token.seq for token in backlog._deferred] + [buried.token.seq for buried in backlog._dead_letters]
         memory = Counter([*waiting, *peer.in_flight])
         assert not [seq for seq, times in memory.items() if times > 1], memory
-        if peer.custodian.audited and peer.custodian._history == (peer.redis.run_id, peer.spool.epoch):
+        if peer.supervisor.audited and peer.supervisor._history == (peer.redis.run_id, peer.spool.epoch):
             spilled = {*peer.spilled(), *peer.castoffs()}
             lost = [
                 seq
@@ -244,12 +244,12 @@ class OwnershipMachine(RuleBasedStateMachine):
         peer = self.peer
         peer.redis.lazy, peer.redis.mute = False, 0
         peer.redis.sync()
-        peer.come_back()
+        peer.on_redis_available()
         peer.fan_out()
         peer.up()
         await peer.rest()
         for _ in range(4):
-            await deadletters.replay(peer, deadletters.Choice())
+            await deadletters.replay(peer, deadletters.DeadLetterFilter())
             peer.clock.advance(400)
             peer.feed.poll()
             await peer.rest()

@@ -9,12 +9,12 @@ import pytest
 from forebay.api import read_objects
 from forebay.outfeed.errors import PatternError
 from forebay.outfeed.incoming.hashfeed import HashShare
-from forebay.outfeed.peering.backlog import DeferralRest
+from forebay.outfeed.peering.backlog import DeferralBackoff
 from forebay.outfeed.peering.connection_scaler import GrowthSettings
 from forebay.outfeed.peering.feed_hours import FeedHours, Window
 from forebay.outfeed.peering.flow import FlowSettings
 from forebay.outfeed.peering.peeroptions import options
-from forebay.outfeed.peering.poison import GivingUp
+from forebay.outfeed.peering.poison import DeadLetterPolicy
 from forebay.outfeed.sending.dialer import NetworkSettings
 from forebay.runtime.backoff import BackoffSettings
 from forebay.spill import SpoolSettings
@@ -22,7 +22,7 @@ from support.common.manifests import outfeed, peer_options, peerfeed, spill
 
 
 def test_hosts_share_the_port():
-    assert peer_options(hosts=["a.example", "2001:db8::1"], port=433).lines.hosts == (
+    assert peer_options(hosts=["a.example", "2001:db8::1"], port=433).pool.hosts == (
         ("a.example", 433),
         ("2001:db8::1", 433),
     )
@@ -30,7 +30,7 @@ def test_hosts_share_the_port():
 
 def test_a_target_is_the_only_host():
     readings = read_objects([spill(), outfeed(), outfeed("other"), peerfeed(target={"name": "other"})])
-    assert options(readings[3].resource, ("127.0.0.1", 1119)).lines.hosts == (("127.0.0.1", 1119),)
+    assert options(readings[3].resource, ("127.0.0.1", 1119)).pool.hosts == (("127.0.0.1", 1119),)
 
 
 def test_it_is_known_by_name_and_uid():
@@ -70,14 +70,14 @@ def test_every_field_of_a_peer_reaches_its_part():
             "dscp": 8,
         },
     )
-    assert option.lines.most == 7
-    assert option.lines.reconnect == BackoffSettings(3.0, 60.0)
+    assert option.pool.max_connections == 7
+    assert option.pool.reconnect == BackoffSettings(3.0, 60.0)
     assert option.spool == SpoolSettings(1_000_000, 120.0, 5_000_000, 86_400.0)
-    assert option.deferral == DeferralRest(45.0, 3.0, 600.0)
-    assert option.giving_up == GivingUp(7, 5, 7200.0)
+    assert option.deferral == DeferralBackoff(45.0, 3.0, 600.0)
+    assert option.dead_letter_policy == DeadLetterPolicy(7, 5, 7200.0)
     assert option.flow == FlowSettings(180.0, True, False, 4.0, True)
     assert option.hours == FeedHours((Window(frozenset({1}), 22 * 60, 6 * 60 + 30),), UTC)
-    connection = option.lines.connection
+    connection = option.pool.connection
     assert connection.window == 55
     assert connection.headfeed
     assert (connection.tls, connection.compress, connection.streaming) == (None, True, False)
@@ -93,7 +93,7 @@ def test_a_backlog_has_no_limits_unless_they_are_given():
 
 
 def test_a_connection_lasts_a_day_unless_told_otherwise():
-    assert peer_options().lines.connection.lifetime == 86_400.0
+    assert peer_options().pool.connection.lifetime == 86_400.0
 
 
 def test_how_many_connections_there_are_is_read():

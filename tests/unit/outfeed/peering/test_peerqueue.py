@@ -82,7 +82,7 @@ def test_a_batch_that_the_backlog_did_not_take_stays_first_in_line():
 def test_it_runs_dry_at_a_quarter(left, dry):
     queue = PeerQueue(8, 0.5)
     queue.push(tokens(left))
-    assert queue.running_dry is dry
+    assert queue.running_low is dry
 
 
 @given(st.lists(st.integers(1, 30), max_size=20), st.integers(1, 20), st.floats(0.05, 1))

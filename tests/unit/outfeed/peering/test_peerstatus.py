@@ -53,7 +53,7 @@ async def test_a_peer_that_failed_is_backing_off_and_says_why_and_until_when(hou
 async def test_a_peer_that_is_tried_again_still_shows_the_last_error(house, peer, made):
     made.last.end("no route")
     house.clock.advance(60)
-    peer.lines.want()
+    peer.pool.want()
     assert peer_state(peer) == (pb.PEER_STATE_CONNECTING, "no route")
 
 
@@ -63,7 +63,7 @@ async def test_a_failed_login_is_told_in_a_word_until_a_line_is_up(house, peer, 
     assert status(house, peer).error_reason == "AUTH_FAILED"
     assert samples([peer])["forebay_outfeed_peer_error", "AUTH_FAILED"] == 1
     house.clock.advance(60)
-    peer.lines.want()
+    peer.pool.want()
     made.last.open()
     assert status(house, peer).error_reason == ""
     assert ("forebay_outfeed_peer_error", "AUTH_FAILED") not in samples([peer])
@@ -92,7 +92,7 @@ async def test_a_status_shows_the_peer_and_its_lines(house, peer, made):
     await house.offer("one", "two")
     made.last.feed.settle(Outcome.ACCEPTED, made.last.feed.take(1), "239")
     made.last.unanswered, made.last.skips_check = 3, True
-    peer.lines.open[0].is_secured, made.last.compresses = True, True
+    peer.pool.open[0].is_secured, made.last.compresses = True, True
     shown = status(house, peer)
     assert (shown.name, shown.uid, shown.window) == ("a", peer_options("a").uid, 400)
     assert shown.queue_length == 1
@@ -100,7 +100,7 @@ async def test_a_status_shows_the_peer_and_its_lines(house, peer, made):
     assert (line.id, line.address, line.in_flight) == (1, "a.example:119", 3)
     assert (line.no_check, line.accepted, line.refused) == (True, 1, 0)
     assert (line.streaming, line.tls, line.compressed) == (True, True, True)
-    assert line.connected_since.ToMilliseconds() == int(peer.lines.open[0].opened * 1000)
+    assert line.connected_since.ToMilliseconds() == int(peer.pool.open[0].opened * 1000)
 
 
 async def test_the_counters_add_up(house, peer, made):

@@ -5,10 +5,10 @@ from dataclasses import dataclass, field
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.outfeed.peering.backlog import Readback, Unsure
-from forebay.outfeed.peering.peer_counters import Ledger
+from forebay.outfeed.peering.backlog import ResendReader, UnsyncedAppends
+from forebay.outfeed.peering.peer_counters import PeerCounters
 from forebay.outfeed.peering.peerqueue import PeerQueue
-from forebay.outfeed.peering.resend_index import ResendPlaces
+from forebay.outfeed.peering.resend_index import ResendIndex
 from forebay.spill import Durable, Entry
 from support.outfeed.recordingfeed import tokens
 
@@ -23,7 +23,7 @@ class Owner:
 
     needed: set[int] = field(default_factory=lambda: set(SEQS))
     in_log: set[int] = field(default_factory=set)
-    ledger: Ledger = field(default_factory=Ledger)
+    ledger: PeerCounters = field(default_factory=PeerCounters)
     queue: PeerQueue = field(default_factory=lambda: PeerQueue(10, 0.5))
 
     def needs(self, seq):
@@ -35,7 +35,7 @@ class Owner:
     def logged(self, seq):
         return seq in self.in_log
 
-    def logged_of(self, seqs):
+    def filter_logged(self, seqs):
         return self.in_log & set(seqs)
 
 
@@ -47,8 +47,10 @@ def entries(*numbers):
     return [entry(place, number) for place, number in enumerate(numbers, 1)]
 
 
-def readback(owner, places=None, unsure=None):
-    return Readback(owner, ResendPlaces() if places is None else places, Unsure() if unsure is None else unsure)
+def readback(owner, places=None, unsynced=None):
+    return ResendReader(
+        owner, ResendIndex() if places is None else places, UnsyncedAppends() if unsynced is None else unsynced
+    )
 
 
 def queued(owner):
@@ -56,46 +58,46 @@ def queued(owner):
 
 
 def test_what_is_needed_is_queued_in_order_and_its_place_known():
-    owner, places = Owner(), ResendPlaces()
-    assert readback(owner, places).take_in(entries(2, 0, 1)) == []
+    owner, places = Owner(), ResendIndex()
+    assert readback(owner, places).enqueue(entries(2, 0, 1)) == []
     assert list(owner.queue.resent) == [TOKENS[2], TOKENS[0], TOKENS[1]]
     assert [places[token.seq] for token in TOKENS[:3]] == [b"2-0", b"3-0", b"1-0"]
     assert owner.ledger.unspooled == 3
 
 
 def test_nothing_is_made_of_nothing():
-    assert readback(Owner()).take_in([]) == []
+    assert readback(Owner()).enqueue([]) == []
 
 
 def test_what_the_peer_has_is_too_many():
     owner = Owner(needed={SEQS[0], SEQS[2]})
-    assert readback(owner).take_in(entries(0, 1, 2)) == [b"2-0"]
+    assert readback(owner).enqueue(entries(0, 1, 2)) == [b"2-0"]
     assert queued(owner) == [SEQS[0], SEQS[2]]
 
 
 def test_what_the_feed_log_hands_out_is_too_many():
     owner = Owner(in_log={SEQS[1]})
-    assert readback(owner).take_in(entries(0, 1)) == [b"2-0"]
+    assert readback(owner).enqueue(entries(0, 1)) == [b"2-0"]
     assert queued(owner) == [SEQS[0]]
 
 
 def test_what_was_appended_and_is_not_known_to_be_on_disk_is_queued():
-    owner, unsure = Owner(in_log=set(SEQS[:3])), Unsure()
-    unsure.add(Durable(), SEQS[:2])
-    assert readback(owner, unsure=unsure).take_in(entries(0, 1, 2)) == [b"3-0"]
+    owner, unsynced = Owner(in_log=set(SEQS[:3])), UnsyncedAppends()
+    unsynced.add(Durable(), SEQS[:2])
+    assert readback(owner, unsynced=unsynced).enqueue(entries(0, 1, 2)) == [b"3-0"]
     assert queued(owner) == SEQS[:2]
 
 
 def test_the_second_of_two_entries_is_where_an_article_stands():
-    owner, places = Owner(), ResendPlaces()
-    assert readback(owner, places).take_in(entries(0, 1, 0)) == [b"1-0"]
+    owner, places = Owner(), ResendIndex()
+    assert readback(owner, places).enqueue(entries(0, 1, 0)) == [b"1-0"]
     assert queued(owner) == SEQS[:2]
     assert places[SEQS[0]] == b"3-0"
 
 
 def test_what_is_no_token_is_too_many_and_harms_no_other():
     owner = Owner()
-    assert readback(owner).take_in([entry(1, 0), NO_TOKEN, entry(3, 1)]) == [b"bad"]
+    assert readback(owner).enqueue([entry(1, 0), NO_TOKEN, entry(3, 1)]) == [b"bad"]
     assert queued(owner) == SEQS[:2]
 
 
@@ -103,17 +105,17 @@ seqs = st.sets(st.sampled_from(SEQS))
 
 
 @given(st.lists(st.sampled_from(range(6))), seqs, seqs, seqs, seqs, seqs)
-def test_all_at_once_is_as_one_by_one(numbers, needed, in_log, unsure_seqs, held, written_elsewhere):
+def test_all_at_once_is_as_one_by_one(numbers, needed, in_log, unsure_seqs, held, mark_moved):
     results = []
     for size in (len(numbers) or 1, 1):
-        owner, places, unsure = Owner(needed, in_log), ResendPlaces(), Unsure()
-        unsure.add(Durable(), list(unsure_seqs))
-        places.add_all(sorted(written_elsewhere), [b"lost"] * len(written_elsewhere))
+        owner, places, unsynced = Owner(needed, in_log), ResendIndex(), UnsyncedAppends()
+        unsynced.add(Durable(), list(unsure_seqs))
+        places.add_all(sorted(mark_moved), [b"lost"] * len(mark_moved))
         places.lose(set(), restarted=False)
-        places.written_elsewhere(written_elsewhere)
+        places.mark_moved(mark_moved)
         places.add_all(sorted(held), [b"9-%d" % seq for seq in sorted(held)])
-        reader, batch, spare = readback(owner, places, unsure), entries(*numbers), []
+        reader, batch, spare = readback(owner, places, unsynced), entries(*numbers), []
         for first in range(0, len(batch), size):
-            spare += reader.take_in(batch[first : first + size])
+            spare += reader.enqueue(batch[first : first + size])
         results.append((spare, queued(owner), [places[seq] for seq in SEQS], owner.ledger.unspooled))
     assert results[0] == results[1]

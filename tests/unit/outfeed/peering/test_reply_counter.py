@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.outfeed.peering.reply_counter import LONGEST, MOST_TEXTS, OTHER, ReplyTexts, normalised
+from forebay.outfeed.peering.reply_counter import MAX_TEXT_LENGTH, MAX_TEXTS, OTHER, ReplyCounter, normalised
 from forebay.outfeed.sending.feed import Outcome
 
 
@@ -31,11 +31,11 @@ def test_what_differs_from_article_to_article_is_masked(reply, text):
 
 
 def test_a_long_reply_is_cut():
-    assert len(normalised("439 " + "x" * 100_000)) == LONGEST
+    assert len(normalised("439 " + "x" * 100_000)) == MAX_TEXT_LENGTH
 
 
 def test_equal_texts_are_counted_together_by_outcome_the_most_frequent_first():
-    texts = ReplyTexts()
+    texts = ReplyCounter()
     texts.add(Outcome.REJECTED, "439 5 octets too many", 2)
     texts.add(Outcome.REFUSED, "438 seen", 9)
     texts.add(Outcome.REJECTED, "439 17 octets too many", 3)
@@ -44,13 +44,13 @@ def test_equal_texts_are_counted_together_by_outcome_the_most_frequent_first():
 
 @pytest.mark.parametrize("outcome", [Outcome.ACCEPTED, Outcome.MISSING])
 def test_what_is_no_refusal_is_not_counted(outcome):
-    texts = ReplyTexts()
+    texts = ReplyCounter()
     texts.add(outcome, "239", 5)
     assert list(texts) == []
 
 
 def test_texts_beyond_the_bound_are_others_of_their_outcome_and_known_ones_go_on():
-    texts = ReplyTexts()
+    texts = ReplyCounter()
     names = [f"439 {letter}{other}" for letter in "abcdefghij" for other in "abcdefghij"]
     for name in names:
         texts.add(Outcome.REJECTED, name, 1)
@@ -58,5 +58,5 @@ def test_texts_beyond_the_bound_are_others_of_their_outcome_and_known_ones_go_on
     texts.add(Outcome.REJECTED, names[0], 1)
     rows = list(texts)
     assert rows[0] == (Outcome.REJECTED, names[0], 2)
-    assert rows[MOST_TEXTS:] == [(Outcome.REJECTED, OTHER, 100 - MOST_TEXTS), (Outcome.DEFERRED, OTHER, 4)]
+    assert rows[MAX_TEXTS:] == [(Outcome.REJECTED, OTHER, 100 - MAX_TEXTS), (Outcome.DEFERRED, OTHER, 4)]
     assert sum(row.articles for row in rows) == 105

@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.outfeed.peering.resend_index import ResendPlaces
+from forebay.outfeed.peering.resend_index import ResendIndex
 from support.outfeed.recordingfeed import tokens
 
 ONE, TWO, THREE = tokens(3)
@@ -11,7 +11,7 @@ ONE, TWO, THREE = tokens(3)
 @pytest.fixture
 def places():
     """The first two were read back, the third was not."""
-    places = ResendPlaces()
+    places = ResendIndex()
     places.add(ONE.seq, b"1-0")
     places.add(TWO.seq, b"2-0")
     return places
@@ -19,7 +19,7 @@ def places():
 
 def test_tokens_are_split_by_whether_they_were_read_back(places):
     assert places.by_origin([THREE, TWO, ONE]) == ([THREE], [TWO, ONE])
-    assert ResendPlaces().by_origin([ONE]) == ([ONE], [])
+    assert ResendIndex().by_origin([ONE]) == ([ONE], [])
 
 
 def test_what_is_settled_has_its_entry_deleted(places):
@@ -45,14 +45,14 @@ def test_what_is_found_again_has_its_new_place(places):
 @pytest.mark.parametrize("restarted", [False, True], ids=["lost lease", "restarted"])
 def test_what_is_written_elsewhere_while_it_has_no_place_is_known_as_such(places, restarted):
     places.lose(set(), restarted=False)
-    assert places.written_elsewhere([ONE.seq, THREE.seq]) == []
-    assert [places.is_elsewhere(token.seq) for token in (ONE, TWO, THREE)] == [True, False, False]
+    assert places.mark_moved([ONE.seq, THREE.seq]) == []
+    assert [places.was_moved(token.seq) for token in (ONE, TWO, THREE)] == [True, False, False]
     places.lose(set(), restarted=restarted)
-    assert places.is_elsewhere(ONE.seq) is not restarted
+    assert places.was_moved(ONE.seq) is not restarted
     places.promoted()
-    assert not places.is_elsewhere(ONE.seq)
+    assert not places.was_moved(ONE.seq)
 
 
 def test_what_is_written_elsewhere_leaves_its_place(places):
-    assert places.written_elsewhere([TWO.seq]) == [b"2-0"]
+    assert places.mark_moved([TWO.seq]) == [b"2-0"]
     assert (places[TWO.seq], places.leave(TWO.seq), places.leave(ONE.seq)) == (b"", b"", b"1-0")

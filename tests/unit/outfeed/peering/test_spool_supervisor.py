@@ -6,9 +6,9 @@ from hypothesis import strategies as st
 
 from forebay.feedlog.logsegment import SEGMENT_ENTRIES
 from forebay.outfeed.peering import spool_supervisor as custody
-from forebay.outfeed.peering.peer_counters import Ledger
-from forebay.outfeed.peering.poison import GivingUp
-from forebay.outfeed.peering.spool_supervisor import Inventory, SeqSet
+from forebay.outfeed.peering.peer_counters import PeerCounters
+from forebay.outfeed.peering.poison import DeadLetterPolicy
+from forebay.outfeed.peering.spool_supervisor import SeqSet, SpoolInventory
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.token import decode
 from forebay.spill import DeadLetter, Dropped, Entry, Kind, LeaseLostError
@@ -35,7 +35,7 @@ class Ward:
     cursor = 8
 
     def __init__(self) -> None:
-        self.ledger = Ledger()
+        self.ledger = PeerCounters()
 
     def needs(self, seq):
         return seq < 10 and seq != 5
@@ -58,7 +58,7 @@ def letters(*seqs):
 
 
 def test_an_inventory_counts_each_article_that_is_needed_once():
-    inventory = Inventory(Ward(), Ward().lacks)
+    inventory = SpoolInventory(Ward(), Ward().lacks)
     inventory.add(Kind.RESEND, entries(0, 2))
     inventory.add(Kind.DEFERRED, entries(1, 6))
     assert [seq for seq in range(9) if seq in inventory.found] == [0, 1, 2, 3, 4, 6]
@@ -67,20 +67,20 @@ def test_an_inventory_counts_each_article_that_is_needed_once():
 
 
 def test_an_inventory_tells_what_the_log_would_hand_out_still():
-    inventory = Inventory(Ward(), Ward().lacks)
+    inventory = SpoolInventory(Ward(), Ward().lacks)
     inventory.add(Kind.BACKLOG, entries(6, 4))
     assert inventory.ahead == {8, 9}
 
 
 def test_an_inventory_knows_dead_letters():
-    inventory = Inventory(Ward(), Ward().lacks)
+    inventory = SpoolInventory(Ward(), Ward().lacks)
     inventory.add(Kind.DEAD, letters(0, 1))
     assert inventory.dead == 2
     assert 0 in inventory.found
 
 
 def test_an_inventory_leaves_out_dead_letters_that_are_handed_out_again():
-    inventory = Inventory(Ward(), Ward().lacks)
+    inventory = SpoolInventory(Ward(), Ward().lacks)
     inventory.add(Kind.DEAD, letters(6, 7))
     assert inventory.dead == 1
 
@@ -99,12 +99,12 @@ async def test_after_a_stop_in_order_the_audit_requeues_nothing(peer):
     await peer.rest()
     await restarted(peer)
     assert (peer.spilled(), peer.feed.ledger.restored) == ([0, 1, 2, 3], 0)
-    assert peer.custodian.audited
+    assert peer.supervisor.audited
     assert (peer.feed.ledger.queued, peer.feed.checkpoint) == (4, 3)
 
 
 async def test_after_a_stop_in_order_it_is_known_what_was_put_off_and_given_up():
-    peer = OnePeer(limits=GivingUp(failures=1))
+    peer = OnePeer(limits=DeadLetterPolicy(failures=1))
     await peer.start()
     peer.up()
     await peer.rest()
@@ -176,7 +176,7 @@ async def test_after_a_dirty_stop_what_was_settled_and_not_released_is_offered_a
 
 
 async def test_after_a_dirty_stop_dead_letters_stay_dead():
-    peer = OnePeer(limits=GivingUp(failures=1))
+    peer = OnePeer(limits=DeadLetterPolicy(failures=1))
     await peer.start()
     peer.up()
     await peer.rest()
@@ -196,15 +196,15 @@ async def test_after_a_dirty_stop_dead_letters_stay_dead():
 async def test_nothing_is_audited_while_redis_is_away(peer):
     peer.redis.away = True
     await restarted(peer, crash=True)
-    assert not peer.custodian.audited
+    assert not peer.supervisor.audited
     assert not peer.backlog.writable
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
-    assert peer.custodian.audited
+    assert peer.supervisor.audited
 
 
 async def test_what_is_sent_while_the_audit_goes_on_is_counted_once():
-    peer = OnePeer(size=50, limits=GivingUp(failures=1))
+    peer = OnePeer(size=50, limits=DeadLetterPolicy(failures=1))
     await peer.start()
     peer.up()
     await peer.rest()
@@ -259,7 +259,7 @@ async def test_tokens_of_a_newer_redis_are_not_taken_for_articles_that_reuse_the
     peer.redis.away = True
     await peer.start()
     assert await peer.offer(4) == stale
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
     peer.feed.poll()
     await peer.rest()
@@ -274,7 +274,7 @@ async def test_what_a_restarted_redis_lost_is_put_back(peer):
     await peer.offer(30)
     await peer.rest()
     peer.redis.restart(lost="everything")
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
     assert peer.spilled() == list(range(30))
     assert peer.feed.ledger.queued == 30
@@ -288,7 +288,7 @@ async def test_what_a_restarted_redis_still_has_is_not_put_back(peer):
     await peer.offer(2)
     await peer.rest()
     peer.redis.restart(lost="unsynced")
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
     assert peer.spilled() == [0, 1, 2, 3]
 
@@ -301,7 +301,7 @@ async def test_what_was_put_off_and_lost_is_queued_again(peer):
     peer.settle(Outcome.DEFERRED)
     await peer.rest()
     peer.redis.restart(lost="everything")
-    peer.come_back()
+    peer.on_redis_available()
     peer.down()
     await peer.rest()
     assert peer.spilled() == [0, 1]
@@ -313,15 +313,15 @@ async def test_a_spool_counts_as_not_audited_while_the_audit_goes_on(peer, monke
     iterate = peer.spool.iterate
 
     def watched():
-        seen.append(peer.custodian.audited)
+        seen.append(peer.supervisor.audited)
         return iterate()
 
     monkeypatch.setattr(peer.spool, "iterate", watched)
     peer.redis.restart(lost="everything")
-    peer.come_back()
+    peer.on_redis_available()
     await peer.rest()
     assert seen == [False]
-    assert peer.custodian.audited
+    assert peer.supervisor.audited
 
 
 async def test_a_lost_lease_is_taken_again_at_once_and_without_an_audit(peer):
@@ -338,14 +338,14 @@ async def test_the_reason_of_a_lost_lease_shows_until_it_is_back(peer, monkeypat
     shown = []
 
     async def watched():
-        shown.append(peer.backlog.trouble)
+        shown.append(peer.backlog.error)
         return await load()
 
     monkeypatch.setattr(peer.spool, "load", watched)
     peer.spool.lose_lease()
     peer.backlog.wake()
     await peer.rest()
-    assert [type(trouble) for trouble in shown] == [LeaseLostError]
+    assert [type(error) for error in shown] == [LeaseLostError]
     assert peer.backlog.writable
 
 
@@ -367,7 +367,7 @@ async def test_what_an_audit_passed_over_is_forgotten_when_the_next_one_does_not
     await peer.rest()
     assert (peer.feed.cursor, peer.spilled()) == (0, [0])
     peer.redis.restart(lost="everything")
-    peer.come_back()
+    peer.on_redis_available()
     peer.backlog.wake()
     await peer.rest()
     assert await peer.send_all() == [0]
@@ -380,7 +380,7 @@ async def test_what_was_settled_before_redis_confirmed_it_does_not_hold_the_chec
     assert await peer.send_all() == [0]
     assert peer.feed.checkpoint == -1
     peer.redis.restart()
-    peer.come_back()
+    peer.on_redis_available()
     peer.backlog.wake()
     await peer.rest()
     assert peer.feed.checkpoint == 0

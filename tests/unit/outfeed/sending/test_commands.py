@@ -1,6 +1,6 @@
 """Commands built in bulk."""
 
-from forebay.outfeed.sending.commands import LARGE, checks, replies, takethises
+from forebay.outfeed.sending.commands import ZERO_COPY_BYTES, checks, replies, takethises
 
 
 def test_checks_of_many():
@@ -17,7 +17,7 @@ def test_small_bodies_go_out_as_one_buffer():
 
 
 def test_large_bodies_are_not_copied():
-    large = bytes(LARGE)
+    large = bytes(ZERO_COPY_BYTES)
     batch = takethises([b"<a@b>", b"<c@d>", b"<e@f>"], [large, b"small", large])
     assert [buffer is large for buffer in batch] == [False, True, False, True]
     assert b"".join(batch) == b"".join(
@@ -26,4 +26,4 @@ def test_large_bodies_are_not_copied():
 
 
 def test_a_small_body_after_a_large_one_is_not_lost():
-    assert takethises([b"<a@b>", b"<c@d>"], [bytes(LARGE), b"small"])[-1].endswith(b"small")
+    assert takethises([b"<a@b>", b"<c@d>"], [bytes(ZERO_COPY_BYTES), b"small"])[-1].endswith(b"small")

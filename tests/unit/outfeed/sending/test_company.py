@@ -3,14 +3,14 @@
 import pytest
 
 from forebay.outfeed.sending.replies import Command
-from forebay.outfeed.sending.reply_classifier import Company
+from forebay.outfeed.sending.reply_classifier import IsolatedFailureDetector
 from support.outfeed.recordingfeed import tokens
 
 ONE, TWO, THREE, FOUR = tokens(4)
 
 
 def found_after(*answers):
-    company = Company()
+    company = IsolatedFailureDetector()
     for command, code, token in answers:
         company.note(command, code, [token])
     return company.found()
@@ -47,7 +47,7 @@ def test_a_code_of_another_command_is_a_failure():
 
 
 def test_each_is_found_once():
-    company = Company()
+    company = IsolatedFailureDetector()
     company.note(Command.CHECK, b"501", [ONE])
     company.note(Command.CHECK, b"238", [TWO])
     assert company.found() == [ONE]

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from forebay.msgstore import COLD
-from forebay.outfeed.body_cache import Bodies
+from forebay.outfeed.body_cache import BodyCache
 from forebay.outfeed.sending.connection import QUIT_TIMEOUT, Connection, ConnectionSettings, Phase
 from forebay.outfeed.sending.ending import Cause
 from forebay.outfeed.sending.feed import Outcome
@@ -210,11 +210,11 @@ async def test_bodies_that_were_cold_go_out_when_they_are_read():
 
 async def test_the_owner_sees_room_and_mode():
     bench = Bench(3, window=10)
-    assert bench.connection.room == 0
+    assert bench.connection.capacity == 0
     bench.up()
-    assert (bench.connection.room, bench.connection.unanswered, bench.connection.skips_check) == (7, 3, False)
+    assert (bench.connection.capacity, bench.connection.unanswered, bench.connection.skips_check) == (7, 3, False)
     bench.connection.pause_writing()
-    assert bench.connection.room == 0
+    assert bench.connection.capacity == 0
 
 
 async def test_check_is_skipped_after_many_acceptances():
@@ -288,7 +288,7 @@ async def test_who_wanted_the_end_is_known(end, asked):
     bench = Bench(idle_timeout=60)
     bench.up()
     end(bench)
-    assert bench.connection.asked_to_end is asked
+    assert bench.connection.close_requested is asked
 
 
 # Time-outs
@@ -395,9 +395,9 @@ async def test_a_connection_that_lasted_its_time_runs_empty_and_ends():
     bench = Bench(4, window=2, lifetime=100, response_timeout=1000)
     bench.up()
     bench.later(99)
-    assert not bench.connection.asked_to_end
+    assert not bench.connection.close_requested
     bench.later(100)
-    assert bench.connection.asked_to_end
+    assert bench.connection.close_requested
     bench.say(*lines(438, 0, 1))
     await asyncio.sleep(0)
     assert bench.transport.taken() == b"QUIT\r\n"
@@ -522,7 +522,7 @@ async def test_an_error_while_loading_is_internal_and_loses_no_reply():
 @pytest.mark.parametrize("replies", [(b"203 ok", b"238 <0@t>"), (b"500 no", b"335 send")], ids=["streaming", "IHAVE"])
 async def test_a_failed_background_read_returns_its_articles(replies):
     bench = Bench(1).made()
-    bodies = Bodies(Mock(read=lambda keys: [COLD], fetch=AsyncMock(side_effect=OSError("too many open files"))))
+    bodies = BodyCache(Mock(read=lambda keys: [COLD], fetch=AsyncMock(side_effect=OSError("too many open files"))))
     bench.feed.load = bodies.load
     for reply in (b"200 hello", *replies):
         bench.say(reply)

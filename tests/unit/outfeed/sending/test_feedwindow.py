@@ -34,7 +34,7 @@ class Bench:
 
     def reply(self, *lines):
         self.window.receive(b"".join(line + b"\r\n" for line in lines), self.now)
-        return self.window.fault
+        return self.window.error
 
 
 def checks(*numbers):
@@ -93,7 +93,7 @@ def test_wanted_articles_count_towards_the_window():
     bench = Bench(10, size=3, cold=ids(0))
     bench.fill()
     bench.reply(*lines(238, 0, 1))
-    assert bench.window.room == 0
+    assert bench.window.capacity == 0
     assert bench.fill() == b""
 
 
@@ -252,8 +252,8 @@ def test_codes_that_end_the_connection(code, skip):
     bench = Bench(4, skip=skip)
     bench.fill()
     good = 239 if skip else 438
-    fault = bench.reply(*lines(good, 0), b"%d go away" % code, *lines(good, 2, 3))
-    assert fault.reason.endswith(f"{code} go away")
+    error = bench.reply(*lines(good, 0), b"%d go away" % code, *lines(good, 2, 3))
+    assert error.reason.endswith(f"{code} go away")
     assert list(bench.feed.outcomes) == ids(0)
     assert [token.message_id for token in bench.window.abandon()] == ids(1, 2, 3)
 
@@ -308,8 +308,8 @@ def test_replies_to_check_and_takethis_in_one_read():
 def test_another_message_id_ends_the_connection(code):
     bench = Bench(3)
     bench.fill()
-    fault = bench.reply(*lines(438, 0), *lines(code, 2), *lines(438, 2))
-    assert fault.reason == f"expected the reply for <1@t>, got: {code} <2@t>"
+    error = bench.reply(*lines(438, 0), *lines(code, 2), *lines(438, 2))
+    assert error.reason == f"expected the reply for <1@t>, got: {code} <2@t>"
     assert list(bench.feed.outcomes) == ids(0)
     assert [token.message_id for token in bench.window.abandon()] == ids(1, 2)
 
@@ -332,7 +332,7 @@ def test_a_line_without_an_end_ends_the_connection():
     bench = Bench(1)
     bench.fill()
     bench.window.receive(b"2" * 1_000_000, 0.0)
-    assert bench.window.fault == TOO_LONG
+    assert bench.window.error == TOO_LONG
 
 
 def test_a_reply_without_a_command_ends_the_connection():
@@ -420,7 +420,7 @@ def test_an_abandoned_window_is_empty():
     assert len(bench.window.abandon()) == 3
     assert bench.window.abandon() == []
     assert bench.window.empty
-    assert bench.window.room == 0
+    assert bench.window.capacity == 0
 
 
 def test_settling_may_end_the_connection():

@@ -40,10 +40,10 @@ def outcome_of(stream, cuts, skip):
     window.fill(0.0)
     for chunk in cut(stream, cuts):
         window.receive(chunk, 0.0)
-        if window.fault:
+        if window.error:
             break
-    sent = b"".join(window.fill(0.0)) if not window.fault else b""
-    return feed.outcomes, window.fault, window.nocheck.skips, sent, window.abandon()
+    sent = b"".join(window.fill(0.0)) if not window.error else b""
+    return feed.outcomes, window.error, window.nocheck.skips, sent, window.abandon()
 
 
 @example(answers=[(238, SHAPES[0])] * 3, noise=b"2" * 3000, place=1, cuts=[2000], skip=False)
@@ -99,7 +99,7 @@ def test_nothing_is_lost_or_settled_twice(seed, count, size, skip, steps):
         end = dice.randint(0, len(stream))
         window.receive(stream[:end], 0.0)
         stream = stream[end:]
-        assert window.fault is None
+        assert window.error is None
     returned = [token.message_id for token in window.abandon()]
     waiting = [token.message_id for token in feed.waiting]
     assert sorted([*feed.outcomes, *returned, *waiting]) == sorted(names)

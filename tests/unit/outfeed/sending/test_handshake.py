@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.outfeed.sending.ending import Cause
-from forebay.outfeed.sending.handshake import Handshake, Login, Wishes
+from forebay.outfeed.sending.handshake import Handshake, HandshakeOptions, Login
 from forebay.runtime.secret import Secret
 
 
@@ -49,7 +49,7 @@ def test_a_peer_without_streaming_can_be_fed_otherwise(line):
 
 
 def test_streaming_need_not_be_asked_for():
-    handshake = Handshake(Wishes(streaming=False))
+    handshake = Handshake(HandshakeOptions(streaming=False))
     assert handshake.answer(b"200 welcome") == b""
     assert (handshake.done, handshake.streams) == (True, False)
 
@@ -75,14 +75,14 @@ LOGIN = Login("feeder", Secret("hunter2"))
 
 def logging_in(*lines):
     """A handshake after these lines, and what it sent last."""
-    handshake, sent = Handshake(Wishes(login=LOGIN)), b""
+    handshake, sent = Handshake(HandshakeOptions(login=LOGIN)), b""
     for line in lines:
         sent = handshake.answer(line)
     return handshake, sent
 
 
 def test_a_login_comes_before_mode_stream():
-    handshake = Handshake(Wishes(login=LOGIN))
+    handshake = Handshake(HandshakeOptions(login=LOGIN))
     assert handshake.answer(b"200 welcome") == b"AUTHINFO USER feeder\r\n"
     assert handshake.answer(b"381 password") == b"AUTHINFO PASS hunter2\r\n"
     assert handshake.answer(b"281 hello feeder") == b"MODE STREAM\r\n"
@@ -168,7 +168,7 @@ def after(wishes, *lines):
 
 
 def test_starttls_comes_before_everything_that_is_secret():
-    handshake, sent = after(Wishes(starttls=True, login=LOGIN, compress=True), b"200 welcome")
+    handshake, sent = after(HandshakeOptions(starttls=True, login=LOGIN, compress=True), b"200 welcome")
     assert sent == b"STARTTLS\r\n"
     assert handshake.answer(b"382 go on") == b""
     assert handshake.securing
@@ -185,32 +185,32 @@ def test_starttls_comes_before_everything_that_is_secret():
     ("line", "cause"), [(b"580 no", Cause.TLS_FAILED), (b"502 no", Cause.TLS_FAILED), (b"400 busy", Cause.REFUSED)]
 )
 def test_a_peer_that_does_not_secure_is_told_no_password(line, cause):
-    handshake, sent = after(Wishes(starttls=True, login=LOGIN), b"200 welcome", line)
+    handshake, sent = after(HandshakeOptions(starttls=True, login=LOGIN), b"200 welcome", line)
     assert sent == b""
     assert handshake.refusal.cause is cause
 
 
 @pytest.mark.parametrize("line", [b"403 cannot", b"500 what?", b"501 what?", b"502 no", b"503 not here"])
 def test_a_peer_need_not_compress(line):
-    handshake, sent = after(Wishes(compress=True), b"200 welcome", b"500 what?", line)
+    handshake, sent = after(HandshakeOptions(compress=True), b"200 welcome", b"500 what?", line)
     assert sent == b"MODE STREAM\r\n"
     assert not handshake.compresses
 
 
 def test_a_peer_that_wants_a_login_for_compression_says_so():
     for before in ([], [b"500 what?"]):
-        handshake, _ = after(Wishes(compress=True), b"200 welcome", *before, b"480 log in")
+        handshake, _ = after(HandshakeOptions(compress=True), b"200 welcome", *before, b"480 log in")
         assert handshake.refusal.cause is Cause.AUTH_FAILED
 
 
 def listing(*capabilities):
     """A handshake that was told these, and what it sent then."""
-    return after(Wishes(compress=True), b"200 welcome", b"101 I can", b"VERSION 2", *capabilities, b".")
+    return after(HandshakeOptions(compress=True), b"200 welcome", b"101 I can", b"VERSION 2", *capabilities, b".")
 
 
 def test_what_the_peer_can_do_is_asked_only_where_that_matters():
-    assert after(Wishes(), b"200 welcome")[1] == b"MODE STREAM\r\n"
-    assert after(Wishes(compress=True), b"200 welcome")[1] == b"CAPABILITIES\r\n"
+    assert after(HandshakeOptions(), b"200 welcome")[1] == b"MODE STREAM\r\n"
+    assert after(HandshakeOptions(compress=True), b"200 welcome")[1] == b"CAPABILITIES\r\n"
 
 
 @pytest.mark.parametrize("offered", [b"COMPRESS DEFLATE", b"compress lzma deflate"])
@@ -248,7 +248,7 @@ def test_a_list_without_end_is_a_refusal():
 
 @pytest.mark.parametrize("answer", [b"203 streaming", b"501 no"])
 def test_headers_alone_are_asked_for_last(answer):
-    handshake, sent = after(Wishes(headfeed=True), b"200 welcome", answer)
+    handshake, sent = after(HandshakeOptions(headfeed=True), b"200 welcome", answer)
     assert sent == b"MODE HEADFEED\r\n"
     assert not handshake.done
     assert handshake.answer(b"250 headers, then") == b""
@@ -256,6 +256,6 @@ def test_headers_alone_are_asked_for_last(answer):
 
 
 def test_a_peer_that_wants_bodies_is_not_fed_headers():
-    refusal = after(Wishes(headfeed=True, streaming=False), b"200 welcome", b"500 what?")[0].refusal
+    refusal = after(HandshakeOptions(headfeed=True, streaming=False), b"200 welcome", b"500 what?")[0].refusal
     assert refusal.cause is Cause.REFUSED
     assert "takes no articles without bodies" in refusal.reason

@@ -27,14 +27,14 @@ class Bench:
 
     def reply(self, *lines):
         self.window.receive(b"".join(line + b"\r\n" for line in lines), 1.0)
-        return self.window.fault
+        return self.window.error
 
 
 def test_one_article_is_offered_at_a_time():
     bench = Bench()
     assert bench.fill() == b"IHAVE <0@t>\r\n"
     assert bench.fill() == b""
-    assert (bench.window.unanswered, bench.window.room, bench.window.empty) == (1, 0, False)
+    assert (bench.window.unanswered, bench.window.capacity, bench.window.empty) == (1, 0, False)
     assert bench.window.waiting_since == 0.0
     assert bench.window.next_unanswered == "IHAVE <0@t>"
 
@@ -116,7 +116,7 @@ def test_a_body_that_is_gone_ends_the_connection():
     bench.reply(b"335 go")
     assert bench.fill() == b""
     assert bench.feed.outcomes == {FIRST: Outcome.MISSING}
-    assert bench.window.fault.reason == "the article that the peer waits for is gone"
+    assert bench.window.error.reason == "the article that the peer waits for is gone"
     assert bench.window.abandon() == []
 
 
@@ -126,7 +126,7 @@ def test_what_is_not_settled_is_given_back(said):
     bench.fill()
     bench.reply(*said)
     assert bench.window.abandon() == tokens(1)
-    assert bench.window.room == 0
+    assert bench.window.capacity == 0
 
 
 @pytest.mark.parametrize(

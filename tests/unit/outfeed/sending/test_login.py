@@ -2,10 +2,12 @@
 
 import pytest
 
-from forebay.outfeed.sending.handshake import LONGEST, argument_problem
+from forebay.outfeed.sending.handshake import MAX_ARGUMENT_BYTES, argument_problem
 
 
-@pytest.mark.parametrize("text", ["feeder", "p@ss:word!", "\N{GREEK SMALL LETTER OMEGA}" * 100, "x" * LONGEST])
+@pytest.mark.parametrize(
+    "text", ["feeder", "p@ss:word!", "\N{GREEK SMALL LETTER OMEGA}" * 100, "x" * MAX_ARGUMENT_BYTES]
+)
 def test_what_is_one_word_can_be_sent(text):
     assert argument_problem(text) == ""
 
@@ -17,6 +19,6 @@ def test_what_would_break_the_command_cannot(text):
     assert text not in problem
 
 
-@pytest.mark.parametrize(("text", "problem"), [("", "is empty"), ("x" * (LONGEST + 1), "at most 496")])
+@pytest.mark.parametrize(("text", "problem"), [("", "is empty"), ("x" * (MAX_ARGUMENT_BYTES + 1), "at most 496")])
 def test_a_text_has_a_length(text, problem):
     assert problem in argument_problem(text)

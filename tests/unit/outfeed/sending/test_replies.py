@@ -7,8 +7,8 @@ from hypothesis import strategies as st
 from forebay.outfeed.sending.replies import (
     MAX_LINE,
     ReplyBuffer,
-    contradicts,
     is_reply,
+    names_other_article,
     printable,
     split,
     without_id,
@@ -51,13 +51,13 @@ def test_anything_else_is_no_reply(line):
 
 @pytest.mark.parametrize("code", [b"238", b"239", b"431", b"436", b"438", b"439"])
 def test_another_message_id_contradicts(code):
-    assert contradicts(code + b" <x@y>", b"<a@b>")
-    assert contradicts(code + b"  <x@y> text", b"<a@b>")
+    assert names_other_article(code + b" <x@y>", b"<a@b>")
+    assert names_other_article(code + b"  <x@y> text", b"<a@b>")
 
 
 @pytest.mark.parametrize("line", [b"238", b"238 ", b"438 bad id", b"239 <a@b>", b"239 <a@b> ok", b"501 <id> expected"])
 def test_the_same_or_no_message_id_does_not_contradict(line):
-    assert not contradicts(line, b"<a@b>")
+    assert not names_other_article(line, b"<a@b>")
 
 
 @pytest.mark.parametrize(
