@@ -4,20 +4,17 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from forebay.api import Reading, complete, read_objects
-from forebay.api.v1alpha1 import Outfeed, Peerfeed, Spill, SpillSpec, TlsMode
+from forebay.api.v1alpha1 import Durability, Outfeed, Peerfeed, Spill, TlsMode
 from forebay.outfeed.errors import PatternError
 from forebay.outfeed.peering.peeroptions import HostPort, PeerOptions, options, rules
 from forebay.outfeed.sending.handshake import Login, argument_problem
 from forebay.outfeed.sending.peertls import TlsSettings, ssl_context
+from forebay.runtime.baseservice import BaseSelection, NamespacedName
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldError, FieldViolation
-from forebay.runtime.readings import result_of
 from forebay.runtime.revisions import ResourceResult
 from forebay.runtime.secret import Secret
 from forebay.spill.resource import ManagedUrl, is_used, url_of
-
-Identity = tuple[str, str]
-"""Namespace and name."""
 
 
 @dataclass(frozen=True)
@@ -35,62 +32,42 @@ class Surroundings:
 
 
 @dataclass
-class Selection:
-    """What was found for one outfeed."""
+class Selection(BaseSelection[Outfeed]):
+    """The resources of one outfeed."""
 
-    present: bool = False
-    """The document is about this outfeed at all."""
-    outfeed: Outfeed | None = None
-    """None when it has a fault."""
-    spill: SpillSpec | None = None
+    durability: Durability | None = None
+    """Durability of the Spill; None without a valid Spill."""
     url: str = field(default="", repr=False)
-    """Of its Redis; empty when that cannot be told."""
+    """Redis URL; empty if it cannot be resolved."""
     peers: list[PeerOptions] = field(default_factory=list)
-    results: list[ResourceResult] = field(default_factory=list)
 
-    def not_running(self) -> list[ResourceResult]:
-        """The results when nothing runs yet, for the outfeed or its Spill has a fault: nothing of ours is in effect."""
-        peers = {peer.uid for peer in self.peers}
-        return [self._not_running(result, result.uid in peers) for result in self.results]
+    def is_child(self, result: ResourceResult) -> bool:
+        """Return whether a result belongs to one of the selected Peerfeeds."""
+        return any(peer.uid == result.uid for peer in self.peers)
 
-    def _not_running(self, result: ResourceResult, is_peer: bool) -> ResourceResult:
-        if is_peer:
-            problem = "the Outfeed does not run yet: see what is wrong with it"
-            return result.but(FieldViolation("spec.outfeedRef.name", problem))
-        if self.outfeed and result.identity == self.outfeed.identity:
-            problem = "the Spill cannot be used, so nothing runs yet: see what is wrong with it"
-            return result.but(FieldViolation("spec.spillRef.name", problem))
-        return result
+    def not_running(self, kind: str) -> list[ResourceResult]:
+        """Return the results for an outfeed that cannot start. If the Outfeed is valid, its Spill is the cause."""
+        own = self.resource.identity if self.resource else None
+        violation = FieldViolation("spec.spillRef.name", "the Spill cannot be used, so nothing runs: fix its errors")
+        return [result.but(violation) if result.identity == own else result for result in super().not_running(kind)]
 
 
 class Selector:
     """Selects what belongs to the outfeed of one identity."""
 
-    def __init__(self, identity: Identity, surroundings: Surroundings, last: Outfeed | None = None) -> None:
+    def __init__(self, identity: NamespacedName, environment: Surroundings, last: Outfeed | None = None) -> None:
         self._identity = identity
-        self._surroundings = surroundings
+        self._environment = environment
         self._last = last
         """The last sound one, which stays in force while a later one has a fault."""
 
     def select(self, document: ConfigDocument) -> Selection:
         """Read a document; every fault is in the result of the resource that has it."""
         readings = read_objects(document.manifests)
-        violations: dict[int, list[FieldViolation]] = {}
-        selection = Selection()
-        wanted = "Outfeed", *self._identity
-        selection.present = any((reading.kind, reading.namespace, reading.name) == wanted for reading in readings)
         self._ignore_other_outfeeds(readings)
-        selection.outfeed = next(
-            (outfeed for outfeed in _valid_outfeeds(readings) if _identity(outfeed) == self._identity), None
-        )
-        self._last = selection.outfeed or self._last
-        for number, reading in enumerate(readings):
-            violations[number] = [
-                FieldViolation(violation.field, violation.description) for violation in reading.violations
-            ]
-            if not reading.violations:
-                violations[number] += self._add_resource(reading, readings, document, selection)
-        selection.results = [result_of(reading, violations[number]) for number, reading in enumerate(readings)]
+        selection = Selection(document)
+        selection.read(readings, Outfeed, self._identity, lambda resource: self._add(resource, readings, selection))
+        self._last = selection.resource or self._last
         return selection
 
     def _ignore_other_outfeeds(self, readings: Iterable[Reading]) -> None:
@@ -99,23 +76,17 @@ class Selector:
             if isinstance(reading.resource, Outfeed) and _identity(reading.resource) != self._identity:
                 reading.violations.clear()
 
-    def _add_resource(
-        self, reading: Reading, readings: Sequence[Reading], document: ConfigDocument, selection: Selection
-    ) -> list[FieldViolation]:
-        """Take a sound resource into the selection; what of it cannot be used here."""
-        resource = reading.resource
-        try:
-            if isinstance(resource, Spill) and is_used(resource, selection.outfeed):
-                selection.spill = resource.spec
-                selection.url = url_of(resource, document, self._surroundings.managed_url)
-            if isinstance(resource, Peerfeed) and _parent(resource) == self._identity:
-                selection.peers.append(self._options(resource, readings, document))
-        except FieldError as error:
-            return [error.violation]
-        return []
+    def _add(self, resource: object, readings: Sequence[Reading], selection: Selection) -> None:
+        """Add a valid resource to the selection if it is relevant. Raises `FieldError` if it cannot be used."""
+        if isinstance(resource, Spill) and is_used(resource, selection.resource):
+            selection.durability = resource.spec.durability
+            selection.url = url_of(resource, selection.document, self._environment.managed_url)
+        if isinstance(resource, Peerfeed) and _parent(resource) == self._identity:
+            selection.peers.append(self._options(resource, readings, selection))
 
-    def _options(self, given: Peerfeed, readings: Sequence[Reading], document: ConfigDocument) -> PeerOptions:
-        peerfeed, violations = complete(given, self._last) if self._last else (given, [])
+    def _options(self, given: Peerfeed, readings: Sequence[Reading], selection: Selection) -> PeerOptions:
+        outfeed, document = selection.resource or self._last, selection.document
+        peerfeed, violations = complete(given, outfeed) if outfeed else (given, [])
         if violations:
             raise FieldError(violations[0].field, violations[0].description)
         target = self._target_address(peerfeed, readings)
@@ -136,7 +107,7 @@ class Selector:
         found = next((outfeed for outfeed in _valid_outfeeds(readings) if _identity(outfeed) == wanted), None)
         if found is None or found.spec.listeners.nntp is None:
             raise FieldError("spec.target", f"the Outfeed {name} has no NNTP listener: give it spec.listeners.nntp")
-        return self._surroundings.target_host(found), found.spec.listeners.nntp.port
+        return self._environment.target_host(found), found.spec.listeners.nntp.port
 
 
 def _login(peerfeed: Peerfeed, document: ConfigDocument) -> Login | None:
@@ -177,9 +148,9 @@ def _valid_outfeeds(readings: Iterable[Reading]) -> list[Outfeed]:
     ]
 
 
-def _identity(resource: Outfeed | Spill) -> Identity:
+def _identity(resource: Outfeed | Spill) -> NamespacedName:
     return resource.metadata.namespace, resource.metadata.name
 
 
-def _parent(peerfeed: Peerfeed) -> Identity:
+def _parent(peerfeed: Peerfeed) -> NamespacedName:
     return peerfeed.metadata.namespace, peerfeed.spec.outfeed_ref.name

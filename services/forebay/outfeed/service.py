@@ -10,14 +10,14 @@ import structlog
 from aiohttp.typedefs import Handler
 from prometheus_client.metrics_core import Metric
 
-from forebay.api.v1alpha1 import AccessRule, Outfeed, OutfeedSpec
+from forebay.api.v1alpha1 import Outfeed, OutfeedSpec
 from forebay.backup.export import BackupSource
 from forebay.backup.servicer import BackupServicer
 from forebay.lifecycle.manager import LifecycleManager
 from forebay.lifecycle.servicer import LifecycleServicer
 from forebay.outfeed.catalogbackend import PeerBackend, PeerConfiguration
 from forebay.outfeed.components import OutfeedComponents
-from forebay.outfeed.configuration import Identity, Selection, Selector, Surroundings
+from forebay.outfeed.configuration import Selection, Selector, Surroundings
 from forebay.outfeed.incoming.article import ArticleLimits
 from forebay.outfeed.incoming.feeder import Listener, ListenerSettings
 from forebay.outfeed.masterfeed import Masterfeed
@@ -29,17 +29,16 @@ from forebay.outfeed.servicer import OutfeedServicer
 from forebay.outfeed.storeroom import UNAUDITED, Storeroom
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import add_OutfeedServiceServicer_to_server
+from forebay.runtime.baseservice import NOT_CONFIGURED, BaseService, NamespacedName, Violations
 from forebay.runtime.changes import Plan
-from forebay.runtime.clock import Clock, SystemClock
-from forebay.runtime.data_directory import DataFolder
+from forebay.runtime.clock import Clock
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldViolation
 from forebay.runtime.revisions import ResourceResult
-from forebay.runtime.service import Degradation, ResourceService
+from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor
-from forebay.spill import Spill, SpillSettingsError
+from forebay.spill.binding import SpillBinding
 from forebay.spill.planning import planned_url
-from forebay.spill.resource import settings_of
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -51,31 +50,25 @@ SHUTDOWN_GRACE = 5.0
 """Seconds that articles in flight have to be answered when the service stops."""
 
 
-class OutfeedService(ResourceService):
+class OutfeedService(BaseService[Outfeed, Selection]):
     """One Outfeed of a configuration, with its data in a folder of its own."""
 
     name = "outfeed"
+    kind = "Outfeed"
     watched = (f"{SERVICE}/ListPeers",)
 
     def __init__(
-        self, identity: Identity, folder: Path, surroundings: Surroundings, clock: Clock | None = None
+        self, identity: NamespacedName, folder: Path, surroundings: Surroundings, clock: Clock | None = None
     ) -> None:
         """`identity` is the namespace and name of the Outfeed."""
-        self._identity = identity
-        self.resource = "Outfeed", *identity
-        self.folder = folder
-        """Where its data is."""
-        self._surroundings = surroundings
+        super().__init__(identity, folder, clock)
+        self._environment = surroundings
         self._selector = Selector(identity, surroundings)
-        self._clock = clock or SystemClock()
-        self._data = DataFolder(folder)
         self._servicer = OutfeedServicer(self._clock)
         self._backups = BackupServicer(folder, self._backup_source)
-        self._tasks: Supervisor
         self._components: OutfeedComponents | None = None
         self._listener: Listener | None = None
-        self._outfeed: Outfeed | None = None
-        self._url = ""
+        self._spill = SpillBinding(self.name, folder)
         self._backend = PeerBackend()
         self._lifecycle = LifecycleManager(folder, self.resource, self._backend, self._clock, self.data_changed)
 
@@ -91,51 +84,36 @@ class OutfeedService(ResourceService):
 
     async def start(self, tasks: Supervisor) -> None:
         """Lock the folder. Raises `SettingsError` when another process uses it."""
-        self._tasks = tasks
-        await self._data.take()
+        await super().start(tasks)
         await self._lifecycle.start(tasks)
         await self._backups.start()
 
-    async def apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
-        """Make a configuration the one in force.
+    def _select(self, document: ConfigDocument, *, dry_run: bool) -> Selection:
+        if not dry_run:
+            return self._selector.select(document)
+        environment = replace(self._environment, managed_url=planned_url(self._environment.managed_url))
+        return Selector(self._identity, environment, self._applied).select(document)
 
-        While it runs, what has a fault stays as it was: the Outfeed, its Spill, a peer; all else is applied.
-        """
-        selection = self._selector.select(document)
-        outfeed = selection.outfeed or self._outfeed
-        if outfeed is None or not (selection.url or self._components):
-            log.error("the configuration has no sound Outfeed of ours with its Spill", outfeed="/".join(self._identity))
-            return selection.not_running()
-        if not selection.present:
-            log.error(
-                "the configuration does not have our Outfeed, the last one stays", outfeed="/".join(self._identity)
-            )
-            return selection.results
-        components = self._components or await self._open(selection, outfeed)
-        self._backend.configuration = PeerConfiguration(document, outfeed, selection)
-        violations = await self._configure(components, outfeed, selection)
-        self._outfeed = outfeed
-        return [result.but(*violations.get((result.kind, result.name), ())) for result in selection.results]
+    def _can_run(self, selection: Selection) -> bool:
+        return bool(selection.url or self._components)
 
     async def plan(self, document: ConfigDocument) -> Plan:
         """Return the results that `apply` would give, and which peers it would detach or adopt."""
-        surroundings = replace(self._surroundings, managed_url=planned_url(self._surroundings.managed_url))
-        selection = Selector(self._identity, surroundings, self._outfeed).select(document)
-        outfeed = selection.outfeed or self._outfeed
+        selection = self._select(document, dry_run=True)
+        outfeed = selection.resource or self._applied
         if outfeed is None or not selection.present:
             return Plan(selection.results)
         preview = await self._lifecycle.preview(PeerConfiguration(document, outfeed, selection).desired)
         return Plan(selection.results, preview.changes)
 
-    async def _configure(
-        self, components: OutfeedComponents, outfeed: Outfeed, selection: Selection
-    ) -> dict[tuple[str, str], list[FieldViolation]]:
-        """Bring everything in line with a configuration; what could not be, by kind and name."""
+    async def _configure(self, outfeed: Outfeed, selection: Selection) -> Sequence[ResourceResult]:
+        components = self._components or await self._open(selection, outfeed)
+        self._backend.configuration = PeerConfiguration(selection.document, outfeed, selection)
         spec = outfeed.spec
         components.masterfeed.limits = ArticleLimits(spec.articles.max_size, spec.articles.max_header_size)
         components.masterfeed.reject_old = spec.history.reject_old
-        found: dict[tuple[str, str], list[FieldViolation]] = {}
-        if selection.url and (problem := self._turn_to(components, selection.url)):
+        found: Violations = {}
+        if problem := self._spill.update(selection.url):
             found["Spill", spec.spill_ref.name] = [FieldViolation("spec", problem)]
         for name, violation in (await self._lifecycle.apply(self._backend.configuration.desired)).items():
             found["Peerfeed", name] = [violation]
@@ -143,28 +121,16 @@ class OutfeedService(ResourceService):
         self._servicer.masterfeed, self._servicer.peers = components.masterfeed, components.peers
         if problem := await self._listen(components, spec):
             found["Outfeed", self._identity[1]] = [FieldViolation("spec.listeners.nntp", problem)]
-        return found
-
-    def _turn_to(self, components: OutfeedComponents, url: str) -> str:
-        """Use the user and password of a URL; returns what is wrong when it names another server."""
-        if url == self._url:
-            return ""
-        try:
-            components.spill.authenticate(url)
-        except SpillSettingsError:
-            return "the URL changed: restart the service, which then queues again what the new server lacks"
-        self._url = url
-        return ""
+        self._applied = outfeed
+        return selection.results_with(found)
 
     async def _open(self, selection: Selection, outfeed: Outfeed) -> OutfeedComponents:
         spec = outfeed.spec
-        settings = settings_of(selection.url, selection.spill.durability if selection.spill else None, self.folder)
-        storeroom = await Storeroom.open(self.folder, spec.storage.log_limit, spec.history.remember, self._clock)
-        spill = Spill(settings, self.name, outfeed.metadata.uid)
+        storeroom = await Storeroom.open(self.directory, spec.storage.log_limit, spec.history.remember, self._clock)
+        spill = self._spill.open(selection.url, selection.durability, outfeed.metadata.uid)
         masterfeed = Masterfeed(storeroom, self._clock)
         peers = PeerManager(storeroom, masterfeed, spill, self._tasks, self._clock)
         self._components = OutfeedComponents(storeroom, masterfeed, spill, peers)
-        self._url = selection.url
         self._backend.peers = peers
         components = self._components
         self._tasks.spawn("outfeed clockwork", lambda: self._run_periodic_tasks(components))
@@ -173,13 +139,13 @@ class OutfeedService(ResourceService):
     async def _listen(self, components: OutfeedComponents, spec: OutfeedSpec) -> str:
         """Serve NNTP as the spec says; returns what is wrong."""
         wanted = spec.listeners.nntp
-        before = self._outfeed.spec.listeners.nntp if self._outfeed else None
+        before = self._applied.spec.listeners.nntp if self._applied else None
         if self._listener and wanted != before:
             await self._listener.drain("the listener moves")
             self._listener = None
         if wanted is None:
             return ""
-        address = wanted.address or self._surroundings.nntp_address
+        address = wanted.address or self._environment.nntp_address
         settings = ListenerSettings(address, wanted.port, spec.articles.max_size)
         if self._listener:
             self._listener.apply(settings)
@@ -211,7 +177,7 @@ class OutfeedService(ResourceService):
                     components.storeroom.outcomes.sample(peer.options.name, backlog_sample(peer))
 
     def _backup_source(self) -> BackupSource | None:
-        return self._components.storeroom.backup_source(self._outfeed) if self._components and self._outfeed else None
+        return self._components.storeroom.backup_source(self._applied) if self._components and self._applied else None
 
     def quiesce(self) -> None:
         """Take nothing in any more."""
@@ -232,7 +198,7 @@ class OutfeedService(ResourceService):
             await components.storeroom.flush(components.peers.checkpoints)
             await components.storeroom.close()
             await components.spill.close()
-        await self._data.release()
+        await super().drain()
 
     def collect(self) -> Iterable[Metric]:
         """All figures of this moment."""
@@ -250,21 +216,14 @@ class OutfeedService(ResourceService):
     def degradations(self) -> Sequence[Degradation]:
         """What the service does without."""
         if self._components is None:
-            return [_NOT_CONFIGURED]
-        spill = self._outfeed.spec.spill_ref.name if self._outfeed else ""
+            return [NOT_CONFIGURED]
+        spill = self._applied.spec.spill_ref.name if self._applied else ""
         return [
             *spill_degradations(self._components, spill),
             *disk_degradations(self._components),
             *peer_degradations(self._components),
             *self._lifecycle.report.degradations(),
         ]
-
-    def access(self) -> Sequence[AccessRule]:
-        """Who may call what."""
-        return self._outfeed.spec.access if self._outfeed else ()
-
-
-_NOT_CONFIGURED = Degradation("NotConfigured", "there is no valid configuration yet: see the results of the last Apply")
 
 
 def spill_degradations(components: OutfeedComponents, name: str) -> list[Degradation]:

@@ -36,7 +36,7 @@ def names(selection):
 
 def test_a_sound_configuration_has_a_result_without_violation_for_each_resource():
     selection = select(spill(), outfeed(), peerfeed("a"), peerfeed("b"))
-    assert selection.outfeed.metadata.name == "main"
+    assert selection.resource.metadata.name == "main"
     assert selection.url == "redis://127.0.0.1:6379/0"
     assert names(selection) == ["a", "b"]
     kinds = [(result.kind, result.namespace, result.name, result.generation) for result in selection.results]
@@ -56,7 +56,7 @@ def test_the_order_of_resources_does_not_matter():
 
 def test_without_our_outfeed_there_is_nothing_to_apply():
     selection = select(spill(), outfeed("other"), peerfeed())
-    assert (selection.outfeed, selection.present) == (None, False)
+    assert (selection.resource, selection.present) == (None, False)
 
 
 def test_peers_of_other_outfeeds_are_left_alone():
@@ -74,7 +74,7 @@ def test_a_peer_of_an_outfeed_of_that_name_elsewhere_is_not_ours():
 
 def test_a_faulty_outfeed_is_none():
     selection = select(spill(), outfeed(history={"remember": "soon"}))
-    assert (selection.outfeed, selection.present) == (None, True)
+    assert (selection.resource, selection.present) == (None, True)
     ((field, _),) = faults(selection)["Outfeed", "main"]
     assert field == "spec.history.remember"
 
@@ -197,7 +197,7 @@ def test_authorities_that_cannot_be_used_are_a_fault_of_their_peer_alone(secrets
 
 def test_while_nothing_runs_what_needs_it_is_not_in_effect():
     missing = spill(urlFrom={"secretRef": {"name": "redis", "key": "url"}})
-    results = select(missing, outfeed(), outfeed("other"), peerfeed("a")).not_running()
+    results = select(missing, outfeed(), outfeed("other"), peerfeed("a")).not_running("Outfeed")
     fields = {(each.kind, each.name): [violation.field for violation in each.violations] for each in results}
     assert fields == {
         ("Spill", "main"): ["spec.urlFrom.secretRef"],

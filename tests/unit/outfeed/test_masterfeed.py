@@ -263,7 +263,7 @@ async def test_an_article_on_its_way_is_wanted_later(intake):
 @pytest.mark.parametrize(
     ("part", "method", "error", "later"),
     [
-        ("feedlog.room", "check", LogFullError("log full"), False),
+        ("feedlog.capacity", "check", LogFullError("log full"), False),
         ("history", "reserve", HistoryFullError("history full"), False),
         ("store", "put", DiskFullError("disk full"), True),
         ("feedlog", "append", LogFullError("log full"), True),

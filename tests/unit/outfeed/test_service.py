@@ -72,11 +72,11 @@ def world(tmp_path, made, monkeypatch):
     clock = FakeClock()
     world = SimpleNamespace(clock=clock, tasks=Supervisor(clock), spills=[], redis=MemoryRedis(clock), revision=0)
 
-    def new_spill(settings, service, uid):
+    def new_spill(settings, service, uid, name):
         world.spills.append(FakeSpill(world.redis, settings))
         return world.spills[-1]
 
-    monkeypatch.setattr(module, "Spill", new_spill)
+    monkeypatch.setattr("forebay.spill.binding.Spill", new_spill)
     monkeypatch.setattr(module, "Listener", FakeListener)
     monkeypatch.setattr(FakeListener, "taken", frozenset())
     surroundings = Surroundings(lambda spill: "redis://managed", lambda outfeed: "127.0.0.1")

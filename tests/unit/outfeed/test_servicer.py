@@ -320,7 +320,7 @@ async def test_a_pause_by_the_spec_cannot_be_ended_by_a_call(configured, house):
 
 
 async def test_a_flush_tells_how_much_was_moved(configured, house, made):
-    made.made[0].open(room=0)
+    made.made[0].open(capacity=0)
     await house.offer("one", "two")
     assert (await configured.Flush(pb.FlushRequest(peer="a"), None)).entries == 2
 

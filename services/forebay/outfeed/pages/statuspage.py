@@ -10,10 +10,10 @@ from forebay.outfeed.pages.status_data import Json, peer_stats
 from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.peering.peer_counters import BUCKETS
 from forebay.runtime.clock import Clock
-from forebay.runtime.htmlpage import REFRESH, html_page, html_table
+from forebay.runtime.statuspage import Table, render_status_page
 
 PATH = "/status"
-LIFE = 1.0
+CACHE_SECONDS = 1.0
 """Seconds that figures are shown to whoever asks: many who look cost little more than one."""
 TOP_REFUSALS = 10
 """Texts shown of each peer in HTML; JSON has all."""
@@ -22,11 +22,11 @@ TOP_REFUSALS = 10
 class StatusPage:
     """Answers requests for the page; the peers are looked at once a second at most."""
 
-    def __init__(self, title: str, look: Callable[[], Iterable[Peer]], clock: Clock) -> None:
+    def __init__(self, title: str, get_peers: Callable[[], Iterable[Peer]], clock: Clock) -> None:
         self._title = title
-        self._look = look
+        self._get_peers = get_peers
         self._clock = clock
-        self._figures: list[Json] = []
+        self._stats: list[Json] = []
         self._until = float("-inf")
 
     async def answer(self, request: web.Request) -> web.Response:
@@ -34,36 +34,35 @@ class StatusPage:
         wanted = request.query.get("format", "html")
         if wanted not in ("html", "json"):
             raise web.HTTPBadRequest(text="format is html or json\n")
-        told = self._told()
+        peers = self._cached_stats()
         if (name := request.query.get("peer")) is not None:
-            told = [each for each in told if each["name"] == name]
-            if not told:
+            peers = [each for each in peers if each["name"] == name]
+            if not peers:
                 raise web.HTTPNotFound(text=f"there is no peer {name!r}: leave `peer` out for all\n")
         if wanted == "json":
-            return web.Response(text=json.dumps(self._json(told), indent=1) + "\n", content_type="application/json")
-        return web.Response(text=status_html(self._title, told), content_type="text/html")
+            return web.Response(text=json.dumps(self._json(peers), indent=1) + "\n", content_type="application/json")
+        return web.Response(text=status_html(self._title, peers), content_type="text/html")
 
-    def _told(self) -> list[Json]:
+    def _cached_stats(self) -> list[Json]:
         now = self._clock.monotonic()
         if now >= self._until:
-            self._figures, self._until = peer_stats(self._look(), self._clock.wall()), now + LIFE
-        return self._figures
+            self._stats, self._until = peer_stats(self._get_peers(), self._clock.wall()), now + CACHE_SECONDS
+        return self._stats
 
-    def _json(self, told: list[Json]) -> Json:
+    def _json(self, peers: list[Json]) -> Json:
         time = datetime.fromtimestamp(self._clock.wall(), UTC).isoformat(timespec="seconds")
-        return {"outfeed": self._title, "time": time, "peers": told}
+        return {"outfeed": self._title, "time": time, "peers": peers}
 
 
-def status_html(title: str, told: Sequence[Json]) -> str:
+def status_html(title: str, peers: Sequence[Json]) -> str:
     """The page as HTML."""
-    links = 'For programs: <a href="?format=json">JSON</a>. Counts are those since the start of the service.'
-    head = f"<p>As it is now; this page asks again every {REFRESH} seconds. {links}</p>\n"
-    tables = (_peers, _articles, _dropped, _spooling, _waiting, _queues, _octets, _refusals, _troubles)
-    return html_page(f"Outfeed {title}", head + "".join(table(told) for table in tables))
+    builders = (_peers, _articles, _dropped, _spooling, _waiting, _queues, _bytes, _refusals, _errors)
+    tables = [table for build in builders if (table := build(peers))]
+    return render_status_page(f"Outfeed {title}", tables, note="Counters start at zero when the service starts.")
 
 
-def _peers(told: Sequence[Json]) -> str:
-    heads = (
+def _peers(peers: Sequence[Json]) -> Table:
+    headers = (
         *("peer", "state", ">accepted", ">accept %", ">articles/s", ">waiting", ">oldest, s", ">active", ">idle"),
         *(">sleeping", ">most", ">window", "streams", "skips CHECK", "TLS", "compressed"),
     )
@@ -81,78 +80,83 @@ def _peers(told: Sequence[Json]) -> str:
             _yes(each["streaming"]),
             *(_yes(each[name]) for name in ("no_check", "tls", "compressed")),
         ]
-        for each in told
+        for each in peers
     ]
-    return html_table("Peers", heads, rows)
+    return Table("Peers", headers, rows)
 
 
-def _articles(told: Sequence[Json]) -> str:
+def _articles(peers: Sequence[Json]) -> Table:
     names = ("offered", "accepted", "refused", "rejected", "deferred", "missing", "expired", "dropped")
     more = ("dead_lettered", "queued", "in_flight", "requeued", "put_offs")
-    return _columns("Articles", told, (*names, *more))
+    return _columns("Articles", peers, (*names, *more))
 
 
-def _spooling(told: Sequence[Json]) -> str:
+def _spooling(peers: Sequence[Json]) -> Table:
     names = ("spooled_overflow", "spooled_on_close", "spooled_sleeping", "unspooled")
-    heads = (
+    headers = (
         *("peer", ">overflow", ">on close", ">sleeping", ">unspooled", ">entries now", ">octets now", ">segments"),
         *(">most octets", ">longest, s"),
     )
-    rows = [[each["name"], *(each[name] for name in names), *_backlog(each["backlog"])] for each in told]
-    return html_table("Spooled to the backlog", heads, rows)
+    rows = [[each["name"], *(each[name] for name in names), *_backlog(each["backlog"])] for each in peers]
+    return Table("Spooled to the backlog", headers, rows)
 
 
-def _backlog(told: Json) -> list[object]:
-    return [value if isinstance(value, int) else _number(value) for value in told.values()]
+def _backlog(peers: Json) -> list[object]:
+    return [value if isinstance(value, int) else _number(value) for value in peers.values()]
 
 
-def _dropped(told: Sequence[Json]) -> str:
-    rows = [[each["name"], count, why] for each in told for why, count in each["dropped_by_reason"].items()]
-    return html_table("Dropped", ("peer", ">articles", "why"), rows) if rows else ""
+def _dropped(peers: Sequence[Json]) -> Table | None:
+    rows = [[each["name"], count, reason] for each in peers for reason, count in each["dropped_by_reason"].items()]
+    return Table("Dropped", ("peer", ">articles", "why"), rows) if rows else None
 
 
-def _waiting(told: Sequence[Json]) -> str:
-    places = ("log", "queue", "backlog", "deferred", "resend")
-    rows = [[each["name"], *(_number(each["oldest_seconds_by_place"].get(place)) for place in places)] for each in told]
-    return html_table("Age of the oldest article, in seconds", ("peer", *(f">{place}" for place in places)), rows)
+def _waiting(peers: Sequence[Json]) -> Table:
+    locations = ("log", "queue", "backlog", "deferred", "resend")
+    rows = [
+        [each["name"], *(_number(each["oldest_seconds_by_place"].get(location)) for location in locations)]
+        for each in peers
+    ]
+    return Table("Age of the oldest article, in seconds", ("peer", *(f">{location}" for location in locations)), rows)
 
 
-def _queues(told: Sequence[Json]) -> str:
-    heads = ("peer", ">now", ">mean", ">longest", ">size", *(f">{name}" for name in BUCKETS))
+def _queues(peers: Sequence[Json]) -> Table:
+    headers = ("peer", ">now", ">mean", ">longest", ">size", *(f">{name}" for name in BUCKETS))
     rows = [
         [
             each["name"],
             *(each["queue"]["length"], _number(each["queue"]["mean"]), each["queue"]["longest"], each["queue"]["size"]),
             *_shares(list(each["queue"]["looks"].values())),
         ]
-        for each in told
+        for each in peers
     ]
-    return html_table("Queue in memory, and how full it was", heads, rows)
+    return Table("Queue in memory, and how full it was", headers, rows)
 
 
-def _octets(told: Sequence[Json]) -> str:
+def _bytes(peers: Sequence[Json]) -> Table:
     return _columns(
-        "Octets", told, [f"{name}_bytes" for name in ("offered", "accepted", "refused", "rejected", "put_off")]
+        "Octets", peers, [f"{name}_bytes" for name in ("offered", "accepted", "refused", "rejected", "put_off")]
     )
 
 
-def _refusals(told: Sequence[Json]) -> str:
+def _refusals(peers: Sequence[Json]) -> Table:
     rows = [
-        [each["name"], said["articles"], said["outcome"].replace("_", " "), said["text"]]
-        for each in told
-        for said in each["refusals"][:TOP_REFUSALS]
+        [each["name"], refusal["articles"], refusal["outcome"].replace("_", " "), refusal["text"]]
+        for each in peers
+        for refusal in each["refusals"][:TOP_REFUSALS]
     ]
-    return html_table("What peers say when they do not take articles", ("peer", ">articles", "outcome", "text"), rows)
+    return Table("What peers say when they do not take articles", ("peer", ">articles", "outcome", "text"), rows)
 
 
-def _troubles(told: Sequence[Json]) -> str:
-    rows = [[each["name"], each["reason"], each["last_error"]] for each in told if each["reason"] or each["last_error"]]
-    return html_table("Troubles", ("peer", "why it is in its state", "last error"), rows) if rows else ""
+def _errors(peers: Sequence[Json]) -> Table | None:
+    rows = [
+        [each["name"], each["reason"], each["last_error"]] for each in peers if each["reason"] or each["last_error"]
+    ]
+    return Table("Troubles", ("peer", "why it is in its state", "last error"), rows) if rows else None
 
 
-def _columns(caption: str, told: Sequence[Json], names: Sequence[str]) -> str:
-    heads = ("peer", *(f">{name.removesuffix('_bytes').replace('_', ' ')}" for name in names))
-    return html_table(caption, heads, [[each["name"], *(each[name] for name in names)] for each in told])
+def _columns(caption: str, peers: Sequence[Json], names: Sequence[str]) -> Table:
+    headers = ("peer", *(f">{name.removesuffix('_bytes').replace('_', ' ')}" for name in names))
+    return Table(caption, headers, [[each["name"], *(each[name] for name in names)] for each in peers])
 
 
 def _shares(counts: Sequence[int]) -> list[str]:

@@ -144,7 +144,7 @@ def test_a_long_time_leaves_no_suspicion_in_the_filter(history):
     for day in range(100):
         history.add_batch(keys(20, f"day{day}-"), NOW + day * DAY_MS)
         history.expire(NOW + day * DAY_MS)
-    assert sum(map(bool, history._filter.places)) < 20 * 16
+    assert sum(map(bool, history._filter.cells)) < 20 * 16
 
 
 def test_flush_syncs_what_changed_since(history, monkeypatch):
@@ -201,11 +201,11 @@ def test_dates_outside_of_what_is_remembered_are_a_problem(history, age, told):
 
 def test_a_filter_that_grew_misses_nothing():
     places = DayFilter(13, 10)
-    places.places[12345] |= places.span(3)
-    before = len(places.places)
+    places.cells[12345] |= places.span(3)
+    before = len(places.cells)
     places.fit(before)
-    assert len(places.places) == 8 * before
-    assert places.places[(12345 + before) & places.mask] == places.span(3)
+    assert len(places.cells) == 8 * before
+    assert places.cells[(12345 + before) & places.mask] == places.span(3)
 
 
 @pytest.mark.parametrize("days", [1, 2, 7, 13, 100, 368])

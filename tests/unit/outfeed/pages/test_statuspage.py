@@ -7,7 +7,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import make_mocked_request
 
-from forebay.outfeed.pages.statuspage import LIFE, TOP_REFUSALS, StatusPage
+from forebay.outfeed.pages.statuspage import CACHE_SECONDS, TOP_REFUSALS, StatusPage
 from forebay.outfeed.sending.feed import Outcome
 from support.common.manifests import peer_options
 
@@ -173,6 +173,6 @@ async def test_peers_are_looked_at_once_a_second_at_most(house):
     await shown(page)
     await shown(page, "?format=json")
     assert len(looks) == 1
-    house.clock.advance(LIFE)
+    house.clock.advance(CACHE_SECONDS)
     await shown(page)
     assert len(looks) == 2

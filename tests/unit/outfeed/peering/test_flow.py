@@ -307,7 +307,7 @@ async def test_bodies_stay_here_where_only_headers_are_wished(make):
             return [wire, None]
 
     peer = await make(flow=FlowSettings(headers_only=True))
-    peer.feed._shared = replace(peer.feed._shared, bodies=Bodies())
+    peer.feed._context = replace(peer.feed._context, bodies=Bodies())
     loaded = []
     assert peer.feed.load(["cold"], loaded.append) is None
     assert loaded == [[b"A: b\r\nBytes: 17\r\n\r\n.\r\n"]]

@@ -39,7 +39,7 @@ class Source(RecordingFeed):
 
 def settings(**changes):
     return PoolSettings(
-        **{"hosts": HOSTS, "most": 3, "reconnect": RECONNECT, "connection": ConnectionSettings(), **changes}
+        **{"hosts": HOSTS, "max_connections": 3, "reconnect": RECONNECT, "connection": ConnectionSettings(), **changes}
     )
 
 
@@ -591,4 +591,4 @@ def test_what_is_remembered_of_breaks_is_bounded():
     many = tokens(2 * MAX_TRACKED)
     for first in range(0, len(many), 1000):
         assert not disconnects.broke(many[first : first + 1000])
-        assert len(disconnects._times) <= MAX_TRACKED
+        assert len(disconnects._counts) <= MAX_TRACKED

@@ -156,7 +156,7 @@ async def test_a_redis_that_is_back_is_taken_over_before_it_is_used(peer):
 
 
 async def test_a_flush_moves_what_is_in_memory_to_redis(house, peer, made):
-    made.last.open(room=0)
+    made.last.open(capacity=0)
     await offer(house, peer, 3)
     assert spilled(house) == 0
     assert await peer.flush() == 3
@@ -165,7 +165,7 @@ async def test_a_flush_moves_what_is_in_memory_to_redis(house, peer, made):
 
 async def test_a_flush_returns_when_it_is_on_the_disk_of_redis(house, peer, made):
     house.spill.redis.lazy = True
-    made.last.open(room=0)
+    made.last.open(capacity=0)
     await offer(house, peer, 3)
     flush = asyncio.ensure_future(peer.flush())
     await settle(IDLE)
@@ -210,7 +210,7 @@ async def test_a_stop_without_redis_leaves_the_rest_to_the_feed_log(house, peer)
 
 
 async def test_a_stop_does_not_wait_for_a_full_redis_for_ever(house, peer, made):
-    made.last.open(room=0)
+    made.last.open(capacity=0)
     await offer(house, peer, 3)
     house.spill.redis.room = 0
     await peer.stop(0.01)

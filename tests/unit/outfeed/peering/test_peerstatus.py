@@ -53,7 +53,7 @@ async def test_a_peer_that_failed_is_backing_off_and_says_why_and_until_when(hou
 async def test_a_peer_that_is_tried_again_still_shows_the_last_error(house, peer, made):
     made.last.end("no route")
     house.clock.advance(60)
-    peer.pool.want()
+    peer.pool.connect_if_needed()
     assert peer_state(peer) == (pb.PEER_STATE_CONNECTING, "no route")
 
 
@@ -63,7 +63,7 @@ async def test_a_failed_login_is_told_in_a_word_until_a_line_is_up(house, peer, 
     assert status(house, peer).error_reason == "AUTH_FAILED"
     assert samples([peer])["forebay_outfeed_peer_error", "AUTH_FAILED"] == 1
     house.clock.advance(60)
-    peer.pool.want()
+    peer.pool.connect_if_needed()
     made.last.open()
     assert status(house, peer).error_reason == ""
     assert ("forebay_outfeed_peer_error", "AUTH_FAILED") not in samples([peer])
