@@ -1,15 +1,15 @@
-"""What one router reads out of a configuration document: itself, its Spill, its key and its links."""
+"""Selects a router's resources from a configuration document: the Router, its Spill, its key and its RouterLinks."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from forebay.api import Reading, read_objects
+from forebay.api import read_objects
 from forebay.api.v1alpha1 import Router, RouterLink, Spill
 from forebay.router.specs import link_settings
-from forebay.runtime.errors import FieldError, FieldViolation
-from forebay.runtime.readings import result_of
+from forebay.runtime.baseservice import BaseSelection
+from forebay.runtime.errors import FieldError
 from forebay.spill.resource import ManagedUrl, is_used, url_of
 
 if TYPE_CHECKING:
@@ -18,127 +18,87 @@ if TYPE_CHECKING:
 
     from forebay.api.v1alpha1 import Durability
     from forebay.router.links.settings import LinkSettings
+    from forebay.runtime.baseservice import NamespacedName
     from forebay.runtime.document import ConfigDocument
     from forebay.runtime.revisions import ResourceResult
 
-Identity = tuple[str, str]
-"""Namespace and name."""
 
-
-def alone(_: Router) -> list[str]:
-    """Nobody else is of the domain, but for those that the Router names."""
+def _no_replicas(_: Router) -> list[str]:
     return []
 
 
 @dataclass(frozen=True)
 class Surroundings:
-    """What a configuration does not say."""
+    """Settings that come from the hosting process, not from the configuration."""
 
     managed_url: ManagedUrl | None = None
-    """Where the server of a managed Spill listens; None where no servers are run."""
+    """Returns the URL of a managed Spill's server; None if this process cannot run one."""
     address: str = "127.0.0.1"
-    """Where it listens over UDP when the Router names no address."""
+    """UDP listen address to use if the Router specifies none."""
     name: str = ""
-    """The router's name, where one Router runs as several; empty: that of the Router."""
-    others: Callable[[Router], list[str]] = alone
-    """`host:port` of the others that the same Router runs as; its own may be among them."""
+    """Name of this replica; defaults to the name of the Router."""
+    replica_addresses: Callable[[Router], list[str]] = _no_replicas
+    """Returns `host:port` of the Router's replicas, possibly including this one."""
     tls: Path | None = None
-    """Folder with the certificate that it shows to other routers; None: plain text."""
+    """Directory with the certificate to present to other routers; None for plain text."""
     server_name: str = ""
-    """Name that the certificates of those others have; empty: their hosts."""
+    """Name expected in the certificates of the other replicas; defaults to their host names."""
     aliases: Mapping[str, str] = field(default_factory=dict)
     """Addresses of the services in this process, by the names of their Kubernetes Services."""
 
 
 @dataclass
-class Selection:
-    """What was found for one router."""
+class Selection(BaseSelection[Router]):
+    """The resources of one router."""
 
-    present: bool = False
-    """The document is about this router at all."""
-    router: Router | None = None
-    """None when it has a fault."""
     key: bytes = field(default=b"", repr=False)
-    """Seals links over UDP; empty: there are none, or it cannot be used."""
+    """Key that authenticates UDP links; empty if there is no UDP listener or the key is unusable."""
     durability: Durability | None = None
-    """Of its Spill; None where it has none that can be used."""
+    """Durability of the Spill; None without a valid Spill."""
     url: str = field(default="", repr=False)
-    """Of its Redis; empty when it has none, or that cannot be told."""
+    """Redis URL; empty if there is no Spill or its URL cannot be resolved."""
     links: list[LinkSettings] = field(default_factory=list)
-    faulty: set[str] = field(default_factory=set)
-    """Names of links whose resources have faults: what is in force of them stays so."""
-    results: list[ResourceResult] = field(default_factory=list)
 
-    def not_running(self) -> list[ResourceResult]:
-        """The results when nothing runs yet, for the router has a fault: nothing of ours is in effect."""
-        ours = {link.name for link in self.links}
-        problem = FieldViolation("spec.routerRef.name", "the Router does not run yet: see what is wrong with it")
-        return [
-            result.but(problem) if result.kind == "RouterLink" and result.name in ours else result
-            for result in self.results
-        ]
+    def is_child(self, result: ResourceResult) -> bool:
+        """Return whether a result belongs to one of the selected RouterLinks."""
+        return result.kind == "RouterLink" and any(link.name == result.name for link in self.links)
 
 
-def select(document: ConfigDocument, identity: Identity, surroundings: Surroundings) -> Selection:
-    """What belongs to the router of an identity; every fault is in the result of the resource that has it."""
-    readings = read_objects(document.manifests)
-    selection = Selection()
-    selection.present = any((each.kind, each.namespace, each.name) == ("Router", *identity) for each in readings)
-    selection.router = next((found for each in readings if (found := _ours(each, identity))), None)
-    for reading in readings:
-        faults = [FieldViolation(fault.field, fault.description) for fault in reading.violations]
-        if not faults:
-            faults = _taken(reading, identity, selection, document, surroundings)
-        if reading.kind == "RouterLink" and faults:
-            selection.faulty.add(reading.name)
-        selection.results.append(result_of(reading, faults))
+def select(document: ConfigDocument, identity: NamespacedName, environment: Surroundings) -> Selection:
+    """Select a router's resources. Each validation error is recorded in the result of its resource."""
+    selection = Selection(document)
+
+    def accept(resource: object) -> None:
+        router = selection.resource
+        if isinstance(resource, Spill) and is_used(resource, router):
+            selection.durability = resource.spec.durability
+            selection.url = url_of(resource, document, environment.managed_url)
+        if resource is router and router is not None:
+            selection.key = _udp_key(router, document)
+        if isinstance(resource, RouterLink) and _parent(resource) == identity:
+            settings = link_settings(resource, environment.aliases)
+            _check_link(settings, router)
+            selection.links.append(settings)
+
+    selection.read(read_objects(document.manifests), Router, identity, accept)
     return selection
 
 
-def _ours(reading: Reading, identity: Identity) -> Router | None:
-    resource, is_ours = reading.resource, (reading.namespace, reading.name) == identity
-    return resource if isinstance(resource, Router) and is_ours and not reading.violations else None
-
-
-def _taken(
-    reading: Reading, identity: Identity, selection: Selection, document: ConfigDocument, surroundings: Surroundings
-) -> list[FieldViolation]:
-    """Take a sound resource into the selection; what of it cannot be used here."""
-    resource, router = reading.resource, selection.router
-    try:
-        if isinstance(resource, Spill) and is_used(resource, router):
-            selection.durability = resource.spec.durability
-            selection.url = url_of(resource, document, surroundings.managed_url)
-        if resource is router and router is not None:
-            selection.key = _key(router, document)
-    except FieldError as error:
-        return [error.violation]
-    if isinstance(resource, RouterLink) and _parent(resource) == identity:
-        return _linked(link_settings(resource, surroundings.aliases), selection)
-    return []
-
-
-def _linked(settings: LinkSettings, selection: Selection) -> list[FieldViolation]:
-    router = selection.router
+def _check_link(settings: LinkSettings, router: Router | None) -> None:
     if router and settings.domain == router.spec.domain:
-        return [
-            FieldViolation(
-                "spec.domain", f"{settings.domain} is the Router's own: name its routers in the Router's peers"
-            )
-        ]
+        raise FieldError(
+            "spec.domain", f"{settings.domain} is the Router's own domain: list its routers in the Router's spec.peers"
+        )
     if router and settings.udp and router.spec.listeners.udp is None:
-        return [FieldViolation("spec.transport", "the Router has no listeners.udp: add it with a key, or give grpc")]
-    selection.links.append(settings)
-    return []
+        raise FieldError("spec.transport", "the Router has no listeners.udp: add it with a key, or use grpc")
 
 
-def _key(router: Router, document: ConfigDocument) -> bytes:
-    """Raises `FieldError`."""
+def _udp_key(router: Router, document: ConfigDocument) -> bytes:
     if (udp := router.spec.listeners.udp) is None:
         return b""
     reference, name = udp.key_from.secret_ref, "spec.listeners.udp.keyFrom.secretRef"
     return document.referenced_key(router.metadata.namespace, reference.name, reference.key, name)
 
 
-def _parent(link: RouterLink) -> Identity:
+def _parent(link: RouterLink) -> NamespacedName:
     return link.metadata.namespace, link.spec.router_ref.name

@@ -6,12 +6,11 @@ from collections.abc import Sequence
 
 import structlog
 
-from forebay.router.links.linking import accept_udp
-from forebay.router.links.linkings import Linkings
+from forebay.router.links.dialer import Linkings, accept_udp
 from forebay.router.links.neighbours import Neighbours
 from forebay.router.links.settings import LinksSettings
 from forebay.router.links.udp import Session, UdpEndpoint
-from forebay.router.overflow.reservoir import Reservoir
+from forebay.router.overflow.overflow_pump import Reservoir
 from forebay.router.processes import Processes
 from forebay.router.settings import RouterSettings
 from forebay.router.switch import Switch

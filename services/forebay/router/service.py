@@ -5,20 +5,17 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-import structlog
-
-from forebay.router.configuration import Surroundings, select
+from forebay.api.v1alpha1 import Router
+from forebay.router.configuration import Selection, Surroundings, select
 from forebay.router.links.settings import LinksSettings
 from forebay.router.node import RouterNode
 from forebay.router.servicemetrics import service_metrics
 from forebay.router.servicer import SERVICE, RouterServicer, add_to_server
 from forebay.router.specs import domain_rules, retry_settings, router_settings
 from forebay.runtime.address import Address, with_alias
-from forebay.runtime.changes import Plan
-from forebay.runtime.clock import SystemClock
-from forebay.runtime.data_directory import DataFolder
+from forebay.runtime.baseservice import NOT_CONFIGURED, BaseService
 from forebay.runtime.errors import CertificateError, FieldViolation
-from forebay.runtime.service import Degradation, ResourceService
+from forebay.runtime.service import Degradation
 from forebay.spill.binding import SpillBinding
 from forebay.spill.planning import planned_url
 
@@ -29,82 +26,52 @@ if TYPE_CHECKING:
     import grpc
     from prometheus_client.metrics_core import Metric
 
-    from forebay.api.v1alpha1 import AccessRule, Router
-    from forebay.router.configuration import Identity, Selection
+    from forebay.runtime.baseservice import NamespacedName, Violations
     from forebay.runtime.clock import Clock
     from forebay.runtime.document import ConfigDocument
     from forebay.runtime.revisions import ResourceResult
-    from forebay.runtime.tasks import Supervisor
-
-Violations = dict[tuple[str, str], list[FieldViolation]]
-"""What could not be brought about, by kind and name."""
-
-log = structlog.stdlib.get_logger(__name__)
-
-_NOT_CONFIGURED = Degradation("NotConfigured", "there is no valid configuration yet: see the results of the last Apply")
 
 
-class RouterService(ResourceService):
-    """One router of a configuration's Router."""
+class RouterService(BaseService[Router, Selection]):
+    """One replica of a Router resource."""
 
     name = "router"
+    kind = "Router"
     watched = (f"{SERVICE}/GetRouter", f"{SERVICE}/ListAlarms")
 
     def __init__(
-        self, identity: Identity, folder: Path, surroundings: Surroundings, clock: Clock | None = None
+        self, identity: NamespacedName, directory: Path, environment: Surroundings, clock: Clock | None = None
     ) -> None:
-        """`identity` is the namespace and name of the Router."""
-        self._identity = identity
-        self.resource = "Router", *identity
-        self.folder = folder
-        """Where its lock is, and the name under which it comes back to its Spill."""
-        self._surroundings = surroundings
-        self._clock = clock or SystemClock()
-        self._data = DataFolder(folder)
+        super().__init__(identity, directory, clock)
+        self._environment = environment
         self._servicer = RouterServicer()
-        self._tasks: Supervisor
-        self._router: Router | None = None
         self._links: LinksSettings = LinksSettings()
-        self._spill = SpillBinding(self.name, folder)
+        self._spill = SpillBinding(self.name, directory)
         self.node: RouterNode | None = None
-        """None until it is configured."""
+        """None until the service is configured."""
 
     @property
     def title(self) -> str:
         """Name of this router within its domain."""
-        return self._surroundings.name or self._identity[1]
+        return self._environment.name or self._identity[1]
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
         """RouterService."""
         add_to_server(self._servicer, server)
         return [SERVICE]
 
-    async def start(self, tasks: Supervisor) -> None:
-        """Lock the folder. Raises `SettingsError` when another process uses it."""
-        self._tasks = tasks
-        await self._data.take()
+    def _select(self, document: ConfigDocument, *, dry_run: bool) -> Selection:
+        environment = self._environment
+        if dry_run:
+            environment = replace(environment, managed_url=planned_url(environment.managed_url))
+        return select(document, self._identity, environment)
 
-    async def apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
-        """Make a configuration the one in force; what has a fault stays as it was, the Router or a link."""
-        selection = select(document, self._identity, self._surroundings)
-        router = selection.router or self._router
-        if router is None:
-            log.error("the configuration has no sound Router of ours", router="/".join(self._identity))
-            return selection.not_running()
-        if not selection.present:
-            log.error("the configuration does not have our Router, the last one stays", router="/".join(self._identity))
-            return selection.results
-        violations = await self._set(router, selection)
-        self._router = router
-        return [result.but(*violations.get((result.kind, result.name), ())) for result in selection.results]
+    async def _configure(self, resource: Router, selection: Selection) -> Sequence[ResourceResult]:
+        violations = await self._apply_to_node(resource, selection)
+        self._applied = resource
+        return selection.results_with(violations)
 
-    async def plan(self, document: ConfigDocument) -> Plan:
-        """Return the results that `apply` would give."""
-        surroundings = replace(self._surroundings, managed_url=planned_url(self._surroundings.managed_url))
-        return Plan(select(document, self._identity, surroundings).results)
-
-    async def _set(self, router: Router, selection: Selection) -> Violations:
-        """Bring everything in line with a configuration."""
+    async def _apply_to_node(self, router: Router, selection: Selection) -> Violations:
         settings = router_settings(router.spec, self.title)
         links = self._links_settings(router, selection)
         violations: Violations = {}
@@ -132,24 +99,29 @@ class RouterService(ResourceService):
 
     def _links_settings(self, router: Router, selection: Selection) -> LinksSettings:
         """All links; those whose resources have faults as they were."""
-        spec, around = router.spec, self._surroundings
-        kept = [link for link in self._links.links if link.name in selection.faulty]
+        spec, environment = router.spec, self._environment
+        kept = [link for link in self._links.links if link.name in selection.rejected("RouterLink")]
         # Without a new key, which may be missing for the moment, the last one goes on.
         key = selection.key or (self._links.key if spec.listeners.udp else b"")
         listen = ""
         if spec.listeners.udp and key:
-            listen = str(Address(spec.listeners.udp.address or around.address, spec.listeners.udp.port))
+            listen = str(Address(spec.listeners.udp.address or environment.address, spec.listeners.udp.port))
         return LinksSettings(
             peers=tuple(
-                dict.fromkeys([*around.others(router), *(with_alias(each, around.aliases) for each in spec.peers)])
+                dict.fromkeys(
+                    [
+                        *environment.replica_addresses(router),
+                        *(with_alias(each, environment.aliases) for each in spec.peers),
+                    ]
+                )
             ),
             links=(*selection.links, *kept),
-            tls=around.tls,
+            tls=environment.tls,
             udp_listen=listen,
             key=key,
             access=domain_rules(spec),
             retry=retry_settings(spec.retry),
-            server_name=around.server_name,
+            server_name=environment.server_name,
         )
 
     def quiesce(self) -> None:
@@ -162,7 +134,7 @@ class RouterService(ResourceService):
         """End the links; processes keep what has no receipt."""
         if self.node:
             await self.node.close()
-        await self._data.release()
+        await super().drain()
 
     def collect(self) -> Iterable[Metric]:
         """All figures of this moment."""
@@ -170,13 +142,9 @@ class RouterService(ResourceService):
 
     def degradations(self) -> Sequence[Degradation]:
         """What the service does without."""
-        if self.node is None or self._router is None:
-            return [_NOT_CONFIGURED]
-        return degradations(self.node, self._router)
-
-    def access(self) -> Sequence[AccessRule]:
-        """Who may call what."""
-        return self._router.spec.access if self._router else ()
+        if self.node is None or self._applied is None:
+            return [NOT_CONFIGURED]
+        return degradations(self.node, self._applied)
 
 
 def _unchanged(router: Router, node: RouterNode) -> Iterable[FieldViolation]:

@@ -10,12 +10,12 @@ from forebay.router.alarmboard import AlarmBoard
 from forebay.router.core.address import split
 from forebay.router.core.flags import MULTICAST
 from forebay.router.core.skal import ALARM_DROP_TTL, ALARM_STALLED, CONTROL_TTL, DROP_FULL, DROP_NAMES
-from forebay.router.groupways import GroupWays
-from forebay.router.limbo import Limbo
+from forebay.router.group_routes import GroupWays
 from forebay.router.outlet import Outlet, Overflowing, Waiter
 from forebay.router.registry import Entry, Registry
 from forebay.router.settings import RouterSettings
 from forebay.router.traces import Traces
+from forebay.router.unknown_recipient_buffer import Limbo
 from forebay.runtime.clock import Clock
 
 MOST_OBITUARIES = 10_000

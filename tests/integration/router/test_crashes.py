@@ -15,7 +15,7 @@ from forebay.client.router import (
     ProcessSettings,
     QueueLimits,
     ThreadEndedError,
-    attaching,
+    stream,
 )
 from forebay.router import servicer
 from forebay.router.attachstream import AttachStream
@@ -73,7 +73,7 @@ async def test_what_a_killed_process_has_not_received_is_told_to_its_sender(rout
 
 
 async def test_an_idle_process_and_its_router_give_signs_of_life(monkeypatch):
-    monkeypatch.setattr(attaching, "MISSED", 3000)
+    monkeypatch.setattr(stream, "MISSED", 3000)
     async with (
         running_router(RouterSettings(grace=0.0, heartbeat=0.02, missed=3000)) as router,
         Process.connect(router.address, "one") as one,

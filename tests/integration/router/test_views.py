@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from forebay.client.channels import service_errors
-from forebay.client.router import Process, RouterClient, Severity, views
+from forebay.client.router import Process, RouterClient, Severity, router_client
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.runtime import InvalidArgumentError, NotFoundError, UnavailableError
 from support.common.eventually import eventually
@@ -21,7 +21,7 @@ async def client(router):
 
 
 async def test_threads_are_listed_by_name(client, router, attach, monkeypatch):
-    monkeypatch.setattr(views, "PAGE", 2)
+    monkeypatch.setattr(router_client, "PAGE", 2)
     one = await attach("one")
     names = [f"thread-{number}" for number in range(5)]
     for name in [*reversed(names), "other"]:

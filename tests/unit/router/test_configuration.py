@@ -42,7 +42,7 @@ def faults(selection):
 def test_a_router_and_its_links():
     other = link("of-another", routerRef={"name": "other"})
     selection = chosen(router(), link(cost=3, retry={"attempts": 2}), other, manifest("Router", "other"))
-    assert selection.router.metadata.name == "main"
+    assert selection.resource.metadata.name == "main"
     retry = RetrySettings(attempts=2, interval=0.5)
     assert selection.links == [LinkSettings("to-west", ("w:1",), cost=3, domain="west", retry=retry)]
     assert faults(selection) == {}
@@ -80,8 +80,8 @@ def test_a_fault_is_of_the_resource_that_has_it(manifests, key, fault):
 
 def test_links_are_not_in_effect_while_their_router_is_not():
     selection = chosen(router(replicas=0), link())
-    assert selection.router is None
-    by_name = {each.name: each for each in selection.not_running()}
+    assert selection.resource is None
+    by_name = {each.name: each for each in selection.not_running("Router")}
     assert [each.field for each in by_name["to-west"].violations] == ["spec.routerRef.name"]
 
 
@@ -101,7 +101,7 @@ def test_a_spec_as_settings():
             maxProcesses=7,
             maxThreads=8,
         )
-    ).router.spec
+    ).resource.spec
     settings = router_settings(spec, "pod-1")
     assert (settings.router, settings.domain, settings.heartbeat, settings.missed) == ("pod-1", "east", 2.0, 5)
     assert (settings.outlets.high, settings.outlets.low, settings.outlets.most) == (2**20, 1024, 2**21)

@@ -6,7 +6,7 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router import alarmboard, traces
 from forebay.router.alarmboard import AlarmBoard
 from forebay.router.core.message import plain_opening
-from forebay.router.groupways import GroupWays
+from forebay.router.group_routes import GroupWays
 from forebay.router.outlet import Outlet
 from forebay.router.registry import Entry, Registry
 from forebay.router.settings import NameRule, RouterSettings

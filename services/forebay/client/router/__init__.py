@@ -1,6 +1,5 @@
 """A client of RouterService: a process with threads that send messages to each other."""
 
-from forebay.client.router.blocking import BlockingThread
 from forebay.client.router.errors import (
     DroppedError,
     NoReplyError,
@@ -9,10 +8,11 @@ from forebay.client.router.errors import (
     ThreadEndedError,
     ThreadError,
 )
+from forebay.client.router.handlers import BlockingThread
 from forebay.client.router.process import Process
+from forebay.client.router.router_client import RouterClient
 from forebay.client.router.settings import ProcessSettings
 from forebay.client.router.thread import Thread
-from forebay.client.router.views import RouterClient
 from forebay.pb.router.v1.router_pb2 import Severity
 from forebay.router.core.errors import BadNameError, FieldTypeError
 from forebay.router.core.events import Crashed, Dropped, Event

@@ -3,27 +3,27 @@
 import asyncio
 import secrets
 from collections.abc import Coroutine, Sequence
+from inspect import iscoroutinefunction
 from pathlib import Path
 from types import TracebackType
-from typing import Any, Self
+from typing import Any, Self, cast
 
 import structlog
 
 from forebay.client.channels import open_channel
-from forebay.client.router.attaching import Attaching
-from forebay.client.router.births import Births
-from forebay.client.router.dispatch import Dispatch
 from forebay.client.router.errors import RegistrationError, ThreadEndedError
-from forebay.client.router.incoming import Incoming
-from forebay.client.router.lives import Lives
+from forebay.client.router.handlers import BlockingHandler, Handler, OnEvent, run, run_blocking
 from forebay.client.router.outgoing import Outgoing
-from forebay.client.router.recipients import MOST_NUMBERS
-from forebay.client.router.running import BlockingHandler, Handler, OnEvent
 from forebay.client.router.settings import ProcessSettings
-from forebay.client.router.thread import Thread
+from forebay.client.router.stream import Attaching, Incoming
+from forebay.client.router.thread import MOST_NUMBERS, Dispatch, Thread
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.address import DEFAULT_DOMAIN, check_name, split
+from forebay.router.core.events import Dropped
+from forebay.router.core.flags import MULTICAST
 from forebay.router.core.groups import Filters
+from forebay.router.core.message import Message
+from forebay.router.core.skal import ALARM_THREAD_CRASHED, DROP_SHUTDOWN
 from forebay.router.core.threadqueue import QueueLimits
 from forebay.runtime import Clock, ServiceError, SystemClock
 
@@ -283,3 +283,113 @@ class Process:
                 for thread in self.threads.values():
                     thread.forget_idle(now - self.settings.idle)
                 self.dispatch.tidy()
+
+
+class Births:
+    """By name and incarnation. A router that is lost before it answers is told again, as of all threads."""
+
+    def __init__(self, process: str, outgoing: Outgoing) -> None:
+        self._process = process
+        self._outgoing = outgoing
+        self._waiting: dict[tuple[str, int], asyncio.Future[None]] = {}
+
+    async def register(self, thread: Thread, running: asyncio.Task[None], *, attached: bool) -> None:
+        """Wait until a router knows a thread; `running` is done when the process has ended.
+
+        Raises `RegistrationError` when it does not let it have its name, and `ThreadEndedError`.
+        """
+        answered: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        key = (thread.name, thread.incarnation)
+        self._waiting[key] = answered
+        try:
+            if attached:
+                self._outgoing.birth(*key)
+            await asyncio.wait([answered, running], return_when=asyncio.FIRST_COMPLETED)
+            if not answered.done():
+                raise ThreadEndedError(f"process {self._process} has ended before the router knew thread {thread.name}")
+            answered.result()
+        finally:
+            del self._waiting[key]
+
+    def answered(self, registration: pb.Registration) -> bool:
+        """A router tells what became of a thread; whether somebody has waited for that."""
+        answered = self._waiting.get((registration.name, registration.incarnation))
+        if answered is None or answered.done():
+            return False
+        if registration.state == pb.REGISTRATION_STATE_REGISTERED:
+            answered.set_result(None)
+        else:
+            answered.set_exception(RegistrationError(registration))
+        return True
+
+
+class Lives:
+    """All threads of one process that run."""
+
+    def __init__(self, process: Process) -> None:
+        self._process = process
+        self._tasks: dict[Thread, asyncio.Task[None]] = {}
+        self._failure: Exception | None = None
+
+    def begin(self, thread: Thread, handler: Handler | BlockingHandler | None, on_event: OnEvent | None) -> None:
+        """Have a thread run."""
+        self._tasks[thread] = self._process.spawn(self._live(thread, handler, on_event))
+
+    async def stop(self, patience: float) -> None:
+        """Have all of them end, and cut off those that take longer than so many seconds."""
+        for thread in self._tasks:
+            thread.stop()
+        if tasks := list(self._tasks.values()):
+            _, late = await asyncio.wait(tasks, timeout=patience)
+            for task in late:
+                task.cancel()
+            await asyncio.gather(*late, return_exceptions=True)
+
+    def fail(self, error: Exception) -> None:
+        """Cut all of them off, since the process cannot go on."""
+        self._failure = error
+        for task in list(self._tasks.values()):
+            task.cancel()
+
+    async def _live(self, thread: Thread, handler: Handler | BlockingHandler | None, on_event: OnEvent | None) -> None:
+        """A thread, to its end."""
+        error: Exception | None = None
+        try:
+            if handler is None or iscoroutinefunction(handler) or iscoroutinefunction(type(handler).__call__):
+                await run(thread, cast("Handler | None", handler), on_event)
+            else:
+                await run_blocking(thread, cast("BlockingHandler", handler), on_event)
+        except Exception as problem:
+            error = problem
+            log.exception("thread crashed", thread=thread.address)
+            comment = f"{type(problem).__name__}: {problem}"
+            thread.raise_alarm(ALARM_THREAD_CRASHED, comment, severity=pb.SEVERITY_ERROR)
+        finally:
+            self._ended(thread, error or self._failure)
+
+    def _ended(self, thread: Thread, error: Exception | None) -> None:
+        """Nobody waits for the thread any more; senders are told of what it has not handled."""
+        del self._tasks[thread]
+        thread.ending = True
+        for message in thread.queue.clear():
+            self._drop(message, thread)
+        thread.close(error)
+        self._process.filters.drop(thread.name)
+        self._process.epoch += 1
+        self._process.spawn(self._bury(thread))
+
+    def _drop(self, message: Message, thread: Thread) -> None:
+        head = message.head
+        if head.flags & MULTICAST:
+            return
+        extra = "the thread has ended before it came to this message"
+        if sender := self._process.local(head.sender):
+            sender.dropped(Dropped(DROP_SHUTDOWN, message.marker, thread.address, extra), head.flags)
+        else:
+            self._process.outgoing.drop(message, extra)
+
+    async def _bury(self, thread: Thread) -> None:
+        """The name is free again once all that the thread has sent has its receipts."""
+        await self._process.flushed(thread)
+        self._process.remove(thread)
+        self._process.outgoing.death(thread.name)

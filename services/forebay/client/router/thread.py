@@ -1,23 +1,67 @@
 """A thread: a name, a queue, and ways to send."""
 
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Container
+from typing import Protocol
 
-from forebay.client.router.asking import Asking
-from forebay.client.router.errors import NoReplyError, OverflowingError
-from forebay.client.router.pacing import Pacing
-from forebay.client.router.recipients import Recipient, Recipients
+from forebay.client.router.errors import DroppedError, NoReplyError, OverflowingError, ThreadEndedError
+from forebay.client.router.flow_gate import Pacing
+from forebay.client.router.outgoing import Outgoing
+from forebay.client.router.settings import ProcessSettings
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.core.address import check_name
+from forebay.router.core.address import check_address, check_name, qualified
 from forebay.router.core.events import Dropped, Event
 from forebay.router.core.flags import DROP_OK, MULTICAST, NOTIFY_DROP, REPLY, REQUEST, URGENT
-from forebay.router.core.message import Fields, Marker, Message, check_fields
+from forebay.router.core.message import Fields, Head, Marker, Message, check_fields
 from forebay.router.core.outbox import Chunk, Outbox
 from forebay.router.core.skal import ALARM_BLOCK_LIMIT, DEFAULT_TTL, DROP_NAMES
 from forebay.router.core.threadqueue import QueueLimits, ThreadQueue
+from forebay.runtime import Clock
 
-if TYPE_CHECKING:
-    from forebay.client.router.process import Process
+MOST_NUMBERS = 2**24
+"""Incarnations that a thread has for its recipients."""
+
+
+LOOK_SECONDS = 0.01
+"""How often is looked whether all receipts have come."""
+
+
+Mark = tuple[int, int]
+"""Incarnation and sequence of the message of a request."""
+Reply = asyncio.Future[Message]
+
+
+Owned = tuple[Outbox, "Thread"]
+
+
+class ThreadHost(Protocol):
+    """The part of `Process` that a thread uses."""
+
+    domain: str
+    settings: ProcessSettings
+    clock: Clock
+    now: float
+    epoch: int
+    outgoing: Outgoing
+    dispatch: "Dispatch"
+
+    def local(self, address: str) -> "Thread | None":
+        """Return the thread of this process that has the address, if any."""
+
+    def join(self, thread: str, group: str, pattern: str) -> None:
+        """Add a thread to a group."""
+
+    def leave(self, thread: str, group: str) -> None:
+        """Remove a thread from a group."""
+
+    async def flushed(self, thread: "Thread") -> None:
+        """Wait until every message of a thread has a receipt."""
+
+    def tell_xon(self, thread: "Thread", sender: str) -> None:
+        """Send xon to a waiting sender."""
+
+    def ask_xon(self, thread: "Thread", blocker: str) -> None:
+        """Send ntf-xon to a recipient that the thread is waiting for."""
 
 
 class Thread:
@@ -28,7 +72,7 @@ class Thread:
     answer to a message, awaits `drain` now and then.
     """
 
-    def __init__(self, process: "Process", name: str, incarnation: int, limits: QueueLimits) -> None:
+    def __init__(self, process: ThreadHost, name: str, incarnation: int, limits: QueueLimits) -> None:
         """See `Process.thread`. `incarnation` is a multiple of `recipients.MOST_NUMBERS`."""
         self.name = name
         self.incarnation = incarnation
@@ -143,7 +187,7 @@ class Thread:
 
     def _post(
         self,
-        recipient: Recipient,
+        recipient: "Recipient",
         name: str,
         body: bytes,
         fields: Fields | None,
@@ -289,3 +333,213 @@ class Thread:
         else:
             self.ended.set_exception(error)
             self.ended.exception()  # whoever calls `wait` gets it, and nobody has to
+
+
+class Asking:
+    """Each request has a number, its correlation, which its reply has too."""
+
+    def __init__(self) -> None:
+        self._last = 0
+        self._open: dict[int, tuple[Reply, Mark, asyncio.TimerHandle]] = {}
+        self._numbers: dict[Mark, int] = {}
+
+    def begin(self, mark: Mark, within: float) -> tuple[int, Reply]:
+        """A request whose message will have that mark: its number, and what gets the reply.
+
+        After so many seconds it fails with `TimeoutError`. `end` has to follow.
+        """
+        self._last = number = self._last + 1
+        loop = asyncio.get_running_loop()
+        reply: Reply = loop.create_future()
+        self._open[number] = reply, mark, loop.call_later(within, _expire, reply)
+        self._numbers[mark] = number
+        return number, reply
+
+    def end(self, number: int) -> None:
+        """Nobody waits for the reply any more."""
+        _, mark, timer = self._open.pop(number)
+        timer.cancel()
+        del self._numbers[mark]
+
+    def answer(self, message: Message) -> None:
+        """A reply has come. One that nobody waits for any more is let go of."""
+        asked = self._open.get(message.correlation)
+        if asked and not asked[0].done():
+            asked[0].set_result(message)
+
+    def dropped(self, event: Dropped) -> bool:
+        """A message was dropped; whether it was a request."""
+        marker = event.original_marker
+        number = self._numbers.get((marker.incarnation, marker.sequence))
+        if number is None:
+            return False
+        reply = self._open[number][0]
+        if not reply.done():
+            reply.set_exception(DroppedError(event))
+        return True
+
+    def close(self, name: str) -> None:
+        """The thread of that name has ended."""
+        for reply, _, _ in self._open.values():
+            if not reply.done():
+                reply.set_exception(ThreadEndedError(f"thread {name} has ended before the reply came"))
+
+
+def _expire(reply: Reply) -> None:
+    if not reply.done():
+        reply.set_exception(TimeoutError())
+
+
+class Recipient:
+    """Whom a thread sends to."""
+
+    __slots__ = ("_head", "address", "epoch", "number", "outbox", "sequence", "target", "used")
+
+    def __init__(self, address: str, number: int) -> None:
+        """`address` has its domain; `number` is the incarnation of what goes straight to the target."""
+        self.address = address
+        self.number = number
+        self.target: Thread | None = None
+        """The thread, where it is of the same process."""
+        self.epoch = -1
+        """Of the process, when that was found out."""
+        self.outbox: Outbox | None = None
+        """What is sent by way of the router; None: nothing was."""
+        self.sequence = 0
+        """Of the last message that went straight to the target."""
+        self.used = 0.0
+        """When something began to be sent by way of the router, not long ago."""
+        self._head = Head("", address, 0, 0, 0)
+
+    def head(self, sender: str, ttl: int, flags: int) -> Head:
+        """The head of a message that goes straight to the target; messages of one kind have one in common."""
+        head = self._head
+        if head.flags != flags or head.ttl != ttl or not head.sender:
+            head = self._head = Head(sender, self.address, self.number, ttl, flags)
+        return head
+
+
+class Recipients:
+    """All recipients of one thread, by the addresses that it used."""
+
+    def __init__(self, thread: Thread, process: ThreadHost) -> None:
+        self.known: dict[str, Recipient] = {}
+        """Whose `epoch` is that of the process are up to date."""
+        self._thread = thread
+        self._process = process
+        self._groups: dict[str, Recipient] = {}
+        self._numbers = 0
+
+    def find(self, address: str) -> Recipient:
+        """A recipient, with or without a domain, and whether it is of this process now.
+
+        Raises `BadNameError`, and `ThreadEndedError` when the thread has ended.
+        """
+        self._check()
+        recipient = self.known.get(address)
+        if recipient is None:
+            full = qualified(check_address(address), self._process.domain)
+            recipient = self.known.get(full) or Recipient(full, self._number())
+            self.known[address] = self.known[full] = recipient
+        recipient.target = self._process.local(recipient.address)
+        recipient.epoch = self._process.epoch
+        return recipient
+
+    def group(self, address: str) -> Recipient:
+        """A group, likewise; members of this process are reached by way of the router as well."""
+        self._check()
+        group = self._groups.get(address)
+        if group is None:
+            full = qualified(check_address(address), self._process.domain)
+            group = self._groups[address] = Recipient(full, 0)
+        return group
+
+    def _check(self) -> None:
+        if self._thread.ended.done():
+            raise ThreadEndedError(f"thread {self._thread.name} has ended: it sends nothing any more")
+
+    def _number(self) -> int:
+        self._numbers += 1
+        if self._numbers >= MOST_NUMBERS:
+            raise ThreadEndedError(
+                f"thread {self._thread.name} has had {self._numbers} recipients: end it, and begin another"
+            )
+        return self._thread.incarnation + self._numbers
+
+    def outbox(self, recipient: Recipient) -> Outbox:
+        """The outbox to a recipient, opened when there is none."""
+        if recipient.outbox is None:
+            outbox = Outbox(self._thread.address, recipient.address, self._number(), self._process.settings.outbox)
+            recipient.outbox = outbox
+            self._process.dispatch.add(outbox, self._thread)
+        return recipient.outbox
+
+    def next_mark(self, recipient: Recipient) -> tuple[int, int]:
+        """Incarnation and sequence of the next message to a recipient."""
+        if recipient.target is not None:
+            return recipient.number, recipient.sequence + 1
+        outbox = self.outbox(recipient)
+        return outbox.incarnation, outbox.next
+
+    def forget_idle(self, before: float) -> None:
+        """Let go of those to whom nothing was sent since, and all of whose messages have their receipts."""
+        for recipients in (self.known, self._groups):
+            for address, recipient in list(recipients.items()):
+                outbox = recipient.outbox
+                if recipient.used < before and (outbox is None or outbox.empty):
+                    del recipients[address]
+                    if outbox is not None:
+                        self._process.dispatch.remove(outbox)
+
+
+class Dispatch:
+    """The outboxes of all threads, those that have ended too."""
+
+    def __init__(self, outgoing: Outgoing, clock: Clock) -> None:
+        self._outgoing = outgoing
+        self._clock = clock
+        self._outboxes: dict[int, Owned] = {}
+
+    def add(self, outbox: Outbox, thread: Thread) -> None:
+        """A thread begins to send to somebody."""
+        self._outboxes[outbox.incarnation] = outbox, thread
+
+    def remove(self, outbox: Outbox) -> None:
+        """It is used no more."""
+        self._outboxes.pop(outbox.incarnation, None)
+
+    def get(self, incarnation: int) -> Owned | None:
+        """The one of that incarnation, and whose it is."""
+        return self._outboxes.get(incarnation)
+
+    def to(self, recipients: Container[str]) -> list[Owned]:
+        """Those to one of these recipients."""
+        return [owned for owned in self._outboxes.values() if owned[0].recipient in recipients]
+
+    def rewind(self) -> None:
+        """The way to the router was cut: what has no receipt is sent again."""
+        for outbox, _ in self._outboxes.values():
+            outbox.rewind()
+            if outbox.waiting:
+                self._outgoing.ready(outbox)
+
+    def repeat(self, now: float) -> None:
+        """Send again what has waited for its receipt for too long."""
+        for outbox, _ in self._outboxes.values():
+            if outbox.overdue(now):
+                self._outgoing.ready(outbox)
+
+    def tidy(self) -> None:
+        """Let go of what threads that have ended left behind."""
+        gone = [outbox for outbox, owner in self._outboxes.values() if owner.ended.done() and outbox.empty]
+        for outbox in gone:
+            self.remove(outbox)
+
+    def unresolved(self) -> int:
+        """Messages that have no receipt."""
+        return sum(outbox.messages for outbox, _ in self._outboxes.values())
+
+    async def emptied(self, chosen: Callable[[Thread], bool]) -> None:
+        """Wait until all that the chosen threads have sent has its receipt."""
+        while any(not outbox.empty for outbox, owner in self._outboxes.values() if chosen(owner)):
+            await self._clock.sleep(LOOK_SECONDS)

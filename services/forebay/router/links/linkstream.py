@@ -4,8 +4,7 @@ import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.links.neighbour import Neighbour
-from forebay.router.links.neighbours import Neighbours
+from forebay.router.links.neighbours import Neighbour, Neighbours
 from forebay.runtime.clock import Clock
 
 

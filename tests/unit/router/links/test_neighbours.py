@@ -5,8 +5,7 @@ from itertools import count
 import pytest
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.links.neighbour import State
-from forebay.router.links.neighbours import Neighbours
+from forebay.router.links.neighbours import Neighbours, State
 from forebay.router.links.settings import LinksSettings
 from forebay.router.links.window import RetrySettings
 from forebay.router.registry import Entry

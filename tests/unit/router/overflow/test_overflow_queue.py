@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 
 from forebay.router.outlet import Outlet
-from forebay.router.overflow.overflow import Overflow
+from forebay.router.overflow.overflow_queue import Overflow
 from forebay.router.settings import OutletLimits
 from unit.router.switches import parcel
 

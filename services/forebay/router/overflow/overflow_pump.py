@@ -5,7 +5,7 @@ import secrets
 import structlog
 
 from forebay.router.outlet import Outlet
-from forebay.router.overflow.overflow import Overflow
+from forebay.router.overflow.overflow_queue import Overflow
 from forebay.runtime.clock import Clock
 from forebay.spill import Spill
 from forebay.spill.pump import SpillPump

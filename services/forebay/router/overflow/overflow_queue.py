@@ -9,12 +9,13 @@ from google.protobuf.message import DecodeError
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.outlet import Outlet
-from forebay.router.overflow.waitingruns import Place, WaitingRuns
 from forebay.spill import Kind, Spool
 from forebay.spill.errors import SpillFullError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+
+from enum import Enum
 
 MOST_PUT = 8 * 1024 * 1024
 """Octets of parcels that are not written yet, beyond which no more are taken."""
@@ -22,8 +23,51 @@ BATCH = 256
 """Parcels that are written, or read, at once at most."""
 BATCH_OCTETS = 1024 * 1024
 """Octets of them, likewise."""
+MOST_PAIRS = 65_536
+"""Senders and recipients that are told apart."""
+
 
 log = structlog.stdlib.get_logger(__name__)
+
+
+class Place(Enum):
+    """What a parcel is to those that wait."""
+
+    NEXT = "next"
+    """The one behind them, or the first."""
+    KNOWN = "known"
+    """It waits already: its sender has grown impatient."""
+    EARLY = "early"
+    """Others have to come before it, which were refused."""
+
+
+class WaitingRuns:
+    """Ends of what waits, by sender, its incarnation and recipient. A sender numbers its messages without gaps."""
+
+    def __init__(self) -> None:
+        self._ends: dict[tuple[str, int, str], int] = {}
+
+    def place(self, parcel: pb.Parcel) -> Place:
+        """Look at a parcel; `add` it where it is next and finds room."""
+        end = self._ends.get(_key(parcel))
+        if end is None:
+            return Place.NEXT if len(self._ends) < MOST_PAIRS else Place.EARLY
+        if parcel.first + parcel.count <= end:
+            return Place.KNOWN
+        # Below the floor nothing comes any more: those were sent once, and refused.
+        return Place.NEXT if min(parcel.floor, parcel.first) >= end or parcel.first == end else Place.EARLY
+
+    def add(self, parcel: pb.Parcel) -> None:
+        """A parcel waits from now on."""
+        self._ends[_key(parcel)] = parcel.first + parcel.count
+
+    def clear(self) -> None:
+        """None waits any more."""
+        self._ends.clear()
+
+
+def _key(parcel: pb.Parcel) -> tuple[str, int, str]:
+    return parcel.sender, parcel.incarnation, parcel.recipient
 
 
 class Overflow:

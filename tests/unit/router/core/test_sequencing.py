@@ -1,9 +1,9 @@
 import pytest
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.core import intake as intakes
+from forebay.router.core import sequencing as intakes
 from forebay.router.core.flags import Flag
-from forebay.router.core.intake import Intake, Judgement, Verdict
+from forebay.router.core.sequencing import Intake, Judgement, Verdict
 
 TAKE, REPEAT = Judgement(Verdict.TAKE), Judgement(Verdict.REPEAT)
 

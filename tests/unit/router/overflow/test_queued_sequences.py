@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.overflow.waitingruns import Place, WaitingRuns
+from forebay.router.overflow.overflow_queue import Place, WaitingRuns
 
 
 def parcel(first, count=1, floor=0, sender="a@x", incarnation=7):
@@ -43,6 +43,6 @@ def test_once_none_waits_all_may_come(runs):
 
 
 def test_so_many_pairs_are_told_apart(runs, monkeypatch):
-    monkeypatch.setattr("forebay.router.overflow.waitingruns.MOST_PAIRS", 1)
+    monkeypatch.setattr("forebay.router.overflow.overflow_queue.MOST_PAIRS", 1)
     assert runs.place(parcel(1, sender="c@x")) is Place.EARLY
     assert runs.place(parcel(10)) is Place.NEXT

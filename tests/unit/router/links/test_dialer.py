@@ -3,9 +3,8 @@
 import pytest
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.links.linking import Linking
-from forebay.router.links.linkings import Linkings
-from forebay.router.links.neighbour import State
+from forebay.router.links.dialer import Linking, Linkings
+from forebay.router.links.neighbours import State
 from forebay.router.links.settings import LinkSettings, LinksSettings
 from forebay.runtime import BackoffSettings, Supervisor
 from support.common.fakeclock import FakeClock, settle

@@ -1,25 +1,92 @@
-"""What a thread does all the time: events first, then messages, as long as it may."""
+"""A thread as its blocking handler sees it, which runs in a thread of the operating system."""
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable
+from collections import deque
+from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from inspect import isawaitable
-from typing import TypeAlias
+from typing import Any, TypeAlias, TypeVar
 
-from forebay.client.router.blocking import BlockingThread
 from forebay.client.router.thread import Thread
 from forebay.router.core.events import Event
-from forebay.router.core.message import Message
+from forebay.router.core.flags import NOTIFY_DROP
+from forebay.router.core.message import Fields, Message
+from forebay.router.core.skal import DEFAULT_TTL
 
-Handler: TypeAlias = Callable[[Thread, Message], Awaitable[None]]
-BlockingHandler: TypeAlias = Callable[[BlockingThread, Message], None]
-OnEvent: TypeAlias = Callable[[Thread, Event], Awaitable[None] | None]
+R = TypeVar("R")
+
 
 TURN_SECONDS = 0.005
 """How long one thread handles messages before others have their turn."""
 LOOK_MESSAGES = 16
 """Messages between two looks at the time."""
+
+
+class BlockingThread:
+    """The methods of `Thread`, for a blocking handler. What waits there blocks here."""
+
+    def __init__(self, thread: Thread, loop: asyncio.AbstractEventLoop) -> None:
+        self.name = thread.name
+        self.address = thread.address
+        self._thread = thread
+        self._loop = loop
+        self._calls: deque[Callable[[], None]] = deque()
+
+    def send(
+        self,
+        recipient: str,
+        name: str,
+        body: bytes = b"",
+        fields: Fields | None = None,
+        *,
+        flags: int = NOTIFY_DROP,
+        ttl: int = DEFAULT_TTL,
+    ) -> None:
+        """As `Thread.send`. What that would raise ends the thread."""
+        self._calls.append(partial(self._thread.send, recipient, name, body, fields, flags=flags, ttl=ttl))
+
+    def multicast(self, group: str, name: str, body: bytes = b"", fields: Fields | None = None) -> None:
+        """As `Thread.multicast`."""
+        self._calls.append(partial(self._thread.multicast, group, name, body, fields))
+
+    def reply(self, request: Message, name: str, body: bytes = b"", fields: Fields | None = None) -> None:
+        """As `Thread.reply`."""
+        self._calls.append(partial(self._thread.reply, request, name, body, fields))
+
+    def request(
+        self, recipient: str, name: str, body: bytes = b"", fields: Fields | None = None, *, within: float = 30.0
+    ) -> Message:
+        """As `Thread.request`."""
+        self.settle()
+        return self._wait(self._thread.request(recipient, name, body, fields, within=within))
+
+    def drain(self) -> None:
+        """As `Thread.drain`."""
+        self.settle()
+        self._wait(self._thread.drain())
+
+    def stop(self) -> None:
+        """As `Thread.stop`."""
+        self._calls.append(self._thread.stop)
+
+    def settle(self) -> None:
+        """Do what was asked for since the last time, on the event loop."""
+        if self._calls:
+            self._wait(self._do())
+
+    async def _do(self) -> None:
+        while self._calls:
+            self._calls.popleft()()
+
+    def _wait(self, work: Coroutine[Any, Any, R]) -> R:
+        return asyncio.run_coroutine_threadsafe(work, self._loop).result()
+
+
+Handler: TypeAlias = Callable[[Thread, Message], Awaitable[None]]
+BlockingHandler: TypeAlias = Callable[[BlockingThread, Message], None]
+OnEvent: TypeAlias = Callable[[Thread, Event], Awaitable[None] | None]
 
 
 async def run(thread: Thread, handler: Handler | None, on_event: OnEvent | None) -> None:
