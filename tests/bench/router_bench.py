@@ -36,9 +36,9 @@ Serve = Callable[[], AbstractAsyncContextManager[str]]
 
 
 def program(
-    side: str, role: str, address: str, messages: int, octets: int = OCTETS
+    side: str, role: str, address: str, messages: int, nbytes: int = OCTETS
 ) -> AbstractAsyncContextManager[Program]:
-    return programs.program("bench.messageload", side, role, address, messages, octets)
+    return programs.program("bench.messageload", side, role, address, messages, nbytes)
 
 
 @asynccontextmanager

@@ -10,7 +10,7 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import NotFoundError, Resource
 
-MOST_ALARMS = 10_000
+MAX_ALARMS = 10_000
 """Alarms that are on at once; beyond it the oldest is dropped."""
 
 Key = tuple[str, str]
@@ -48,12 +48,12 @@ class AlarmBoard:
         if not alarm.HasField("time"):
             self._stamp(changed, known)
         self._on[key] = changed
-        if len(self._on) > MOST_ALARMS:
+        if len(self._on) > MAX_ALARMS:
             self._on.popitem(last=False)
         if known is None:
             log.warning("alarm", name=alarm.name, origin=alarm.origin, comment=alarm.comment)
         if changed != known:
-            self._tell(changed)
+            self._notify(changed)
 
     def _stamp(self, alarm: pb.Alarm, known: pb.Alarm | None) -> None:
         """An alarm that is raised again keeps the time of the first."""
@@ -71,7 +71,7 @@ class AlarmBoard:
             )
         return alarm
 
-    def settle(self, name: str, origin: str) -> None:
+    def clear_if_raised(self, name: str, origin: str) -> None:
         """Turn an alarm off if it is on."""
         self._clear((name, origin))
 
@@ -82,10 +82,10 @@ class AlarmBoard:
         alarm.on = False
         alarm.time.FromMilliseconds(int(self._clock.wall() * 1000))
         log.info("alarm is off", name=alarm.name, origin=alarm.origin)
-        self._tell(alarm)
+        self._notify(alarm)
         return alarm
 
-    def _tell(self, alarm: pb.Alarm) -> None:
+    def _notify(self, alarm: pb.Alarm) -> None:
         for watcher in list(self._watchers):
             watcher(alarm)
 

@@ -6,11 +6,11 @@ from operator import attrgetter
 from typing import Any, TypeVar
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.core.address import LONGEST_NAME, check_name, split
+from forebay.router.core.address import MAX_NAME_LENGTH, check_name, split
 from forebay.router.core.errors import BadNameError
 from forebay.router.core.skal import ALARM_BAD_GROUP, ALARM_DUPLICATE_THREAD, ALARM_PROCESS_CRASHED, ALARM_WRONG_SENDER
-from forebay.router.outlet import BURDEN
-from forebay.router.registry import Entry
+from forebay.router.outlet import MAX_UNREAD_RECEIPTS
+from forebay.router.registry import ThreadRecord
 from forebay.router.switch import Switch
 
 T = TypeVar("T")
@@ -19,7 +19,7 @@ _SENDER, _RECIPIENT = attrgetter("sender"), attrgetter("recipient")
 
 LINK_CLOSED = "link closed"
 NO_HEARTBEAT = "no heartbeat"
-LONGEST_COMMENT = 1000
+MAX_COMMENT_LENGTH = 1000
 """Characters of what an alarm says; the rest is cut off."""
 
 
@@ -35,7 +35,7 @@ class Attachment:
         self.threads: dict[str, int] = {}
         """Names and incarnations."""
         self.since_ms = int(switch.clock.wall() * 1000)
-        self.heard = switch.clock.monotonic()
+        self.last_heard = switch.clock.monotonic()
         """When it gave the last sign of life."""
         self.over = False
         """It has left, was lost, or another attachment has taken its place."""
@@ -59,17 +59,17 @@ class Attachment:
         switch.outlets.add(self.outlet)
 
     @property
-    def burdened(self) -> bool:
+    def backlogged(self) -> bool:
         """It sends and does not read: so many answers wait that it is not to be listened to for now."""
-        return self.outlet.burdened or len(self._registrations) >= BURDEN
+        return self.outlet.backlogged or len(self._registrations) >= MAX_UNREAD_RECEIPTS
 
     def handle(self, request: pb.AttachRequest) -> None:
         """What the process tells."""
-        self.heard = self._switch.clock.monotonic()
+        self.last_heard = self._switch.clock.monotonic()
         # Those that are there, in the order of their numbers.
-        for part, told in request.ListFields():
+        for part, value in request.ListFields():
             if handle := self._parts.get(part.name):
-                handle(told)
+                handle(value)
 
     def _births(self, births: Iterable[pb.Birth]) -> None:
         for birth in births:
@@ -94,11 +94,11 @@ class Attachment:
         self.close()
 
     def _birth(self, birth: pb.Birth) -> None:
-        state, problem = self._judge(birth.name, birth.incarnation)
+        state, problem = self._validate(birth.name, birth.incarnation)
         if state == pb.REGISTRATION_STATE_REGISTERED:
             self.threads[birth.name] = birth.incarnation
             self._switch.add_thread(
-                Entry(
+                ThreadRecord(
                     birth.name,
                     birth.incarnation,
                     self.outlet,
@@ -109,24 +109,27 @@ class Attachment:
             )
         self.register(birth.name, birth.incarnation, state, problem)
 
-    def _judge(self, name: str, incarnation: int) -> tuple[pb.RegistrationState, str]:
+    def _validate(self, name: str, incarnation: int) -> tuple[pb.RegistrationState, str]:
         switch = self._switch
         try:
             check_name("thread", name)
         except BadNameError as error:
             return pb.REGISTRATION_STATE_INVALID, str(error)
         if not switch.settings.may_use(self.principals, name):
-            who = ", ".join(self.principals) or "a process without a certificate"
-            return pb.REGISTRATION_STATE_DENIED, f"{who} may not use the name {name}: add a rule to the access list"
+            principal = ", ".join(self.principals) or "a process without a certificate"
+            return (
+                pb.REGISTRATION_STATE_DENIED,
+                f"{principal} may not use the name {name}: add a rule to the access list",
+            )
         # With the same incarnation it is the same thread, whose process has lost its former router.
         if (known := switch.registry.entries.get(name)) and known.incarnation != incarnation:
             return pb.REGISTRATION_STATE_TAKEN, self._taken(name, known)
-        if len(switch.registry) >= switch.settings.most_threads:
+        if len(switch.registry) >= switch.settings.max_threads:
             problem = f"the domain has {len(switch.registry)} threads, as many as it may: end some"
             return pb.REGISTRATION_STATE_FULL, problem
         return pb.REGISTRATION_STATE_REGISTERED, ""
 
-    def _taken(self, name: str, known: Entry) -> str:
+    def _taken(self, name: str, known: ThreadRecord) -> str:
         address = f"{name}@{self._domain}"
         problem = f"a thread {address} runs in process {known.process} at router {known.router}: choose another name"
         comment = f"process {self.process} wants a thread {address}, which runs in process {known.process}"
@@ -152,34 +155,36 @@ class Attachment:
         if membership.leave:
             switch.leave(group, thread, self.outlet)
             self._joined.discard((group, thread))
-        elif is_group(group) and len(self._joined) < switch.settings.most_groups:
+        elif is_group(group) and len(self._joined) < switch.settings.max_groups:
             switch.join(group, thread, self.outlet)
             self._joined.add((group, thread))
         else:
-            comment = f"{thread}@{self._domain} may not join {group[:LONGEST_NAME]!r}: no name, or too many are joined"
+            comment = (
+                f"{thread}@{self._domain} may not join {group[:MAX_NAME_LENGTH]!r}: no name, or too many are joined"
+            )
             switch.alarms.raise_(ALARM_BAD_GROUP, f"{self.process}@{self._domain}", pb.SEVERITY_WARNING, comment)
 
     def _freight(self, freight: pb.Freight) -> None:
         switch = self._switch
-        for part, told in freight.ListFields():
+        for part, value in freight.ListFields():
             if part.name == "parcels":
-                switch.parcels(self._own(told, _SENDER), self.outlet)
+                switch.parcels(self._owned(value, _SENDER), self.outlet)
             elif part.name == "signals":
-                switch.signals(self._own(told, _SENDER))
+                switch.signals(self._owned(value, _SENDER))
             elif part.name == "receipts":
-                switch.receipts(self._own(told, _RECIPIENT))
+                switch.receipts(self._owned(value, _RECIPIENT))
 
-    def _own(self, items: Iterable[T], address: Callable[[T], str]) -> list[T]:
+    def _owned(self, items: Iterable[T], address: Callable[[T], str]) -> list[T]:
         """Those that speak for a thread of this process; the others are left out, and there is an alarm."""
         threads, domain = self.threads, self._domain
         own: list[T] = []
         for item in items:
-            whose = address(item)
-            name, of = split(whose)
-            if name in threads and of == domain:
+            claimed = address(item)
+            name, claimed_domain = split(claimed)
+            if name in threads and claimed_domain == domain:
                 own.append(item)
             else:
-                self._wrong_sender(whose)
+                self._wrong_sender(claimed)
         return own
 
     def _wrong_sender(self, address: str) -> None:
@@ -189,9 +194,9 @@ class Attachment:
     def _alarm(self, alarm: pb.Alarm) -> None:
         """An alarm of one of the threads; who raised it is for us to say."""
         alarm.ClearField("time")
-        if not 0 < len(alarm.name) <= LONGEST_NAME:
+        if not 0 < len(alarm.name) <= MAX_NAME_LENGTH:
             return
-        alarm.comment = alarm.comment[:LONGEST_COMMENT]
+        alarm.comment = alarm.comment[:MAX_COMMENT_LENGTH]
         if split(alarm.origin)[0] not in self.threads:
             alarm.origin = f"{self.process}@{self._domain}"
         self._switch.alarms.change(alarm)

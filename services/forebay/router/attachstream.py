@@ -6,7 +6,7 @@ from typing import TypeAlias
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.attachment import LINK_CLOSED, Attachment
-from forebay.router.processes import RETRY_SECONDS, Processes
+from forebay.router.processes import RETRY_SECONDS, ProcessTable
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.responsesize import (
     split,
@@ -18,20 +18,20 @@ Write: TypeAlias = Callable[[pb.AttachResponse], Awaitable[None]]
 class AttachStream:
     """Leads what comes to the attachment, and what that has to tell to the process."""
 
-    def __init__(self, attachment: Attachment, processes: Processes, welcome: pb.Welcome) -> None:
+    def __init__(self, attachment: Attachment, processes: ProcessTable, welcome: pb.Welcome) -> None:
         self._attachment = attachment
         self._processes = processes
         self._welcome = welcome
-        self._news = asyncio.Event()
+        self._wakeup = asyncio.Event()
         self._taken = asyncio.Event()
         """Something was taken to be written."""
         self._ended = False
-        attachment.outlet.wake = self._news.set
+        attachment.outlet.wake = self._wakeup.set
 
     def end(self) -> None:
         """The router stops."""
         self._ended = True
-        self._news.set()
+        self._wakeup.set()
 
     async def run(self, opening: pb.AttachRequest, requests: AsyncIterator[pb.AttachRequest], write: Write) -> None:
         """Write responses to requests, of which the first is `opening`.
@@ -42,16 +42,16 @@ class AttachStream:
         attachment = self._attachment
         attachment.handle(opening)
         reading = asyncio.ensure_future(self._read(requests))
-        reading.add_done_callback(lambda _: self._news.set())
+        reading.add_done_callback(lambda _: self._wakeup.set())
         try:
             await write(pb.AttachResponse(welcome=self._welcome))
             while not (self._ended or attachment.over or reading.done()):
-                self._news.clear()
+                self._wakeup.clear()
                 while response := attachment.take():
                     self._taken.set()
                     for part in split(response):
                         await write(part)
-                await self._news.wait()
+                await self._wakeup.wait()
             self._check()
         finally:
             reading.cancel()
@@ -72,7 +72,7 @@ class AttachStream:
             if self._attachment.over:
                 return
             self._attachment.handle(request)
-            while self._attachment.burdened:
+            while self._attachment.backlogged:
                 self._taken.clear()
                 await self._taken.wait()
 

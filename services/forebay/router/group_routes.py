@@ -2,16 +2,16 @@
 
 from collections.abc import Iterable
 
-from forebay.router.core.groups import Groups
+from forebay.router.core.groups import GroupMembership
 from forebay.router.outlet import Outlet
 
 
-class GroupWays:
+class GroupRoutes:
     """Ways to members: processes of this router, and other routers of the domain. Each gets a message once."""
 
     def __init__(self) -> None:
-        self._threads = Groups()
-        self._ways: dict[str, dict[Outlet, int]] = {}
+        self._threads = GroupMembership()
+        self._outlets: dict[str, dict[Outlet, int]] = {}
         """Outlets of each group, with their members."""
 
     def join(self, group: str, thread: str, outlet: Outlet) -> bool:
@@ -34,28 +34,28 @@ class GroupWays:
 
     def add(self, group: str, outlet: Outlet) -> None:
         """One more member that way."""
-        ways = self._ways.setdefault(group, {})
-        ways[outlet] = ways.get(outlet, 0) + 1
+        outlets = self._outlets.setdefault(group, {})
+        outlets[outlet] = outlets.get(outlet, 0) + 1
 
     def remove(self, group: str, outlet: Outlet) -> None:
         """One member less that way."""
-        ways = self._ways.get(group, {})
-        if ways.get(outlet, 0) > 1:
-            ways[outlet] -= 1
+        outlets = self._outlets.get(group, {})
+        if outlets.get(outlet, 0) > 1:
+            outlets[outlet] -= 1
             return
-        ways.pop(outlet, None)
-        if not ways:
-            self._ways.pop(group, None)
+        outlets.pop(outlet, None)
+        if not outlets:
+            self._outlets.pop(group, None)
 
     def remove_all(self, outlet: Outlet) -> None:
         """A router of the domain is gone."""
-        for group in [group for group, ways in self._ways.items() if outlet in ways]:
-            self._ways[group][outlet] = 1
+        for group in [group for group, outlets in self._outlets.items() if outlet in outlets]:
+            self._outlets[group][outlet] = 1
             self.remove(group, outlet)
 
-    def ways(self, group: str) -> Iterable[Outlet]:
+    def outlets(self, group: str) -> Iterable[Outlet]:
         """Where messages of a group have to go."""
-        return self._ways.get(group, ())
+        return self._outlets.get(group, ())
 
     def of(self, thread: str) -> list[str]:
         """The groups of a thread of this router, by name."""

@@ -6,12 +6,12 @@ from collections.abc import Sequence
 
 import structlog
 
-from forebay.router.links.dialer import Linkings, accept_udp
-from forebay.router.links.neighbours import Neighbours
+from forebay.router.links.dialer import DialerSet, accept_udp
+from forebay.router.links.neighbours import NeighbourTable
 from forebay.router.links.settings import LinksSettings
-from forebay.router.links.udp import Session, UdpEndpoint
-from forebay.router.overflow.overflow_pump import Reservoir
-from forebay.router.processes import Processes
+from forebay.router.links.udp import UdpEndpoint, UdpSession
+from forebay.router.overflow.overflow_pump import OverflowPump
+from forebay.router.processes import ProcessTable
 from forebay.router.settings import RouterSettings
 from forebay.router.switch import Switch
 from forebay.runtime.clock import Clock
@@ -32,12 +32,12 @@ class RouterNode:
         self._tasks = tasks
         self.switch = Switch(settings, clock)
         """What it knows."""
-        self.processes = Processes(self.switch)
-        self.neighbours = Neighbours(self.switch, links, self.processes, secrets.randbits(63))
+        self.processes = ProcessTable(self.switch)
+        self.neighbours = NeighbourTable(self.switch, links, self.processes, secrets.randbits(63))
         """The routers that it knows."""
-        self.linkings = Linkings(self.neighbours, clock, tasks)
+        self.dialers = DialerSet(self.neighbours, clock, tasks)
         """The links that it makes."""
-        self.reservoir: Reservoir | None = None
+        self.overflow_pump: OverflowPump | None = None
         """What waits in the Spill; None: it has none."""
         self.udp: UdpEndpoint | None = None
         """What links over UDP go out by; None: there are none."""
@@ -49,10 +49,10 @@ class RouterNode:
 
     async def start(self) -> str:
         """Begin to route; for a while messages to threads that are not known are held. See `configure`."""
-        self.switch.limbo.open()
+        self.switch.unknown_recipients.open()
         self._tasks.spawn("heartbeats", self._beat)
         self._tasks.spawn("ticks", self._tick)
-        self._tasks.spawn("looks at peers", self.linkings.look, self.neighbours.settings.backoff)
+        self._tasks.spawn("looks at peers", self.dialers.probe_loop, self.neighbours.settings.backoff)
         return await self.configure(self.switch.settings, self.neighbours.settings)
 
     async def configure(self, settings: RouterSettings, links: LinksSettings) -> str:
@@ -62,8 +62,8 @@ class RouterNode:
         """
         self.switch.configure(settings)
         self.neighbours.settings = links
-        anew, problem = await self._listen(links)
-        await self.linkings.configure(links.wanted(self.switch.settings.domain), self.udp, anew=anew)
+        rebound, problem = await self._listen(links)
+        await self.dialers.configure(links.wanted(self.switch.settings.domain), self.udp, rebound=rebound)
         return problem
 
     async def _listen(self, links: LinksSettings) -> tuple[bool, str]:
@@ -71,7 +71,7 @@ class RouterNode:
         wanted = (links.udp_listen, links.key)
         if wanted == self._listening:
             return False, ""
-        self._deafen()
+        self._stop_listening()
         if not links.udp_listen:
             return True, ""
         endpoint = UdpEndpoint(links.key, self._clock, self._accept)
@@ -84,7 +84,7 @@ class RouterNode:
         self._udp_task = self._tasks.spawn("links over UDP", endpoint.run)
         return True, ""
 
-    def _deafen(self) -> None:
+    def _stop_listening(self) -> None:
         """Listen over UDP no more."""
         if self.udp:
             self.udp.close()
@@ -92,7 +92,7 @@ class RouterNode:
             self._udp_task.cancel()
         self.udp, self._listening = None, ("", b"")
 
-    def _accept(self, session: Session) -> None:
+    def _accept(self, session: UdpSession) -> None:
         self._tasks.spawn("link over UDP", lambda: accept_udp(session, self.neighbours, self._clock))
 
     async def _beat(self) -> None:
@@ -109,7 +109,7 @@ class RouterNode:
 
     def problems(self) -> Sequence[tuple[str, str]]:
         """Links that were tried in vain, by name, with what keeps them from being up."""
-        return [(each.settings.name, each.problem) for each in self.linkings if each.failed]
+        return [(each.settings.name, each.problem) for each in self.dialers if each.failed]
 
     def quiesce(self) -> None:
         """Processes attach to other routers, which are not told that the threads have ended."""
@@ -117,16 +117,16 @@ class RouterNode:
 
     def spill(self, spill: Spill, router: str) -> None:
         """Have what there is no memory for wait in a Spill from now on."""
-        self.reservoir = Reservoir(spill, router, self._clock)
-        self.switch.overflows = self.reservoir.give
-        self._spilling = self._tasks.spawn("spill", self.reservoir.run)
-        self._tasks.spawn("tidying of the spill", self.reservoir.tidy)
+        self.overflow_pump = OverflowPump(spill, router, self._clock)
+        self.switch.overflows = self.overflow_pump.create_queue
+        self._spilling = self._tasks.spawn("spill", self.overflow_pump.run)
+        self._tasks.spawn("tidying of the spill", self.overflow_pump.purge_stale)
 
     async def close(self) -> None:
         """End the links; processes keep what has no receipt."""
-        self._deafen()
-        await self.linkings.close()
-        if self.reservoir and self._spilling:
+        self._stop_listening()
+        await self.dialers.close()
+        if self.overflow_pump and self._spilling:
             self._spilling.cancel()
             await asyncio.wait([self._spilling])
-            await self.reservoir.close()
+            await self.overflow_pump.close()

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
 
-class Overflowing(Protocol):
+class OverflowStore(Protocol):
     """Where parcels wait for which there is no memory."""
 
     outlet: "Outlet"
@@ -32,9 +32,9 @@ class Overflowing(Protocol):
 Waiter = tuple[str, str]
 """A sender that was told to wait, and the recipient in whose name it was."""
 
-MOST_RECEIPTS = 10_000
+MAX_RECEIPTS = 10_000
 """That go into one gRPC message."""
-BURDEN = 5 * MOST_RECEIPTS
+MAX_UNREAD_RECEIPTS = 5 * MAX_RECEIPTS
 """Receipts that wait for whoever goes on sending and does not read, from which on nothing more is read of it."""
 
 
@@ -44,7 +44,7 @@ class Outlet:
     def __init__(self, name: str, limits: OutletLimits) -> None:
         """`name` is that of the process or the router at the other end."""
         self.name = name
-        self.octets = 0
+        self.nbytes = 0
         """Octets of the messages that wait."""
         self.wake: Callable[[], None] = lambda: None
         """Called when there is something to take."""
@@ -52,7 +52,7 @@ class Outlet:
         """Called with itself and the waiters once it is low again."""
         self.limits = limits
         """May be replaced at any time."""
-        self.overflow: Overflowing | None = None
+        self.overflow: OverflowStore | None = None
         """What does not find room here; None as long as all does."""
         self.spilling = False
         """Something waits there: what comes has to wait behind it."""
@@ -68,22 +68,22 @@ class Outlet:
     @property
     def full(self) -> bool:
         """Those who send here have to wait."""
-        return self.octets >= self.limits.high
+        return self.nbytes >= self.limits.high
 
     @property
-    def overfull(self) -> bool:
+    def at_limit(self) -> bool:
         """Nothing more is to be added."""
-        return self.octets >= self.limits.most
+        return self.nbytes >= self.limits.limit
 
     @property
-    def burdened(self) -> bool:
+    def backlogged(self) -> bool:
         """So many receipts wait that whoever causes them is not to be listened to."""
-        return len(self._receipts) >= BURDEN
+        return len(self._receipts) >= MAX_UNREAD_RECEIPTS
 
     def parcel(self, parcel: pb.Parcel) -> None:
         """Add messages."""
         self._parcels.append(parcel)
-        self.octets += len(parcel.messages)
+        self.nbytes += len(parcel.messages)
         self._high = self._high or self.full
         self.wake()
 
@@ -122,8 +122,8 @@ class Outlet:
         if parcels:
             freight.parcels.extend(self._next_parcels())
         if self._receipts:
-            freight.receipts.extend(self._receipts[:MOST_RECEIPTS])
-            del self._receipts[:MOST_RECEIPTS]
+            freight.receipts.extend(self._receipts[:MAX_RECEIPTS])
+            del self._receipts[:MAX_RECEIPTS]
         elif not (parcels or self._signals or self._obituaries):
             return False
         if self._signals:
@@ -132,11 +132,11 @@ class Outlet:
         if self._obituaries:
             freight.obituaries.extend(self._obituaries)
             self._obituaries = []
-        if parcels and self.octets < self.limits.low:
-            self._relax()
+        if parcels and self.nbytes < self.limits.low:
+            self._on_low()
         return True
 
-    def _relax(self) -> None:
+    def _on_low(self) -> None:
         """It is low: what waits comes back, or those who wait go on."""
         if self.spilling and self.overflow:
             self.overflow.wake()
@@ -145,21 +145,21 @@ class Outlet:
             self._waiters.clear()
             self.release(self, waiters)
 
-    def settle(self) -> None:
+    def end_spilling(self) -> None:
         """Nothing waits in the overflow any more."""
         self.spilling = False
-        if self.octets < self.limits.low:
-            self._relax()
+        if self.nbytes < self.limits.low:
+            self._on_low()
 
     def _next_parcels(self) -> list[pb.Parcel]:
-        octets, most = 0, self.limits.response
+        nbytes, limit = 0, self.limits.response
         found: list[pb.Parcel] = []
         parcels = self._parcels
-        while parcels and (not found or octets + len(parcels[0].messages) <= most):
+        while parcels and (not found or nbytes + len(parcels[0].messages) <= limit):
             parcel = parcels.popleft()
-            octets += len(parcel.messages)
+            nbytes += len(parcel.messages)
             found.append(parcel)
-        self.octets -= octets
+        self.nbytes -= nbytes
         return found
 
     def adopt(self, other: "Outlet") -> None:
@@ -169,7 +169,7 @@ class Outlet:
         self._receipts += other._receipts
         self._obituaries += other._obituaries
         self._waiters |= other._waiters
-        self.octets += other.octets
+        self.nbytes += other.nbytes
         self._high = other._high
         self.overflow, self.spilling, other.overflow = other.overflow, other.spilling, None
         if self.overflow:
@@ -179,7 +179,7 @@ class Outlet:
     def close(self) -> list[Waiter]:
         """Forget everything; who waits."""
         self._parcels.clear()
-        self.octets = 0
+        self.nbytes = 0
         if self.overflow:
             self.overflow.close()
             self.overflow, self.spilling = None, False

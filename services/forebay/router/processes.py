@@ -7,14 +7,14 @@ from forebay.router.attachment import NO_HEARTBEAT, Attachment
 from forebay.router.core.address import check_name
 from forebay.router.core.errors import BadNameError
 from forebay.router.core.skal import ALARM_NO_HEARTBEAT, ALARM_PROCESS_CRASHED
-from forebay.router.registry import Entry
+from forebay.router.registry import ThreadRecord
 from forebay.router.switch import Switch
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, ResourceExhaustedError
 
 RETRY_SECONDS = 1.0
 
 
-class Processes:
+class ProcessTable:
     """Attaches processes, and finds out which have crashed."""
 
     def __init__(self, switch: Switch) -> None:
@@ -37,7 +37,7 @@ class Processes:
         except BadNameError as error:
             violation = FieldViolation("hello.process", str(error))
             raise InvalidArgumentError(f"hello.process: {error}", violations=[violation]) from error
-        if len(self._attached) >= self._switch.settings.most_processes:
+        if len(self._attached) >= self._switch.settings.max_processes:
             raise ResourceExhaustedError(
                 f"{len(self._attached)} processes are attached, as many as may be: attach to another router",
                 reason="TOO_MANY_PROCESSES",
@@ -52,7 +52,7 @@ class Processes:
         self._latest[hello.incarnation] = attachment
         origin = f"{hello.process}@{self._switch.settings.domain}"
         for alarm in (ALARM_PROCESS_CRASHED, ALARM_NO_HEARTBEAT):
-            self._switch.alarms.settle(alarm, origin)
+            self._switch.alarms.clear_if_raised(alarm, origin)
         return attachment
 
     def _former(self, hello: pb.Hello, principals: Sequence[str]) -> Attachment | None:
@@ -66,7 +66,7 @@ class Processes:
         if self._latest.get(attachment.incarnation) is attachment:
             del self._latest[attachment.incarnation]
 
-    def evict(self, entry: Entry, problem: str | None) -> None:
+    def evict(self, entry: ThreadRecord, problem: str | None) -> None:
         """A thread of ours gives its name up to one of another router; without a problem it has only moved there."""
         for attachment in self._attached:
             if attachment.outlet is entry.outlet:
@@ -79,8 +79,8 @@ class Processes:
         late = max(0.0, now - self._ticked - heartbeat)
         self._ticked = now
         for attachment in list(self._attached):
-            attachment.heard += late
-            if now - attachment.heard > self._switch.settings.missed * heartbeat:
+            attachment.last_heard += late
+            if now - attachment.last_heard > self._switch.settings.missed * heartbeat:
                 attachment.lost(NO_HEARTBEAT, ALARM_NO_HEARTBEAT)
             else:
                 attachment.beat()

@@ -8,7 +8,7 @@ from forebay.router.outlet import Outlet
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class ThreadRecord:
     """One thread."""
 
     name: str
@@ -24,18 +24,18 @@ class Entry:
     """Milliseconds since the epoch when it was registered."""
 
 
-class Registry:
+class ThreadRegistry:
     """By name. At most one thread has a name."""
 
     def __init__(self) -> None:
-        self.entries: dict[str, Entry] = {}
+        self.entries: dict[str, ThreadRecord] = {}
         self._names: list[str] = []
         """The same names in order, so that a page begins where the last one ended."""
 
     def __len__(self) -> int:
         return len(self.entries)
 
-    def add(self, entry: Entry) -> None:
+    def add(self, entry: ThreadRecord) -> None:
         """A thread that is known from now on, instead of any other of its name."""
         if entry.name not in self.entries:
             insort(self._names, entry.name)
@@ -50,11 +50,11 @@ class Registry:
         del self._names[bisect_left(self._names, name)]
         return True
 
-    def at(self, outlet: Outlet) -> list[Entry]:
+    def at(self, outlet: Outlet) -> list[ThreadRecord]:
         """The threads that are reached by an outlet."""
         return [entry for entry in self.entries.values() if entry.outlet is outlet]
 
-    def page(self, after: str, prefix: str, count: int) -> Iterator[Entry]:
+    def page(self, after: str, prefix: str, count: int) -> Iterator[ThreadRecord]:
         """Up to `count` threads whose names have the prefix, in their order, behind the name `after`."""
         begin = max(bisect_left(self._names, prefix), bisect_right(self._names, after) if after else 0)
         for name in self._names[begin : begin + count]:

@@ -51,7 +51,7 @@ class RouterService(BaseService[Router, Selection]):
         """None until the service is configured."""
 
     @property
-    def title(self) -> str:
+    def router_name(self) -> str:
         """Name of this router within its domain."""
         return self._environment.name or self._identity[1]
 
@@ -72,7 +72,7 @@ class RouterService(BaseService[Router, Selection]):
         return selection.results_with(violations)
 
     async def _apply_to_node(self, router: Router, selection: Selection) -> Violations:
-        settings = router_settings(router.spec, self.title)
+        settings = router_settings(router.spec, self.router_name)
         links = self._links_settings(router, selection)
         violations: Violations = {}
         ours = violations.setdefault(("Router", self._identity[1]), [])
@@ -83,14 +83,14 @@ class RouterService(BaseService[Router, Selection]):
                 problem = await node.start()
             else:
                 problem = await node.configure(settings, links)
-                ours += _unchanged(router, node)
+                ours += _restart_required(router, node)
         except CertificateError as error:
             ours.append(FieldViolation("spec.tls", f"links cannot be made: {error}"))
         self._links = links
         if problem:
             ours.append(FieldViolation("spec.listeners.udp", f"{problem}: give another port, or end who has it"))
         if problem := self._spill.apply(
-            selection.url, selection.durability, router.metadata.uid, lambda spill: node.spill(spill, self.title)
+            selection.url, selection.durability, router.metadata.uid, lambda spill: node.spill(spill, self.router_name)
         ):
             violations["Spill", router.spec.spill_ref.name if router.spec.spill_ref else ""] = [
                 FieldViolation("spec", problem)
@@ -147,7 +147,7 @@ class RouterService(BaseService[Router, Selection]):
         return degradations(self.node, self._applied)
 
 
-def _unchanged(router: Router, node: RouterNode) -> Iterable[FieldViolation]:
+def _restart_required(router: Router, node: RouterNode) -> Iterable[FieldViolation]:
     """What only a restart changes."""
     running = node.switch.settings.domain
     if router.spec.domain != running:
@@ -156,20 +156,22 @@ def _unchanged(router: Router, node: RouterNode) -> Iterable[FieldViolation]:
 
 def degradations(node: RouterNode, router: Router) -> list[Degradation]:
     """What a configured router does without now."""
-    found = [_unlinked(name, problem) for name, problem in node.problems()]
-    if node.reservoir:
-        found += node.reservoir.losses.degradations("senders resend the messages that they keep, and others are lost")
+    found = [_link_degradation(name, problem) for name, problem in node.problems()]
+    if node.overflow_pump:
+        found += node.overflow_pump.losses.degradations(
+            "senders resend the messages that they keep, and others are lost"
+        )
     spill = router.spec.spill_ref
-    if spill and node.reservoir is None:
+    if spill and node.overflow_pump is None:
         problem = "where its Redis is cannot be told: see what is wrong with it; senders keep what there is no room for"
         found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))
-    elif spill and node.reservoir and (trouble := node.reservoir.problem):
-        problem = f"messages cannot be spilled ({trouble}); senders keep what there is no room for"
+    elif spill and node.overflow_pump and (cause := node.overflow_pump.problem):
+        problem = f"messages cannot be spilled ({cause}); senders keep what there is no room for"
         found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))
     return found
 
 
-def _unlinked(name: str, problem: str) -> Degradation:
+def _link_degradation(name: str, problem: str) -> Degradation:
     if name.startswith("peer "):
         return Degradation("PeerUnlinked", f"{name.removeprefix('peer ')} of our domain is not linked: {problem}")
     return Degradation("LinkDown", f"the link is tried again and again: {problem}", "RouterLink", name)

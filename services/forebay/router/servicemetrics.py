@@ -25,17 +25,17 @@ def service_metrics(node: RouterNode) -> Iterable[Metric]:
     yield _gauge("alarms", "Alarms that are on.", len(switch.alarms.raised()))
     yield _gauge("routes", "Other domains that there is a way to.", len(switch.routes))
     yield _gauge("stalled", "Processes and routers that read too slowly, so that their senders wait.", switch.stalled)
-    waiting = sum(outlet.octets for outlet in switch.outlets | switch.links)
+    waiting = sum(outlet.nbytes for outlet in switch.outlets | switch.links)
     yield _gauge("waiting_bytes", "Octets of messages that wait in memory to be written.", waiting)
-    spilled = node.reservoir.octets if node.reservoir else 0
+    spilled = node.overflow_pump.nbytes if node.overflow_pump else 0
     yield _gauge("spilled_bytes", "Octets of messages that wait in the Spill.", spilled)
     yield CounterMetricFamily(
         f"{PREFIX}_spill_discarded",
         "Parcels deleted from the Spill because their connection, or the router, had ended.",
-        value=node.reservoir.discarded if node.reservoir else 0,
+        value=node.overflow_pump.discarded if node.overflow_pump else 0,
     )
-    if node.reservoir:
-        yield from node.reservoir.losses.collect()
+    if node.overflow_pump:
+        yield from node.overflow_pump.losses.collect()
     yield CounterMetricFamily(f"{PREFIX}_messages", "Messages passed on.", value=switch.messages)
     dropped = CounterMetricFamily(f"{PREFIX}_dropped", "Messages dropped, by notice.", labels=["notice"])
     for notice in _NOTICES:
@@ -46,8 +46,8 @@ def service_metrics(node: RouterNode) -> Iterable[Metric]:
 
 def _links(node: RouterNode) -> Iterator[Metric]:
     up = GaugeMetricFamily(f"{PREFIX}_link_up", "1 while a link that this router makes is up.", labels=["link"])
-    for linking in node.linkings:
-        up.add_metric([linking.settings.name], float(linking.up))
+    for dialer in node.dialers:
+        up.add_metric([dialer.settings.name], float(dialer.up))
     yield up
 
 

@@ -14,7 +14,7 @@ from forebay.router.attachstream import AttachStream
 from forebay.router.links.linkstream import LinkStream
 from forebay.router.node import RouterNode
 from forebay.router.processes import RETRY_SECONDS
-from forebay.router.statuses import links_of, process_status, thread_status
+from forebay.router.statuses import link_statuses, process_status, thread_status
 from forebay.router.switch import Switch
 from forebay.router.traces import Trace
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
@@ -31,9 +31,9 @@ if TYPE_CHECKING:
 Context = grpc.aio.ServicerContext[Any, Any]
 
 SERVICE = pb.DESCRIPTOR.services_by_name["RouterService"].full_name
-PAGE = 100
-LONGEST_PAGE = 1000
-MOST_CHANGES = 10_000
+DEFAULT_PAGE_SIZE = 100
+MAX_PAGE_SIZE = 1000
+MAX_QUEUED_CHANGES = 10_000
 """Changes of alarms that wait for a watcher, beyond which its stream is ended."""
 
 
@@ -92,17 +92,17 @@ class RouterServicer(GeneratedServicer):
         self._links.add(stream)
         try:
             yield pb.LinkRequest(hello=neighbours.hello(hello.link, 0))
-            async for told in stream.run(request_iterator):
-                yield told
+            async for request in stream.run(request_iterator):
+                yield request
         finally:
             self._links.discard(stream)
 
     async def ListThreads(self, request: pb.ListThreadsRequest, context: Context) -> pb.ListThreadsResponse:
         """Show the threads of the domain."""
-        switch = self._open()
-        if request.page_size > LONGEST_PAGE:
-            raise invalid("page_size", f"{request.page_size} is above {LONGEST_PAGE}: ask several times")
-        count = request.page_size or PAGE
+        switch = self._switch()
+        if request.page_size > MAX_PAGE_SIZE:
+            raise invalid("page_size", f"{request.page_size} is above {MAX_PAGE_SIZE}: ask several times")
+        count = request.page_size or DEFAULT_PAGE_SIZE
         found = list(switch.registry.page(request.page_token, request.prefix, count + 1))
         threads = next(batches(thread_status(switch, entry) for entry in found[:count]))
         response = pb.ListThreadsResponse(threads=threads)
@@ -112,7 +112,7 @@ class RouterServicer(GeneratedServicer):
 
     async def ListAlarms(self, request: pb.ListAlarmsRequest, context: Context) -> pb.ListAlarmsResponse:
         """Show the alarms that are on."""
-        raised = self._open().alarms.raised()[request.offset :]
+        raised = self._switch().alarms.raised()[request.offset :]
         page = next(batches(raised))
         return pb.ListAlarmsResponse(alarms=page, more=len(page) < len(raised))
 
@@ -120,37 +120,37 @@ class RouterServicer(GeneratedServicer):
         self, request: pb.WatchAlarmsRequest, context: Context
     ) -> AsyncIterator[pb.WatchAlarmsResponse]:
         """Tell of alarms as they change."""
-        board = self._open().alarms
-        changes, news = board.raised(), asyncio.Event()
+        board = self._switch().alarms
+        changes, wakeup = board.raised(), asyncio.Event()
 
         def changed(alarm: pb.Alarm) -> None:
             shown = pb.Alarm()
             shown.CopyFrom(alarm)
             changes.append(shown)
-            news.set()
+            wakeup.set()
 
-        with board.watched(changed), self._woken(news):
+        with board.watched(changed), self._wake_on_shutdown(wakeup):
             while True:
                 # Cleared before the first yield, because changes go on arriving while a response is written.
                 parts = split(pb.WatchAlarmsResponse(alarms=changes))
                 changes.clear()
                 for part in parts:
                     yield part
-                await self._waited(news)
-                if len(changes) > MOST_CHANGES:
+                await self._wait(wakeup)
+                if len(changes) > MAX_QUEUED_CHANGES:
                     raise UnavailableError("alarms change faster than they are read: watch again")
 
     async def ClearAlarm(self, request: pb.ClearAlarmRequest, context: Context) -> pb.ClearAlarmResponse:
         """Turn an alarm off."""
-        return pb.ClearAlarmResponse(alarm=self._open().alarms.clear(request.name, request.origin))
+        return pb.ClearAlarmResponse(alarm=self._switch().alarms.clear(request.name, request.origin))
 
     async def Trace(self, request: pb.TraceRequest, context: Context) -> AsyncIterator[pb.TraceResponse]:
         """Show messages as they pass."""
-        traces, news = self._open().traces, asyncio.Event()
-        trace = Trace(request.address, news.set)
-        with traces.watched(trace), self._woken(news):
+        traces, wakeup = self._switch().traces, asyncio.Event()
+        trace = Trace(request.address, wakeup.set)
+        with traces.watched(trace), self._wake_on_shutdown(wakeup):
             yield pb.TraceResponse()
-            while await self._waited(news):
+            while await self._wait(wakeup):
                 while response := trace.take():
                     for part in split(response):
                         yield part
@@ -163,22 +163,22 @@ class RouterServicer(GeneratedServicer):
             router=switch.settings.router,
             domain=switch.settings.domain,
             processes=[process_status(attachment) for attachment in node.processes],
-            links=links_of(node),
+            links=link_statuses(node),
             routes=node.neighbours.routes(),
             threads=len(switch.registry),
             messages=switch.messages,
             dropped=switch.dropped,
-            spilled_octets=node.reservoir.octets if node.reservoir else 0,
+            spilled_octets=node.overflow_pump.nbytes if node.overflow_pump else 0,
             alarms=len(switch.alarms.raised()),
         )
 
     @contextmanager
-    def _woken(self, news: asyncio.Event) -> Iterator[None]:
+    def _wake_on_shutdown(self, wakeup: asyncio.Event) -> Iterator[None]:
         """Sets the event, too, when the service ends."""
 
         async def wake() -> None:
             await self._ending.wait()
-            news.set()
+            wakeup.set()
 
         waking = asyncio.ensure_future(wake())
         try:
@@ -186,10 +186,10 @@ class RouterServicer(GeneratedServicer):
         finally:
             waking.cancel()
 
-    async def _waited(self, news: asyncio.Event) -> bool:
+    async def _wait(self, wakeup: asyncio.Event) -> bool:
         """Wait for news; whether it is not the end of the service. Raises `UnavailableError` when it is."""
-        await news.wait()
-        news.clear()
+        await wakeup.wait()
+        wakeup.clear()
         if self._ending.is_set():
             raise stopping()
         return True
@@ -207,7 +207,7 @@ class RouterServicer(GeneratedServicer):
             raise UnavailableError("the service has no valid configuration yet", retry_after=RETRY_SECONDS)
         return self.node
 
-    def _open(self) -> Switch:
+    def _switch(self) -> Switch:
         return self._node().switch
 
 

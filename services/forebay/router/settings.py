@@ -27,7 +27,7 @@ class OutletLimits:
     """From here on whoever sends there is told to wait."""
     low: int = 4 * MEBIBYTE
     """Below this they may go on."""
-    most: int = 64 * MEBIBYTE
+    limit: int = 64 * MEBIBYTE
     """From here on nothing is taken into memory. It goes to the Spill; without one, what its sender keeps until it has
     a receipt is sent again later, and the rest is dropped. Messages to groups, which make nobody wait, may get there.
     """
@@ -52,13 +52,13 @@ class RouterSettings:
     grace: float = 2.0
     """Seconds after the start, or after another router of the domain was lost, for which messages to a thread that is
     not known are kept: its process may be about to attach."""
-    grace_octets: int = 64 * MEBIBYTE
+    grace_bytes: int = 64 * MEBIBYTE
     """Octets of messages that are kept so."""
-    most_processes: int = 10_000
+    max_processes: int = 10_000
     """Processes that may be attached."""
-    most_threads: int = 1_000_000
+    max_threads: int = 1_000_000
     """Threads that the domain may have."""
-    most_groups: int = 10_000
+    max_groups: int = 10_000
     """Groups that the threads of one process may be in, each counted for each thread."""
     outlets: OutletLimits = field(default_factory=OutletLimits)
     """What may wait to be written."""

@@ -23,8 +23,8 @@ def router_settings(spec: RouterSpec, name: str) -> RouterSettings:
         domain=spec.domain,
         heartbeat=spec.heartbeat.interval.total_seconds(),
         missed=spec.heartbeat.missed,
-        most_processes=spec.max_processes,
-        most_threads=spec.max_threads,
+        max_processes=spec.max_processes,
+        max_threads=spec.max_threads,
         outlets=outlet_limits(spec.queues),
         names=tuple(NameRule(rule.principal, rule.names) for rule in spec.names),
     )
@@ -32,7 +32,7 @@ def router_settings(spec: RouterSpec, name: str) -> RouterSettings:
 
 def outlet_limits(queues: RouterQueues) -> OutletLimits:
     """What may wait in memory."""
-    return OutletLimits(high=queues.high, low=queues.low, most=queues.limit)
+    return OutletLimits(high=queues.high, low=queues.low, limit=queues.limit)
 
 
 def retry_settings(retry: LinkRetry) -> RetrySettings:

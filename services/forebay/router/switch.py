@@ -10,22 +10,22 @@ from forebay.router.alarmboard import AlarmBoard
 from forebay.router.core.address import split
 from forebay.router.core.flags import MULTICAST
 from forebay.router.core.skal import ALARM_DROP_TTL, ALARM_STALLED, CONTROL_TTL, DROP_FULL, DROP_NAMES
-from forebay.router.group_routes import GroupWays
-from forebay.router.outlet import Outlet, Overflowing, Waiter
-from forebay.router.registry import Entry, Registry
+from forebay.router.group_routes import GroupRoutes
+from forebay.router.outlet import Outlet, OverflowStore, Waiter
+from forebay.router.registry import ThreadRecord, ThreadRegistry
 from forebay.router.settings import RouterSettings
-from forebay.router.traces import Traces
-from forebay.router.unknown_recipient_buffer import Limbo
+from forebay.router.traces import Tracer
+from forebay.router.unknown_recipient_buffer import UnknownRecipientBuffer
 from forebay.runtime.clock import Clock
 
-MOST_OBITUARIES = 10_000
+MAX_OBITUARIES = 10_000
 """Crashes that are remembered, so that each is passed on once."""
 
 
 class ThreadObserver(Protocol):
     """Who is told of the threads and groups of this router: its links to others of the domain."""
 
-    def thread_added(self, entry: Entry) -> None:
+    def thread_added(self, entry: ThreadRecord) -> None:
         """A thread has begun."""
         ...
 
@@ -44,13 +44,13 @@ class Switch:
     def __init__(self, settings: RouterSettings, clock: Clock) -> None:
         self.settings = settings
         self.clock = clock
-        self.registry = Registry()
-        self.groups = GroupWays()
+        self.registry = ThreadRegistry()
+        self.groups = GroupRoutes()
         self.routes: dict[str, Outlet] = {}
         """Other domains, and the way to each."""
         self.alarms = AlarmBoard(clock)
-        self.traces = Traces()
-        self.limbo = Limbo(clock, settings.grace, settings.grace_octets)
+        self.traces = Tracer()
+        self.unknown_recipients = UnknownRecipientBuffer(clock, settings.grace, settings.grace_bytes)
         self.outlets: set[Outlet] = set()
         """Processes of this router."""
         self.links: set[Outlet] = set()
@@ -62,7 +62,7 @@ class Switch:
         """Messages that were passed on."""
         self.dropped: Counter[str] = Counter()
         """Messages that were dropped, by the name of their notice."""
-        self.overflows: Callable[[Outlet], Overflowing | None] = lambda _: None
+        self.overflows: Callable[[Outlet], OverflowStore | None] = lambda _: None
         """Gives an outlet that is overfull its overflow, if there can be one."""
         self._stalls: dict[Outlet, float] = {}
         """Outlets that are full, and since when."""
@@ -75,9 +75,9 @@ class Switch:
 
     def configure(self, settings: RouterSettings) -> None:
         """Be as settings say from now on, but for name and domain, which stay."""
-        kept = self.settings
-        self.settings = settings = replace(settings, router=kept.router, domain=kept.domain)
-        self.limbo.configure(settings.grace, settings.grace_octets)
+        previous = self.settings
+        self.settings = settings = replace(settings, router=previous.router, domain=previous.domain)
+        self.unknown_recipients.configure(settings.grace, settings.grace_bytes)
         for outlet in self.outlets | self.links:
             outlet.limits = settings.outlets
 
@@ -94,62 +94,62 @@ class Switch:
         for parcel in parcels:
             if parcel.ttl:
                 parcel.ttl -= 1
-                self._pass(parcel, source)
+                self._route(parcel, source)
             else:
-                self._too_far(parcel)
+                self._ttl_expired(parcel)
 
-    def _pass(self, parcel: pb.Parcel, source: Outlet | None) -> None:
+    def _route(self, parcel: pb.Parcel, source: Outlet | None) -> None:
         name, domain = split(parcel.recipient)
         if domain != self.settings.domain:
-            if way := self.routes.get(domain):
-                self._send(parcel, way)
+            if outlet := self.routes.get(domain):
+                self._send(parcel, outlet)
             else:
                 self.drop(parcel, pb.OUTCOME_NO_NETWORK, f"router {self._here()} knows no way to domain {domain}")
         elif parcel.flags & MULTICAST:
             self._fan_out(parcel, name, source)
         elif entry := self.registry.entries.get(name):
             self._send(parcel, entry.outlet)
-        elif not self.limbo.hold(name, parcel):
+        elif not self.unknown_recipients.hold(name, parcel):
             self.drop(parcel, pb.OUTCOME_NO_RECIPIENT, f"router {self._here()} knows no thread {parcel.recipient}")
 
     def _here(self) -> str:
         return f"{self.settings.router}@{self.settings.domain}"
 
-    def _send(self, parcel: pb.Parcel, way: Outlet) -> None:
-        if not (way.spilling or way.overfull):
-            way.parcel(parcel)
-        elif not self._set_aside(parcel, way):
+    def _send(self, parcel: pb.Parcel, outlet: Outlet) -> None:
+        if not (outlet.spilling or outlet.at_limit):
+            outlet.parcel(parcel)
+        elif not self._spill(parcel, outlet):
             # Without a receipt its sender sends it again, unless it may be dropped.
             self.dropped[DROP_FULL] += parcel.count
-            self._pause(parcel, way)
+            self._pause(parcel, outlet)
             return
         self.messages += parcel.count
         if self.traces:
-            self.traces.see(parcel, way.name)
-        if way.full or way.spilling:
-            self._pause(parcel, way)
+            self.traces.record(parcel, outlet.name)
+        if outlet.full or outlet.spilling:
+            self._pause(parcel, outlet)
 
-    def _set_aside(self, parcel: pb.Parcel, way: Outlet) -> bool:
+    def _spill(self, parcel: pb.Parcel, outlet: Outlet) -> bool:
         """Have a parcel wait where there is room for more; False: there is nothing of the kind now."""
-        overflow = way.overflow or self.overflows(way)
+        overflow = outlet.overflow or self.overflows(outlet)
         return overflow is not None and overflow.put(parcel)
 
-    def _pause(self, parcel: pb.Parcel, way: Outlet) -> None:
+    def _pause(self, parcel: pb.Parcel, outlet: Outlet) -> None:
         """Its sender has to wait until a way is not full any more."""
-        if way.full or way.spilling:
-            self._stalls.setdefault(way, self.clock.monotonic())
+        if outlet.full or outlet.spilling:
+            self._stalls.setdefault(outlet, self.clock.monotonic())
             if not parcel.flags & MULTICAST:
-                way.wait(parcel.sender, parcel.recipient)
-                self._tell(parcel.recipient, parcel.sender, pb.SIGNAL_KIND_XOFF)
+                outlet.wait(parcel.sender, parcel.recipient)
+                self._signal(parcel.recipient, parcel.sender, pb.SIGNAL_KIND_XOFF)
 
     def _fan_out(self, parcel: pb.Parcel, group: str, source: Outlet | None) -> None:
         """To every process with members; to other routers of the domain unless it came from one of those."""
         from_peer = source in self.peers
-        for way in self.groups.ways(group):
-            if not (from_peer and way in self.peers):
-                self._send(parcel, way)
+        for outlet in self.groups.outlets(group):
+            if not (from_peer and outlet in self.peers):
+                self._send(parcel, outlet)
 
-    def _too_far(self, parcel: pb.Parcel) -> None:
+    def _ttl_expired(self, parcel: pb.Parcel) -> None:
         here = self._here()
         self.alarms.raise_(ALARM_DROP_TTL, here, pb.SEVERITY_WARNING, f"a message to {parcel.recipient} went too far")
         self.drop(parcel, pb.OUTCOME_TTL, f"router {here} was one too many: send it with a higher ttl")
@@ -159,7 +159,7 @@ class Switch:
         notice = DROP_NAMES[outcome]
         self.dropped[notice] += parcel.count
         if self.traces:
-            self.traces.see(parcel, notice)
+            self.traces.record(parcel, notice)
         if not parcel.flags & MULTICAST:
             self.receipts([_receipt(parcel, outcome, extra)])
 
@@ -168,51 +168,51 @@ class Switch:
     def receipts(self, receipts: Iterable[pb.Receipt]) -> None:
         """Pass receipts on; those whose thread is not known any more end here."""
         for receipt in receipts:
-            if receipt.ttl and (way := self._way(receipt.sender)):
+            if receipt.ttl and (outlet := self._next_hop(receipt.sender)):
                 receipt.ttl -= 1
-                way.receipt(receipt)
+                outlet.receipt(receipt)
 
     def signals(self, signals: Iterable[pb.Signal]) -> None:
         """Pass signals on. Who asks a thread that is not there to tell xon is told so at once."""
         for signal in signals:
-            way = self._way(signal.recipient)
+            outlet = self._next_hop(signal.recipient)
             asks = signal.kind == pb.SIGNAL_KIND_NTF_XON
-            if way is None:
-                if asks and not self.limbo.is_open:
-                    self._tell(signal.recipient, signal.sender, pb.SIGNAL_KIND_XON)
-            elif asks and (way.full or way.spilling):
-                way.wait(signal.sender, signal.recipient)
+            if outlet is None:
+                if asks and not self.unknown_recipients.is_open:
+                    self._signal(signal.recipient, signal.sender, pb.SIGNAL_KIND_XON)
+            elif asks and (outlet.full or outlet.spilling):
+                outlet.wait(signal.sender, signal.recipient)
             elif signal.ttl:
                 signal.ttl -= 1
-                way.signal(signal)
+                outlet.signal(signal)
 
-    def _way(self, address: str) -> Outlet | None:
+    def _next_hop(self, address: str) -> Outlet | None:
         name, domain = split(address)
         if domain != self.settings.domain:
             return self.routes.get(domain)
         entry = self.registry.entries.get(name)
         return entry.outlet if entry else None
 
-    def _tell(self, sender: str, recipient: str, kind: pb.SignalKind) -> None:
-        if way := self._way(recipient):
-            way.signal(pb.Signal(sender=sender, recipient=recipient, kind=kind, ttl=CONTROL_TTL))
+    def _signal(self, sender: str, recipient: str, kind: pb.SignalKind) -> None:
+        if outlet := self._next_hop(recipient):
+            outlet.signal(pb.Signal(sender=sender, recipient=recipient, kind=kind, ttl=CONTROL_TTL))
 
-    def _low(self, way: Outlet, waiters: Iterable[Waiter]) -> None:
-        if self._stalls.pop(way, None) is not None:
-            self.alarms.settle(ALARM_STALLED, way.name)
+    def _low(self, outlet: Outlet, waiters: Iterable[Waiter]) -> None:
+        if self._stalls.pop(outlet, None) is not None:
+            self.alarms.clear_if_raised(ALARM_STALLED, outlet.name)
         self.release(waiters)
 
     def release(self, waiters: Iterable[Waiter]) -> None:
         """Tell those who wait that they may go on."""
         for sender, recipient in waiters:
-            self._tell(recipient, sender, pb.SIGNAL_KIND_XON)
+            self._signal(recipient, sender, pb.SIGNAL_KIND_XON)
 
     def obituary(self, obituary: pb.Obituary, source: Outlet | None) -> None:
         """Tell every process and every link of a crash, once."""
         if obituary.id in self._obituaries:
             return
         self._obituaries[obituary.id] = None
-        if len(self._obituaries) > MOST_OBITUARIES:
+        if len(self._obituaries) > MAX_OBITUARIES:
             self._obituaries.popitem(last=False)
         for outlet in self.outlets | self.links:
             if outlet is not source:
@@ -220,16 +220,16 @@ class Switch:
 
     # Threads and groups of this router.
 
-    def add_thread(self, entry: Entry) -> None:
+    def add_thread(self, entry: ThreadRecord) -> None:
         """A thread of this router has begun."""
         self.learn_thread(entry)
         for observer in self.observers:
             observer.thread_added(entry)
 
-    def learn_thread(self, entry: Entry) -> None:
+    def learn_thread(self, entry: ThreadRecord) -> None:
         """A thread of the domain is known from now on; messages that were held for it go there."""
         self.registry.add(entry)
-        for parcel in self.limbo.claim(entry.name):
+        for parcel in self.unknown_recipients.claim(entry.name):
             self._send(parcel, entry.outlet)
 
     def remove_thread(self, name: str, outlet: Outlet) -> None:
@@ -256,19 +256,19 @@ class Switch:
 
     def tick(self) -> None:
         """Let go of what was held in vain, and raise alarms of who stalls. To be called several times a second."""
-        self._look_for_stalls()
-        for parcel in self.limbo.expired():
+        self._check_stalls()
+        for parcel in self.unknown_recipients.expired():
             self.drop(parcel, pb.OUTCOME_NO_RECIPIENT, f"router {self._here()} knows no thread {parcel.recipient}")
 
-    def _look_for_stalls(self) -> None:
+    def _check_stalls(self) -> None:
         late = self.clock.monotonic() - self.settings.outlets.stalled
-        for way, since in list(self._stalls.items()):
-            if way not in self.outlets and way not in self.links:
-                del self._stalls[way]
-                self.alarms.settle(ALARM_STALLED, way.name)
+        for outlet, since in list(self._stalls.items()):
+            if outlet not in self.outlets and outlet not in self.links:
+                del self._stalls[outlet]
+                self.alarms.clear_if_raised(ALARM_STALLED, outlet.name)
             elif since < late:
-                comment = f"{way.name} reads too slowly: whoever sends there has to wait"
-                self.alarms.raise_(ALARM_STALLED, way.name, pb.SEVERITY_WARNING, comment, auto_off=True)
+                comment = f"{outlet.name} reads too slowly: whoever sends there has to wait"
+                self.alarms.raise_(ALARM_STALLED, outlet.name, pb.SEVERITY_WARNING, comment, auto_off=True)
 
 
 def _receipt(parcel: pb.Parcel, outcome: pb.Outcome, extra: str) -> pb.Receipt:

@@ -8,7 +8,7 @@ from google.protobuf.message import DecodeError
 
 from forebay.pb.router.v1 import router_pb2 as pb
 
-MOST_WAITING = 1000
+MAX_QUEUED = 1000
 """Messages that wait for a watcher, beyond which the oldest are left out."""
 
 
@@ -22,12 +22,12 @@ class Trace:
         self._messages: deque[pb.TracedMessage] = deque()
         self._missed = 0
 
-    def see(self, parcel: pb.Parcel, way: str) -> None:
+    def record(self, parcel: pb.Parcel, next_hop: str) -> None:
         """A parcel has gone that way."""
         if self._address and self._address not in (parcel.sender, parcel.recipient):
             return
-        self._messages.extend(_traced(parcel, way))
-        while len(self._messages) > MOST_WAITING:
+        self._messages.extend(_traced(parcel, next_hop))
+        while len(self._messages) > MAX_QUEUED:
             self._messages.popleft()
             self._missed += 1
         self._wake()
@@ -42,7 +42,7 @@ class Trace:
         return response
 
 
-class Traces:
+class Tracer:
     """All watchers."""
 
     def __init__(self) -> None:
@@ -51,10 +51,10 @@ class Traces:
     def __bool__(self) -> bool:
         return bool(self._traces)
 
-    def see(self, parcel: pb.Parcel, way: str) -> None:
+    def record(self, parcel: pb.Parcel, next_hop: str) -> None:
         """A parcel has gone that way: a process, a router, or the notice of its drop."""
         for trace in self._traces:
-            trace.see(parcel, way)
+            trace.record(parcel, next_hop)
 
     @contextmanager
     def watched(self, trace: Trace) -> Iterator[None]:
@@ -66,7 +66,7 @@ class Traces:
             self._traces.discard(trace)
 
 
-def _traced(parcel: pb.Parcel, way: str) -> Iterator[pb.TracedMessage]:
+def _traced(parcel: pb.Parcel, next_hop: str) -> Iterator[pb.TracedMessage]:
     try:
         messages = pb.Messages.FromString(parcel.messages).messages
     except DecodeError:
@@ -80,5 +80,5 @@ def _traced(parcel: pb.Parcel, way: str) -> Iterator[pb.TracedMessage]:
             ttl=parcel.ttl,
             flags=parcel.flags,
             message=message,
-            way=way,
+            way=next_hop,
         )

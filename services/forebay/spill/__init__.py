@@ -26,7 +26,7 @@ from forebay.spill.settings import SpillSettings, SpoolSettings, TlsFiles
 from forebay.spill.spool.limits import Dropped
 from forebay.spill.spool.metadata import Depth, SpoolState
 from forebay.spill.spool.resend import Promotion
-from forebay.spill.spool.spool import Held, Loaded, Spool
+from forebay.spill.spool.spool import EntryBatch, Held, Loaded, LoadResult, Spool
 from forebay.spill.timetable import Row, Timetable
 
 __all__ = [
@@ -36,9 +36,11 @@ __all__ = [
     "Dropped",
     "Durable",
     "Entry",
+    "EntryBatch",
     "Held",
     "Kind",
     "LeaseLostError",
+    "LoadResult",
     "Loaded",
     "Promotion",
     "Row",

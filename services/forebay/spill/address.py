@@ -32,7 +32,7 @@ class UrlOptions:
     persistence: str = ""
 
 
-class Form(Enum):
+class Deployment(Enum):
     """How the server that serves a key is found."""
 
     SINGLE = "single"
@@ -55,7 +55,7 @@ class Endpoint(NamedTuple):
 class Address:
     """A parsed URL. Its text and representation never show the password."""
 
-    form: Form
+    deployment: Deployment
     endpoints: tuple[Endpoint, ...] = ()
     path: str = ""
     service: str = ""
@@ -69,7 +69,7 @@ class Address:
         return self.path or ",".join(map(str, self.endpoints))
 
     @property
-    def place(self) -> "Address":
+    def location(self) -> "Address":
         """The same without credentials and options."""
         return replace(self, username=None, password=None, options=UrlOptions())
 
@@ -79,14 +79,14 @@ class Address:
         return self.options.persistence != "optional"
 
 
-_FORMS = {
-    "redis": (Form.SINGLE, False),
-    "rediss": (Form.SINGLE, True),
-    "unix": (Form.UNIX, False),
-    "redis+sentinel": (Form.SENTINEL, False),
-    "rediss+sentinel": (Form.SENTINEL, True),
-    "redis+cluster": (Form.CLUSTER, False),
-    "rediss+cluster": (Form.CLUSTER, True),
+_SCHEMES = {
+    "redis": (Deployment.SINGLE, False),
+    "rediss": (Deployment.SINGLE, True),
+    "unix": (Deployment.UNIX, False),
+    "redis+sentinel": (Deployment.SENTINEL, False),
+    "rediss+sentinel": (Deployment.SENTINEL, True),
+    "redis+cluster": (Deployment.CLUSTER, False),
+    "rediss+cluster": (Deployment.CLUSTER, True),
 }
 
 
@@ -100,23 +100,23 @@ def parse_url(url: str) -> Address:
     except ValueError:
         # Its text quotes what stands before the host.
         raise SpillSettingsError("url: is none; give redis://HOST:PORT/DB, with IPv6 addresses as [::1]") from None
-    if parts.scheme not in _FORMS:
-        raise SpillSettingsError(f"url: its scheme is unknown, use one of {', '.join(_FORMS)}")
-    form, tls = _FORMS[parts.scheme]
+    if parts.scheme not in _SCHEMES:
+        raise SpillSettingsError(f"url: its scheme is unknown, use one of {', '.join(_SCHEMES)}")
+    deployment, tls = _SCHEMES[parts.scheme]
     if parts.fragment:
         raise SpillSettingsError("url: a fragment is not supported; escape a # in a password as %23")
     options = parse_options(parts.scheme, parts.query)
     socket_db = options.pop("db", "")
     userinfo, _, hosts = parts.netloc.rpartition("@")
     username, _, password = userinfo.partition(":")
-    address = Address(form, tls=tls, username=unquote(username) or None, password=unquote(password) or None)
+    address = Address(deployment, tls=tls, username=unquote(username) or None, password=unquote(password) or None)
     address = replace(address, options=UrlOptions(**options))
-    if form is Form.UNIX:
+    if deployment is Deployment.UNIX:
         return replace(address, path=_socket_path(hosts, parts.path), db=_database(socket_db))
-    default = SENTINEL_PORT if form is Form.SENTINEL else REDIS_PORT
+    default = SENTINEL_PORT if deployment is Deployment.SENTINEL else REDIS_PORT
     endpoints = tuple(_endpoint(host, default) for host in hosts.split(","))
-    service, db = _service_and_db(form, parts.path.strip("/"))
-    if form is Form.SINGLE and len(endpoints) > 1:
+    service, db = _service_and_db(deployment, parts.path.strip("/"))
+    if deployment is Deployment.SINGLE and len(endpoints) > 1:
         raise SpillSettingsError("url: several hosts need redis+cluster:// or redis+sentinel://")
     return replace(address, endpoints=endpoints, service=service, db=db)
 
@@ -130,15 +130,15 @@ def _endpoint(text: str, default_port: int) -> Endpoint:
     return Endpoint(host.strip("[]"), int(port))
 
 
-def _service_and_db(form: Form, path: str) -> tuple[str, int]:
+def _service_and_db(deployment: Deployment, path: str) -> tuple[str, int]:
     service, db = "", path
-    if form is Form.SENTINEL:
+    if deployment is Deployment.SENTINEL:
         service, _, db = path.partition("/")
         if not service:
             raise SpillSettingsError(
                 "url: redis+sentinel:// ends in /SERVICE, the name the Sentinels know the master by"
             )
-    if form is Form.CLUSTER and db not in ("", "0"):
+    if deployment is Deployment.CLUSTER and db not in ("", "0"):
         raise SpillSettingsError("url: a cluster has database 0 only, leave the path out")
     return service, _database(db)
 

@@ -8,19 +8,19 @@ from dataclasses import replace
 from forebay.runtime import Supervisor
 from forebay.spill.address import parse_url
 from forebay.spill.errors import SpillAnswerError, SpillCheckError, SpillError, SpillFullError, SpillSettingsError
-from forebay.spill.keys import OwnerKeys, lineage_key, owner_of, registry_key, registry_member, slot_of
+from forebay.spill.keys import OwnerKeys, hash_slot, lineage_key, owner_of, registry_key, registry_member
 from forebay.spill.losses import Losses
 from forebay.spill.metrics import SpillMetrics
 from forebay.spill.redis import scripts
-from forebay.spill.redis.health import Health, Listener
+from forebay.spill.redis.health import HealthMonitor, Listener
 from forebay.spill.redis.replies import Reply
 from forebay.spill.redis.scripts import Command
-from forebay.spill.redis.server import Server
-from forebay.spill.redis.session import Channel, Session
-from forebay.spill.redis.slot_router import Router, checked
+from forebay.spill.redis.server import RedisServer
+from forebay.spill.redis.session import Channel, RedisSession
+from forebay.spill.redis.slot_router import SlotRouter, check_replies
 from forebay.spill.redis.topology import Topology, new_topology
 from forebay.spill.settings import RESTART, SpillSettings, SpoolSettings
-from forebay.spill.spool.context import Desk
+from forebay.spill.spool.context import SpoolContext
 from forebay.spill.spool.spool import Spool
 from forebay.spill.tenure import Renewer, Tenure
 from forebay.spill.timetable import Timetable
@@ -50,14 +50,14 @@ class Spill:
         self._lease_listeners: list[Callable[[], None]] = []
         self._spools: dict[str, Spool] = {}
         self._timetables: dict[str, Timetable] = {}
-        self._health = Health()
-        self._joined: set[Server] = set()
+        self._health = HealthMonitor()
+        self._joined: set[RedisServer] = set()
         self._address = parse_url(settings.url)
         self._topology: Topology = new_topology(self._address, settings, self)
-        self._router = Router(self._topology, self.metrics)
-        self._renewer = Renewer(self._topology, self._router, self._tenures, settings.lease_ttl / 3)
+        self._router = SlotRouter(self._topology, self.metrics)
+        self._renewer = Renewer(self._topology, self._router, self._lease_holders, settings.lease_ttl / 3)
         self._supervisor = Supervisor()
-        self._supervisor.spawn("spill verification", self._keep_verifying, RESTART)
+        self._supervisor.spawn("spill verification", self._verify_periodically, RESTART)
 
     @property
     def available(self) -> bool:
@@ -81,7 +81,7 @@ class Spill:
         Raises `SpillSettingsError` when the URL cannot be used, or names another place than that of the settings.
         """
         address = parse_url(url)
-        if address.place != self._address.place:
+        if address.location != self._address.location:
             raise SpillSettingsError("url: names another place; only user and password may change")
         self._address = address
         self._topology.authenticate(address)
@@ -100,17 +100,17 @@ class Spill:
     async def ready(self) -> None:
         """Return once Redis is available. Raises `SpillCheckError` when it is unfit; it is tried again all the same."""
         while not self.available:
-            if self._health.unfit:
-                raise self._health.unfit
+            if self._health.check_error:
+                raise self._health.check_error
             await self._health.change()
 
     def spool(self, owner: str, settings: SpoolSettings | None = None) -> Spool:
         """The spool of an owner, always the same one. `settings` replaces those it has."""
         spool = self._spools.get(owner)
         if spool is None:
-            tenure = self._tenure(owner)
-            desk = Desk(tenure.keys, settings or SpoolSettings(), tenure, self)
-            spool = self._spools[owner] = Spool(owner, desk)
+            lease_holder = self._new_lease_holder(owner)
+            context = SpoolContext(lease_holder.keys, settings or SpoolSettings(), lease_holder, self)
+            spool = self._spools[owner] = Spool(owner, context)
         elif settings:
             spool.settings = settings
         return spool
@@ -118,7 +118,7 @@ class Spill:
     def timetable(self, owner: str) -> Timetable:
         """The timetable of an owner that has no spool, always the same one."""
         if owner not in self._timetables:
-            self._timetables[owner] = Timetable(owner, self._tenure(owner), self)
+            self._timetables[owner] = Timetable(owner, self._new_lease_holder(owner), self)
         return self._timetables[owner]
 
     async def owners(self) -> list[str]:
@@ -126,7 +126,7 @@ class Spill:
 
         Raises `SpillUnavailableError` and `SpillCheckError`.
         """
-        members = await self._ask(self._registry, ("SMEMBERS", self._registry))
+        members = await self._run(self._registry, ("SMEMBERS", self._registry))
         return sorted(map(owner_of, members))
 
     async def predecessors(self) -> list["Spill"]:
@@ -134,15 +134,15 @@ class Spill:
 
         Raises `SpillUnavailableError` and `SpillCheckError`.
         """
-        members = await self._ask(self._lineage, ("SMEMBERS", self._lineage)) if self._lineage else []
+        members = await self._run(self._lineage, ("SMEMBERS", self._lineage)) if self._lineage else []
         for uid in {member.decode() for member in members} - {self._uid, *self._predecessors}:
             registry = registry_key(self._service, uid)
-            if await self._ask(registry, ("EXISTS", registry)):
+            if await self._run(registry, ("EXISTS", registry)):
                 # Another holder name: a copied data directory must not take the leases of its running original.
                 client = self._predecessors[uid] = Spill(replace(self._settings, holder=""), self._service, uid)
                 client.losses, client._lease_listeners = self.losses, self._lease_listeners
             else:
-                await self._ask(self._lineage, ("SREM", self._lineage, uid))
+                await self._run(self._lineage, ("SREM", self._lineage, uid))
         return list(self._predecessors.values())
 
     async def verify(self) -> None:
@@ -150,9 +150,11 @@ class Spill:
 
         Runs periodically, so that idle owners are covered. Raises `SpillError` if the registry cannot be checked.
         """
-        held = [each for each in self._owned() if not each.tenure.expired]
+        held = [each for each in self._owned() if not each.lease_holder.expired]
         await asyncio.gather(*map(_verify, held))
-        if self.available and any(tenure.unreleased and tenure.expired for tenure in self._tenures()):
+        if self.available and any(
+            lease_holder.unreleased and lease_holder.expired for lease_holder in self._lease_holders()
+        ):
             for listener in self._lease_listeners:
                 listener()
         if not held:
@@ -160,10 +162,10 @@ class Spill:
         await self._record_uid()
         registered = set(await self.owners())
         for each in held:
-            if each.owner not in registered and not each.tenure.expired:
+            if each.owner not in registered and not each.lease_holder.expired:
                 await self.register(each.owner)
 
-    async def _keep_verifying(self) -> None:
+    async def _verify_periodically(self) -> None:
         while True:
             await asyncio.sleep(self._settings.lease_ttl / 3)
             with suppress(SpillError):
@@ -180,57 +182,59 @@ class Spill:
     async def register(self, owner: str) -> None:
         """Add an owner to the registry."""
         await self._record_uid()
-        await self._ask(self._registry, scripts.REGISTER.call([self._registry], [registry_member(owner)]))
+        await self._run(self._registry, scripts.REGISTER.call([self._registry], [registry_member(owner)]))
 
     async def unregister(self, owner: str) -> None:
         """Take an owner off the registry, and forget its spool."""
-        await self._ask(self._registry, ("SREM", self._registry, registry_member(owner)))
+        await self._run(self._registry, ("SREM", self._registry, registry_member(owner)))
         self._spools.pop(owner, None)
 
     def refused(self, error: SpillFullError) -> None:
         """Redis refused an append for want of room."""
         self._health.full(error, self._topology)
 
-    async def joined(self, server: Server, session: Session) -> None:
+    async def joined(self, server: RedisServer, session: RedisSession) -> None:
         """A session was made: leases of another run of Redis are void, and the service is told."""
-        voided = [tenure for tenure in self._tenures() if self._is_void(tenure, server, session)]
+        voided = [
+            lease_holder for lease_holder in self._lease_holders() if self._is_void(lease_holder, server, session)
+        ]
         if voided:
-            empty = not await _any_exists(session, [tenure.keys.meta for tenure in voided])
-            for tenure in voided:
-                tenure.void()
+            empty = not await _any_exists(session, [lease_holder.keys.meta for lease_holder in voided])
+            for lease_holder in voided:
+                lease_holder.void()
             self._health.restarted(server, empty=empty)
         if server in self._joined:
             self.metrics.reconnects += 1
         self._joined.add(server)
         self._health.up(server)
 
-    def left(self, server: Server | None, error: SpillError) -> None:
+    def left(self, server: RedisServer | None, error: SpillError) -> None:
         """A session ended, or could not be made."""
         self._health.down(server, error)
 
-    def _is_void(self, tenure: Tenure, server: Server, session: Session) -> bool:
-        if tenure.run_id in (None, session.run_id):
+    def _is_void(self, lease_holder: Tenure, server: RedisServer, session: RedisSession) -> bool:
+        if lease_holder.run_id in (None, session.run_id):
             return False
         try:
-            return self._topology.server(tenure.keys.slot) is server
+            return self._topology.server(lease_holder.keys.slot) is server
         except SpillError:
             return False
 
     def _owned(self) -> list[Spool | Timetable]:
         return [*self._spools.values(), *self._timetables.values()]
 
-    def _tenures(self) -> Iterable[Tenure]:
-        return [each.tenure for each in self._owned()]
+    def _lease_holders(self) -> Iterable[Tenure]:
+        return [each.lease_holder for each in self._owned()]
 
-    def _tenure(self, owner: str) -> Tenure:
+    def _new_lease_holder(self, owner: str) -> Tenure:
         return Tenure(OwnerKeys(self._service, self._uid, owner), self._router, self._settings, self.metrics)
 
     async def _record_uid(self) -> None:
         if self._lineage:
-            await self._ask(self._lineage, scripts.REGISTER.call([self._lineage], [self._uid]))
+            await self._run(self._lineage, scripts.REGISTER.call([self._lineage], [self._uid]))
 
-    async def _ask(self, key: str, command: Command) -> Reply:
-        (reply,) = checked(await self._router.run(slot_of(key), [command]))
+    async def _run(self, key: str, command: Command) -> Reply:
+        (reply,) = check_replies(await self._router.run(hash_slot(key), [command]))
         return reply
 
 
@@ -239,11 +243,11 @@ async def _verify(owned: Spool | Timetable) -> None:
         await owned.verify()
     except (SpillAnswerError, SpillCheckError):
         # A key is unreadable. The service's next `load` fails in the same way, and the service reports that.
-        owned.tenure.invalidate()
+        owned.lease_holder.invalidate()
     except SpillError:
         return
 
 
-async def _any_exists(session: Session, keys: list[str]) -> bool:
+async def _any_exists(session: RedisSession, keys: list[str]) -> bool:
     replies = await session.run(Channel.WORK, [("EXISTS", key) for key in keys])
     return 1 in replies

@@ -4,7 +4,7 @@ import asyncio
 from copy import copy
 
 
-class Round:
+class SyncRound:
     """The appends that one fence covers."""
 
     def __init__(self, run_id: str) -> None:
@@ -25,7 +25,7 @@ class Durable:
 
     __slots__ = ("_marker", "_round")
 
-    def __init__(self, covering: Round | None = None, marker: str = "") -> None:
+    def __init__(self, covering: SyncRound | None = None, marker: str = "") -> None:
         self._round = covering
         self._marker = marker
 

@@ -25,7 +25,7 @@ class OwnerKeys:
     def __init__(self, service: str, uid: str, owner: str) -> None:
         tag = f"{service}/{uid}/{quote(owner, safe='')}"
         self.prefix = f"forebay:{{{tag}}}:"
-        self.slot = slot_of(self.prefix)
+        self.slot = hash_slot(self.prefix)
         self.meta = f"{self.prefix}meta"
         self.resend = f"{self.prefix}R"
         self.dead = f"{self.prefix}X"
@@ -37,7 +37,7 @@ class OwnerKeys:
         """The stream of a backlog or deferred segment."""
         return f"{self.prefix}{kind}:{segment}"
 
-    def castoff(self, number: int) -> str:
+    def dropped_stream(self, number: int) -> str:
         """A stream of entries that a compaction has dropped."""
         return f"{self.prefix}L:{number}"
 
@@ -66,6 +66,6 @@ def owner_of(member: bytes) -> str:
     return unquote(member.decode())
 
 
-def slot_of(key: str) -> int:
+def hash_slot(key: str) -> int:
     """The slot of Redis Cluster a key belongs to (0 to 16383)."""
     return key_slot(key.encode())

@@ -18,14 +18,14 @@ async def purge(spill: Spill, wait: float) -> AsyncIterator[Depth]:
     seconds, `SpillUnavailableError` and `SpillCheckError`.
     """
     spools = [spill.spool(owner) for owner in await spill.owners()]
-    await _take_over(spools, wait)
+    await _acquire_all(spools, wait)
     for spool in spools:
         state = spool.state
         await spool.purge()
         yield state.backlog + state.deferred + state.resend + state.dead
 
 
-async def _take_over(spools: list[Spool], wait: float) -> None:
+async def _acquire_all(spools: list[Spool], wait: float) -> None:
     taken: list[Spool] = []
     try:
         async with asyncio.timeout(wait):
@@ -34,13 +34,13 @@ async def _take_over(spools: list[Spool], wait: float) -> None:
                 taken.append(spool)
     except TimeoutError:
         held = spools[len(taken)].owner
-        await _give_back(taken)
+        await _release_all(taken)
         raise SpillHeldError(
             f"{held}: its lease is held after {wait:g} s, so the service still runs: end it first"
         ) from None
 
 
-async def _give_back(spools: list[Spool]) -> None:
+async def _release_all(spools: list[Spool]) -> None:
     for spool in spools:
         # The lease runs out by itself.
         with suppress(SpillError):

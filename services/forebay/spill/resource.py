@@ -11,7 +11,7 @@ from forebay.runtime.errors import FieldError
 from forebay.runtime.leaseholder import holder
 from forebay.spill.address import Address, encode_options, parse_url, with_options
 from forebay.spill.errors import SpillSettingsError
-from forebay.spill.redis.connection import check_authorities, check_key_pair
+from forebay.spill.redis.connection import check_ca_bundle, check_key_pair
 from forebay.spill.settings import SpillSettings
 
 ManagedUrl = Callable[[Spill], str]
@@ -57,7 +57,7 @@ def _options(spec: SpillSpec, read: ReadSecret) -> str:
         source = "spec.tls.authoritiesFrom.secretRef"
         options["ssl_ca_data"] = read(spec.tls.authorities_from.secret_ref, source)
         try:
-            check_authorities(options["ssl_ca_data"])
+            check_ca_bundle(options["ssl_ca_data"])
         except ssl.SSLError as error:
             raise FieldError(source, "must hold CA certificates in PEM format") from error
     if spec.tls and (client := spec.tls.client):
@@ -70,18 +70,21 @@ def _options(spec: SpillSpec, read: ReadSecret) -> str:
     return encode_options(options)
 
 
-def settings_of(url: str, durability: Durability | None, folder: Path) -> SpillSettings:
+def settings_of(url: str, durability: Durability | None, directory: Path) -> SpillSettings:
     """How a service with its data in a folder reaches the Redis of a Spill; without a durability as with `everysec`."""
     return SpillSettings(
-        url=url, durability="always" if durability is Durability.ALWAYS else "everysec", holder=holder(folder)
+        url=url, durability="always" if durability is Durability.ALWAYS else "everysec", holder=holder(directory)
     )
 
 
-def is_used(spill: Spill, user: Announcer | ConduitNode | Outfeed | Router | None) -> bool:
+def is_used(spill: Spill, resource: Announcer | ConduitNode | Outfeed | Router | None) -> bool:
     """Whether a Spill is the one that a resource names."""
-    if user is None or user.spec.spill_ref is None:
+    if resource is None or resource.spec.spill_ref is None:
         return False
-    return (spill.metadata.namespace, spill.metadata.name) == (user.metadata.namespace, user.spec.spill_ref.name)
+    return (spill.metadata.namespace, spill.metadata.name) == (
+        resource.metadata.namespace,
+        resource.spec.spill_ref.name,
+    )
 
 
 def _parsed(source: str, url: str) -> Address:

@@ -16,17 +16,17 @@ from forebay.spill.metrics import SpillMetrics
 from forebay.spill.redis import scripts
 from forebay.spill.redis.replies import Reply, hash_fields
 from forebay.spill.redis.scripts import Command, with_text
-from forebay.spill.redis.server import Server
+from forebay.spill.redis.server import RedisServer
 from forebay.spill.redis.session import Channel
-from forebay.spill.redis.slot_router import AGAIN, Answered, Router, checked
+from forebay.spill.redis.slot_router import RETRYABLE, BatchResult, SlotRouter, check_replies
 from forebay.spill.redis.topology import Topology
 from forebay.spill.settings import RESTART, SpillSettings
 
-TAKE_PAUSE = 1.0
+MAX_ACQUIRE_DELAY = 1.0
 """Seconds; the longest pause before a lease held by somebody else is asked for again."""
 
 
-AWAY = (SpillUnavailableError, SpillCheckError)
+UNAVAILABLE = (SpillUnavailableError, SpillCheckError)
 
 
 @dataclass(slots=True)
@@ -66,12 +66,12 @@ def new_nonce() -> str:
 class Tenure:
     """Who holds it is the owner's only drainer, and the only one that changes its streams."""
 
-    def __init__(self, keys: OwnerKeys, router: Router, settings: SpillSettings, metrics: SpillMetrics) -> None:
+    def __init__(self, keys: OwnerKeys, router: SlotRouter, settings: SpillSettings, metrics: SpillMetrics) -> None:
         self.keys = keys
         self._router = router
         self._ttl = settings.lease_ttl
         self._metrics = metrics
-        self.answered: Answered | None = None
+        self.result: BatchResult | None = None
         """What `run` returned last."""
         self.generation = 0
         """Of the list of segments, as the last renewal found it; 0 before."""
@@ -101,7 +101,7 @@ class Tenure:
         """What scripts compare. Raises `LeaseLostError` when there is no lease, or it may have run out."""
         return self.require().claim
 
-    async def take(self) -> Sequence[bytes]:
+    async def acquire(self) -> Sequence[bytes]:
         """Take the lease, waiting for a holder's to run out. Returns the fields of `meta`.
 
         Raises `SpillUnavailableError` and `SpillCheckError`.
@@ -110,12 +110,12 @@ class Tenure:
         while True:
             sent = loop.time()
             run_id = self._router.run_id(self.keys.slot)
-            reply = await self._acquire(run_id)
+            reply = await self._try_acquire(run_id)
             if reply[0] == b"OK":
                 meta: Sequence[bytes] = reply[2]
                 self._begin(Lease(reply[1], run_id, sent, self._ttl, int(hash_fields(meta).get(b"writes", 0))))
                 return meta
-            await asyncio.sleep(min(TAKE_PAUSE, reply[1] / 1000))
+            await asyncio.sleep(min(MAX_ACQUIRE_DELAY, reply[1] / 1000))
 
     def _begin(self, lease: Lease) -> None:
         latest = self._latest
@@ -138,19 +138,19 @@ class Tenure:
         self.epoch += 1
         self.void()
 
-    async def run(self, commands: Sequence[Command], channel: Channel = Channel.WORK) -> Answered:
+    async def run(self, commands: Sequence[Command], channel: Channel = Channel.WORK) -> BatchResult:
         """Run commands in the run of Redis that gave the lease.
 
         Raises `LeaseLostError` when a script says so, `SpillUnavailableError` and `SpillCheckError`.
         """
         lease = self.require()
         try:
-            answered = await self._router.run(self.keys.slot, commands, run_id=lease.run_id, channel=channel)
+            result = await self._router.run(self.keys.slot, commands, run_id=lease.run_id, channel=channel)
         except LeaseLostError:
             self.void()
             raise
-        self.answered = answered
-        for command, reply in zip(commands, answered.replies, strict=True):
+        self.result = result
+        for command, reply in zip(commands, result.replies, strict=True):
             if isinstance(reply, list) and reply and reply[0] == b"LOST":
                 self.void()
                 raise LeaseLostError(
@@ -158,13 +158,13 @@ class Tenure:
                 )
             if command[0] == "EVALSHA" and not isinstance(reply, ResponseError):
                 lease.writes += 1
-        return answered
+        return result
 
     async def release(self) -> None:
         """Give the lease back, so that the next holder need not wait."""
         if self._lease is None:
             return
-        checked(await self.run([scripts.RELEASE.call([self.keys.meta], [self.token])]))
+        check_replies(await self.run([scripts.RELEASE.call([self.keys.meta], [self.token])]))
         self.end()
 
     def end(self) -> None:
@@ -199,10 +199,10 @@ class Tenure:
             raise LeaseLostError(f"{self.keys.prefix} is not held: load the spool again")
         return self._lease
 
-    async def _acquire(self, run_id: str) -> list[Reply]:
+    async def _try_acquire(self, run_id: str) -> list[Reply]:
         command = scripts.ACQUIRE.call([self.keys.meta], [run_id, self._nonce, _milliseconds(self._ttl)])
         try:
-            (reply,) = checked(await self._router.run(self.keys.slot, [command], run_id=run_id))
+            (reply,) = check_replies(await self._router.run(self.keys.slot, [command], run_id=run_id))
         except LeaseLostError:
             return [b"HELD", 0]
         answer: list[Reply] = reply
@@ -217,12 +217,12 @@ class Renewer:
     """Works in the background; a lease that cannot be renewed in time ends by itself."""
 
     def __init__(
-        self, topology: Topology, router: Router, tenures: Callable[[], Iterable[Tenure]], pause: float
+        self, topology: Topology, router: SlotRouter, holders: Callable[[], Iterable[Tenure]], interval: float
     ) -> None:
         self._topology = topology
         self._router = router
-        self._tenures = tenures
-        self._pause = pause
+        self._lease_holders = holders
+        self._interval = interval
         self._supervisor = Supervisor()
         self._supervisor.spawn("spill leases", self._work, RESTART)
 
@@ -232,33 +232,37 @@ class Renewer:
 
     async def _work(self) -> None:
         while True:
-            await asyncio.sleep(self._pause)
-            groups: dict[Server, list[Tenure]] = defaultdict(list)
-            for tenure in self._tenures():
-                with suppress(*AWAY):
-                    groups[self._topology.server(tenure.keys.slot)].append(tenure)
-            await asyncio.gather(*(self._renew(server, tenures) for server, tenures in groups.items()))
+            await asyncio.sleep(self._interval)
+            groups: dict[RedisServer, list[Tenure]] = defaultdict(list)
+            for lease_holder in self._lease_holders():
+                with suppress(*UNAVAILABLE):
+                    groups[self._topology.server(lease_holder.keys.slot)].append(lease_holder)
+            await asyncio.gather(*(self._renew(server, holders) for server, holders in groups.items()))
 
-    async def _renew(self, server: Server, tenures: list[Tenure]) -> None:
-        with suppress(*AWAY):
+    async def _renew(self, server: RedisServer, holders: list[Tenure]) -> None:
+        with suppress(*UNAVAILABLE):
             session = server.session()
-            held = [tenure for tenure in tenures if tenure.run_id == session.run_id and not tenure.expired]
+            held = [
+                lease_holder
+                for lease_holder in holders
+                if lease_holder.run_id == session.run_id and not lease_holder.expired
+            ]
             if not held:
                 return
-            leases = [tenure.require() for tenure in held]
-            first, *rest = [tenure.renewal(lease) for tenure, lease in zip(held, leases, strict=True)]
+            leases = [lease_holder.require() for lease_holder in held]
+            first, *rest = [lease_holder.renewal(lease) for lease_holder, lease in zip(held, leases, strict=True)]
             sent = asyncio.get_running_loop().time()
             # The text with the first makes sure that Redis knows the script of the others.
             replies = await session.run(Channel.WORK, [with_text(first), *rest])
-            for tenure, lease, reply in zip(held, leases, replies, strict=True):
-                tenure.renewed(lease, reply, sent)
-            answered = zip(held, leases, replies, strict=True)
-            moved = [(tenure, lease) for tenure, lease, reply in answered if isinstance(reply, AGAIN)]
-            await asyncio.gather(*(self._renew_alone(tenure, lease) for tenure, lease in moved))
+            for lease_holder, lease, reply in zip(held, leases, replies, strict=True):
+                lease_holder.renewed(lease, reply, sent)
+            outcomes = zip(held, leases, replies, strict=True)
+            moved = [(lease_holder, lease) for lease_holder, lease, reply in outcomes if isinstance(reply, RETRYABLE)]
+            await asyncio.gather(*(self._renew_alone(lease_holder, lease) for lease_holder, lease in moved))
 
-    async def _renew_alone(self, tenure: Tenure, lease: Lease) -> None:
+    async def _renew_alone(self, lease_holder: Tenure, lease: Lease) -> None:
         """For the one whose slot has moved."""
-        with suppress(LeaseLostError, *AWAY):
+        with suppress(LeaseLostError, *UNAVAILABLE):
             sent = asyncio.get_running_loop().time()
-            answered = await self._router.run(tenure.keys.slot, [tenure.renewal(lease)], run_id=lease.run_id)
-            tenure.renewed(lease, answered.replies[0], sent)
+            result = await self._router.run(lease_holder.keys.slot, [lease_holder.renewal(lease)], run_id=lease.run_id)
+            lease_holder.renewed(lease, result.replies[0], sent)

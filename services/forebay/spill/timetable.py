@@ -12,8 +12,8 @@ from forebay.spill.redis import scripts
 from forebay.spill.redis.replies import Reply, hash_fields
 from forebay.spill.redis.scripts import BATCH_ENTRIES, Argument, Command, Script
 from forebay.spill.redis.session import Channel
-from forebay.spill.redis.slot_router import Answered, checked, meaning
-from forebay.spill.spool.context import Host
+from forebay.spill.redis.slot_router import BatchResult, check_replies, translate_reply
+from forebay.spill.spool.context import SpoolHost
 from forebay.spill.tenure import Tenure
 
 T = TypeVar("T")
@@ -36,9 +36,9 @@ class Timetable:
     unfit) or `LeaseLostError` (load again); what else, its docstring says.
     """
 
-    def __init__(self, owner: str, tenure: Tenure, host: Host) -> None:
+    def __init__(self, owner: str, tenure: Tenure, host: SpoolHost) -> None:
         self.owner = owner
-        self.tenure = tenure
+        self.lease_holder = self.tenure = tenure
         self.missing = 0
         """Rows that the last `load` found deleted from outside."""
         self._host = host
@@ -48,29 +48,31 @@ class Timetable:
         """Take the owner over, waiting for another holder's lease to run out."""
         async with self._lock:
             await self._host.register(self.owner)
-            await self.tenure.take()
-            ((_, self.missing),) = checked(await self.tenure.run([self._call(scripts.TIMETABLE_REPAIR, ())]))
+            await self.lease_holder.acquire()
+            ((_, self.missing),) = check_replies(
+                await self.lease_holder.run([self._call(scripts.TIMETABLE_REPAIR, ())])
+            )
 
     async def verify(self) -> None:
         """Void the lease if Redis has lost any of the timetable. The client calls this periodically."""
-        keys = self.tenure.keys
+        keys = self.lease_holder.keys
         async with self._lock:
             commands = [("ZCARD", keys.times), ("HLEN", keys.values), ("HGETALL", keys.meta)]
-            times, values, meta = checked(await self.tenure.run(commands))
-            self.tenure.confirm(meta)
+            times, values, meta = check_replies(await self.lease_holder.run(commands))
+            self.lease_holder.confirm(meta)
             if not times == values == int(hash_fields(meta).get(b"rows", 0)):
-                self.tenure.invalidate()
+                self.lease_holder.invalidate()
 
     async def rows(self, count: int = BATCH_ENTRIES) -> AsyncIterator[list[Row]]:
         """All rows, the earliest first, at most `count` at once. The timetable must not be changed meanwhile."""
-        keys, start = self.tenure.keys, 0
+        keys, start = self.lease_holder.keys, 0
         while True:
             reply = await self._run(("ZRANGE", keys.times, start, start + count - 1, "WITHSCORES"))
-            named = list(zip(reply[::2], map(_whole, reply[1::2]), strict=True))
-            if not named:
+            scored = list(zip(reply[::2], map(_parse_score, reply[1::2]), strict=True))
+            if not scored:
                 return
             values = await self._run(("HMGET", keys.values, *reply[::2]))
-            yield [Row(key, at, value) for (key, at), value in zip(named, values, strict=True) if value is not None]
+            yield [Row(key, at, value) for (key, at), value in zip(scored, values, strict=True) if value is not None]
             start += count
 
     async def change(self, put: Iterable[Row], struck: Iterable[bytes]) -> None:
@@ -79,44 +81,44 @@ class Timetable:
         No key is in both. Raises `SpillFullError` when Redis has no room: all that was to be struck is out then, and of
         the others some may be in.
         """
-        commands = [self._call(scripts.TIMETABLE_STRIKE, part) for part in _parts(struck)]
-        commands += [self._call(scripts.TIMETABLE_PUT, _flat(part)) for part in _parts(put)]
+        commands = [self._call(scripts.TIMETABLE_STRIKE, part) for part in _chunks(struck)]
+        commands += [self._call(scripts.TIMETABLE_PUT, _flatten(part)) for part in _chunks(put)]
         async with self._lock:
             if commands:
-                self._check(await self.tenure.run(commands, Channel.APPEND))
+                self._check(await self.lease_holder.run(commands, Channel.APPEND))
 
     async def release(self) -> None:
         """Give the lease back, so that the next holder need not wait."""
         async with self._lock:
-            await self.tenure.release()
+            await self.lease_holder.release()
 
     async def _run(self, command: Command) -> Reply:
         async with self._lock:
-            (reply,) = checked(await self.tenure.run([command]))
+            (reply,) = check_replies(await self.lease_holder.run([command]))
         return reply
 
     def _call(self, script: Script, args: Iterable[Argument]) -> Command:
-        keys = self.tenure.keys
-        return script.call([keys.meta, keys.times, keys.values], [self.tenure.token, *args])
+        keys = self.lease_holder.keys
+        return script.call([keys.meta, keys.times, keys.values], [self.lease_holder.token, *args])
 
-    def _check(self, answered: Answered) -> None:
-        for reply in answered.replies:
+    def _check(self, result: BatchResult) -> None:
+        for reply in result.replies:
             if isinstance(reply, ResponseError):
-                failure = meaning(reply, answered)
+                failure = translate_reply(reply, result)
                 if isinstance(failure, SpillFullError):
                     self._host.refused(failure)
                 raise failure
 
 
-def _parts(things: Iterable[T]) -> Iterator[list[T]]:
-    rest = iter(things)
+def _chunks(items: Iterable[T]) -> Iterator[list[T]]:
+    rest = iter(items)
     while part := list(islice(rest, BATCH_ENTRIES)):
         yield part
 
 
-def _flat(rows: Iterable[Row]) -> Iterable[Argument]:
+def _flatten(rows: Iterable[Row]) -> Iterable[Argument]:
     return chain.from_iterable((row.at, row.key, row.value) for row in rows)
 
 
-def _whole(score: bytes) -> int:
+def _parse_score(score: bytes) -> int:
     return int(float(score))

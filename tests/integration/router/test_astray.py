@@ -6,11 +6,11 @@ import pytest
 from structlog.testing import capture_logs
 
 from forebay.client.router import Dropped, OutboxSettings, Process, ProcessSettings
-from forebay.router.links.neighbours import State
+from forebay.router.links.neighbours import LinkState
 from forebay.router.links.settings import LinkSettings, LinksSettings
 from forebay.router.links.window import RetrySettings
 from forebay.router.settings import RouterSettings
-from forebay.router.statuses import links_of
+from forebay.router.statuses import link_statuses
 from forebay.runtime import BackoffSettings
 from support.common.eventually import eventually
 from support.common.forwarder import forwarder
@@ -76,9 +76,9 @@ class Place:
     def node(self, name):
         return self.routers[name].node
 
-    def linking(self, caller, called):
+    def dialer(self, caller, called):
         address = self.ways[caller, called].address
-        return next(each for each in self.node(caller).linkings if address in each.settings.addresses)
+        return next(each for each in self.node(caller).dialers if address in each.settings.addresses)
 
     def linked(self, one, other):
         """The other router, where both know each other as linked."""
@@ -86,7 +86,7 @@ class Place:
             self.node(a).neighbours.find(self.node(b).switch.settings.domain, b)
             for a, b in ((other, one), (one, other))
         ]
-        return known[1] if all(each and each.state is State.UP for each in known) else None
+        return known[1] if all(each and each.state is LinkState.UP for each in known) else None
 
     async def looked(self, *ways):
         """Wait until so many looks were taken."""
@@ -139,11 +139,11 @@ async def test_a_name_that_led_to_the_router_itself_is_looked_up_again(place):
     place.lead(_0_1="0", _1_0="1")
     with capture_logs() as logs:
         await place.start()
-        linkings = [linking for name in "01" for linking in place.node(name).linkings]
-        await eventually(lambda: all(linking.itself for linking in linkings))
+        dialers = [dialer for name in "01" for dialer in place.node(name).dialers]
+        await eventually(lambda: all(dialer.is_self for dialer in dialers))
         await place.looked(("0", "1"), ("1", "0"))
-    assert [linking.problem for linking in linkings] == [""] * 4
-    assert [links_of(place.node(name)) for name in "01"] == [[], []]
+    assert [dialer.problem for dialer in dialers] == [""] * 4
+    assert [link_statuses(place.node(name)) for name in "01"] == [[], []]
     assert [place.node(name).problems() for name in "01"] == [[], []]
     assert [entry for entry in logs if "link" in entry["event"]] == []
     place.lead(_0_1="1")
@@ -158,7 +158,7 @@ async def test_a_name_that_led_to_another_router_is_looked_up_again(place):
     await place.start()
     await eventually(lambda: place.linked("0", "2") and place.linked("1", "2"))
     # A call that is still in progress could replace a link.
-    await eventually(lambda: all(each.up or each.itself for name in "012" for each in place.node(name).linkings))
+    await eventually(lambda: all(each.up or each.is_self for name in "012" for each in place.node(name).dialers))
     conversation = await talk(place, "0", "2")
     links = [place.linked(name, "2").link for name in "01"]
     await conversation.go_on()
@@ -178,7 +178,7 @@ async def test_when_the_link_that_has_gone_astray_carries_messages_another_takes
     # Between 0 and 2 there is no other way than the one that should lead to 1.
     place.lead(_0_1="2", _0_2="0", _2_0="2", _1_0="1")
     await place.start()
-    astray = place.linking("0", "1")
+    astray = place.dialer("0", "1")
     other = await eventually(lambda: place.linked("0", "2"))
     assert astray.neighbour is other
     conversation = await talk(place, "0", "2")
@@ -188,7 +188,7 @@ async def test_when_the_link_that_has_gone_astray_carries_messages_another_takes
         await conversation.go_on(50)
     await eventually(lambda: place.linked("0", "1") and astray.neighbour.router == "1")
     await conversation.go_on()
-    await eventually(lambda: place.linked("0", "2") is other and place.linking("0", "2").neighbour is other)
+    await eventually(lambda: place.linked("0", "2") is other and place.dialer("0", "2").neighbour is other)
     await conversation.end()
 
 
@@ -196,11 +196,11 @@ async def test_two_names_of_one_router_are_no_trouble(place):
     await place.make("0", "1")
     await place.start()
     other = await eventually(lambda: place.linked("0", "1"))
-    await eventually(lambda: place.linking("0", "1").up and place.linking("1", "0").up)
+    await eventually(lambda: place.dialer("0", "1").up and place.dialer("1", "0").up)
     conversation = await talk(place, "0", "1")
     link = other.link
     place.lead(_0_0="1")
-    await eventually(lambda: place.linking("0", "0").neighbour is other)
+    await eventually(lambda: place.dialer("0", "0").neighbour is other)
     await place.looked(("0", "0"), ("0", "1"))
     await conversation.go_on()
     assert place.linked("0", "1").link == link
@@ -213,12 +213,12 @@ async def test_a_name_of_which_another_router_has_the_address_by_now_is_a_proble
     place.lead(_1_0="2")
     place.ways["0", "1"].target = NOWHERE
     await place.start()
-    astray = place.linking("0", "1")
-    await eventually(lambda: place.linking("0", "2").up and astray.failed)
+    astray = place.dialer("0", "1")
+    await eventually(lambda: place.dialer("0", "2").up and astray.failed)
     place.lead(_0_1="2")
     await eventually(lambda: astray.up and not place.node("0").problems())
     # It came later: else it may carry what the two routers tell each other, and would be left alone.
-    assert not astray.carries
+    assert not astray.owns_stream
     place.ways["0", "1"].target = NOWHERE
     [(name, problem)] = await eventually(lambda: place.node("0").problems())
     assert name == astray.settings.name
@@ -232,10 +232,10 @@ async def test_a_link_to_a_domain_whose_name_led_to_another_is_made_in_the_end(p
     to_west = LinkSettings("to-west", [place.ways["0", "1"].address], domain="west")
     none = {"peers": []}
     await place.start(domains={"1": "west", "2": "north"}, _0={"peers": [], "links": [to_west]}, _1=none, _2=none)
-    await eventually(lambda: "its router is of domain north" in place.linking("0", "1").problem)
+    await eventually(lambda: "its router is of domain north" in place.dialer("0", "1").problem)
     place.lead(_0_1="1")
     await eventually(lambda: place.linked("0", "1"))
-    assert place.linking("0", "1").problem == ""
+    assert place.dialer("0", "1").problem == ""
 
 
 async def test_a_link_that_is_tried_for_the_first_time_is_told_by_nobody(place):
@@ -244,7 +244,7 @@ async def test_a_link_that_is_tried_for_the_first_time_is_told_by_nobody(place):
     await place.start()
     await eventually(lambda: place.ways["0", "1"].connections)
     assert place.node("0").problems() == []
-    assert links_of(place.node("0")) == []
+    assert link_statuses(place.node("0")) == []
 
 
 # Links that are removed.
@@ -255,15 +255,15 @@ async def test_a_router_that_another_link_leads_to_is_kept_when_a_link_is_remove
     place.lead(_0_0="1", _1_0="1")
     await place.start()
     node = place.node("0")
-    await eventually(lambda: all(place.linking("0", called).up for called in "01"))
+    await eventually(lambda: all(place.dialer("0", called).up for called in "01"))
     conversation = await talk(place, "0", "1")
     await conversation.go_on()
     other = place.linked("0", "1")
-    carrier = next(each for each in node.linkings if each._stream)
+    carrier = next(each for each in node.dialers if each._stream)
     left = [address for address in node.neighbours.settings.peers if address not in carrier.settings.addresses]
     await conversation.go_on()
     await node.configure(node.switch.settings, place.settings("0", peers=left))
-    assert [linking.neighbour for linking in node.linkings] == [other]
+    assert [dialer.neighbour for dialer in node.dialers] == [other]
     await conversation.go_on()
     await conversation.end()
     assert place.linked("0", "1") is other
@@ -276,7 +276,7 @@ async def test_a_router_that_has_called_is_kept_when_the_link_to_it_is_removed(p
     node = place.node("0")
     other = await eventually(lambda: place.linked("0", "1"))
     place.lead(_0_1="1")
-    await eventually(lambda: place.linking("0", "1").neighbour is other)
+    await eventually(lambda: place.dialer("0", "1").neighbour is other)
     conversation = await talk(place, "0", "1")
     await conversation.go_on()
     link = other.link

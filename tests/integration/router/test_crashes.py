@@ -49,7 +49,7 @@ async def test_who_waits_for_a_thread_of_a_killed_process_goes_on(attach, start)
     alice = await (await attach("one", PATIENT)).thread("alice", told, on_event=told.on_event)
     for _ in range(6):
         alice.send("bob", "m")
-    await eventually(lambda: alice.pacing.blockers == ["bob@local"])
+    await eventually(lambda: alice.gate.blockers == ["bob@local"])
     alice.send("alice", "wait")
     process.kill()
     await told.told(Crashed)
@@ -64,7 +64,7 @@ async def test_what_a_killed_process_has_not_received_is_told_to_its_sender(rout
     attachment.outlet.fill = lambda freight: False
     alice.send("bob", "m")
     asking = asyncio.ensure_future(alice.request("bob", "ask"))
-    await eventually(lambda: attachment.outlet.octets)
+    await eventually(lambda: attachment.outlet.nbytes)
     process.kill()
     [event] = await told.told(Dropped)
     assert (event.name, event.extra) == ("skal-drop-no-recipient", "process two has crashed: link closed")
@@ -73,7 +73,7 @@ async def test_what_a_killed_process_has_not_received_is_told_to_its_sender(rout
 
 
 async def test_an_idle_process_and_its_router_give_signs_of_life(monkeypatch):
-    monkeypatch.setattr(stream, "MISSED", 3000)
+    monkeypatch.setattr(stream, "MAX_MISSED_HEARTBEATS", 3000)
     async with (
         running_router(RouterSettings(grace=0.0, heartbeat=0.02, missed=3000)) as router,
         Process.connect(router.address, "one") as one,
@@ -123,7 +123,7 @@ async def test_a_thread_that_crashes_ends_alone_and_who_waits_for_it_goes_on(rou
     alice = await (await attach("one", PATIENT)).thread("alice", on_event=told.on_event)
     for _ in range(6):
         alice.send("bob", "m")
-    await eventually(lambda: alice.pacing.blockers)
+    await eventually(lambda: alice.gate.blockers)
     going.set()
     await alice.drain()
     alice.send("carol", "m")

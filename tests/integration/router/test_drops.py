@@ -67,7 +67,7 @@ async def test_a_thread_of_another_process_that_is_ending_drops_what_comes_and_w
     inbox = Inbox(stalled=True)
     bob = await (await attach("two")).thread("bob", inbox)
     alice.send("bob", "handled")
-    await eventually(lambda: not len(bob.queue) and bob.pacing._sleeping is None)
+    await eventually(lambda: not len(bob.queue) and bob.gate._sleeping is None)
     alice.send("bob", "left in the queue")
     await alice._process.flush()
     bob.stop()

@@ -51,7 +51,7 @@ def lossy(router, kind, times):
 async def fill(alice, count=4, recipient="bob"):
     for _ in range(count):
         alice.send(recipient, "m")
-    await eventually(lambda: alice.pacing.blockers)
+    await eventually(lambda: alice.gate.blockers)
 
 
 async def test_a_full_queue_takes_the_message_and_tells_its_sender_xoff_and_later_xon(router, attach):
@@ -60,7 +60,7 @@ async def test_a_full_queue_takes_the_message_and_tells_its_sender_xoff_and_late
     bob = await (await attach("two", settings())).thread("bob", inbox)
     alice = await (await attach("one", settings())).thread("alice")
     await fill(alice, 6)
-    assert alice.pacing.blockers == ["bob@local"]
+    assert alice.gate.blockers == ["bob@local"]
     await eventually(lambda: len(bob.queue) == 5)
     inbox.open.set()
     await alice.drain()
@@ -98,7 +98,7 @@ async def test_one_xon_cancels_all_xoffs_of_a_recipient(router, attach):
     inbox.open.set()
     await alice.drain()
     await inbox.got(20)
-    assert not alice.pacing.held
+    assert not alice.gate.held
 
 
 async def test_a_sender_waits_until_every_recipient_has_told_xon(attach):
@@ -109,9 +109,9 @@ async def test_a_sender_waits_until_every_recipient_has_told_xon(attach):
     alice = await (await attach("one", settings())).thread("alice")
     for name in inboxes:
         await fill(alice, 4, name)
-    await eventually(lambda: len(alice.pacing.blockers) == 2)
+    await eventually(lambda: len(alice.gate.blockers) == 2)
     inboxes["bob"].open.set()
-    await eventually(lambda: alice.pacing.blockers == ["carol@local"])
+    await eventually(lambda: alice.gate.blockers == ["carol@local"])
     inboxes["carol"].open.set()
     await alice.drain()
 
@@ -140,7 +140,7 @@ async def test_others_go_on_while_one_sender_waits(attach):
         dave.send("carol", "m", bytes([number]))
         await dave.drain()
     await inbox.got(100)
-    assert alice.pacing.held
+    assert alice.gate.held
 
 
 async def test_when_an_xon_is_lost_the_timer_asks_again(router, attach):
@@ -197,10 +197,10 @@ async def test_two_threads_full_of_each_others_messages_go_on_after_a_while_and_
     for _ in range(6):
         alice.send("bob", "m")
         bob.send("alice", "m")
-    await eventually(lambda: alice.pacing.blockers and bob.pacing.blockers)
+    await eventually(lambda: alice.gate.blockers and bob.gate.blockers)
     # The limit must not expire before both are seen to wait.
     for thread in (alice, bob):
-        thread.pacing._throttle._settings = FlowSettings(repeat=0.05, block_limit=0.5)
+        thread.gate._throttle._settings = FlowSettings(repeat=0.05, block_limit=0.5)
     for inbox in inboxes.values():
         inbox.open.set()
     for inbox in inboxes.values():
@@ -219,9 +219,9 @@ async def test_too_much_without_a_receipt_holds_a_sender(router, attach):
     alice = await (await attach("one", settings(outbox=outbox))).thread("alice")
     for _ in range(40):
         alice.send("bob", "m")
-    assert alice.pacing.held
+    assert alice.gate.held
     await inbox.got(40)
-    assert alice.pacing.held
+    assert alice.gate.held
     router.switch.receipts = forward
     forward(receipts)
     await alice.drain()
@@ -235,7 +235,7 @@ async def test_a_process_that_reads_nothing_makes_its_senders_wait_and_nothing_i
     fill, attachment.outlet.fill = attachment.outlet.fill, lambda freight: False
     alice = await (await attach("one")).thread("alice")
     sent = 0
-    while not alice.pacing.held:
+    while not alice.gate.held:
         alice.send("bob", "m", bytes(100_000))
         sent += 1
         await asyncio.sleep(0)

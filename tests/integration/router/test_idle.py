@@ -15,7 +15,7 @@ async def test_recipients_to_whom_nothing_is_sent_are_forgotten_and_found_again(
     assert alice._recipients.known
     await one.flush()
     await eventually(lambda: not alice._recipients.known and not alice._recipients._groups)
-    assert not one.dispatch._outboxes
+    assert not one.outboxes._outboxes
     alice.send("bob", "m", b"2")
     await inbox.got(2)
     assert inbox.bodies == [b"1", b"2"]
@@ -27,5 +27,5 @@ async def test_what_threads_that_have_ended_leave_behind_is_forgotten(attach):
     alice = await one.thread("alice")
     alice.send("bob", "m")
     await alice.end()
-    await eventually(lambda: not one.dispatch._outboxes)
+    await eventually(lambda: not one.outboxes._outboxes)
     assert "alice" not in one.threads

@@ -10,7 +10,7 @@ from forebay.client.channels import open_channel
 from forebay.client.router import Dropped, OutboxSettings, Process, ProcessSettings
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
-from forebay.router.links.neighbours import State
+from forebay.router.links.neighbours import LinkState
 from forebay.router.links.settings import DomainRule, LinksSettings
 from forebay.router.links.window import RetrySettings
 from forebay.runtime import BackoffSettings
@@ -52,7 +52,7 @@ async def place(stack, domains, links=(), **settings):
     made = await stack.enter_async_context(site(domains, links, **settings))
     for router in made.routers.values():
         await made.reaches(router.settings.router, *(set(domains) - {router.settings.domain}))
-    await eventually(lambda: all(linking.up for router in made.routers.values() for linking in router.node.linkings))
+    await eventually(lambda: all(dialer.up for router in made.routers.values() for dialer in router.node.dialers))
     return made, Attached(made, stack)
 
 
@@ -139,7 +139,7 @@ async def test_when_a_link_is_back_soon_nothing_is_lost(stack):
             link = other.link
             other.end()
             alice.send("bob@west", "while it is away", b"x")
-            await eventually(lambda other=other, link=link: other.state is State.UP and other.link > link)
+            await eventually(lambda other=other, link=link: other.state is LinkState.UP and other.link > link)
         alice.send("bob@west", "m", str(number).encode())
         await alice.drain()
     await alice._process.flush()
@@ -154,9 +154,9 @@ async def test_when_a_link_stays_away_what_waits_is_dropped_and_told(stack):
     alice, told = await attach("east-0", "alice")
     await made["west-0"].stop()
     other = neighbour(made, "east-0", "west-0")
-    await eventually(lambda: other.state is State.SUSPECT)
+    await eventually(lambda: other.state is LinkState.SUSPECT)
     alice.send("bob@west", "m")
-    await eventually(lambda: other.outlet.octets)
+    await eventually(lambda: other.outlet.nbytes)
     other.window.retry = HASTY
     [event] = await told.told(Dropped)
     assert event.name == "skal-drop-no-network"
@@ -210,10 +210,10 @@ async def test_without_any_acknowledgement_the_network_counts_as_cut(stack):
 async def test_two_routers_that_call_each_other_have_one_link(stack):
     made, _ = await place(stack, {"east": 1, "west": 1}, [("east-0", "west-0"), ("west-0", "east-0")])
     east, west = neighbour(made, "east-0", "west-0"), neighbour(made, "west-0", "east-0")
-    linkings = [linking for router in made.routers.values() for linking in router.node.linkings]
+    dialers = [dialer for router in made.routers.values() for dialer in router.node.dialers]
     # Each has called, and knows that the other is reached.
-    await eventually(lambda: all(linking.neighbour and not linking.problem for linking in linkings))
-    await eventually(lambda: east.link == west.link and east.state is west.state is State.UP)
+    await eventually(lambda: all(dialer.neighbour and not dialer.problem for dialer in dialers))
+    await eventually(lambda: east.link == west.link and east.state is west.state is LinkState.UP)
     link = east.link
     await asyncio.sleep(1.0)
     assert east.link == west.link == link
@@ -268,7 +268,7 @@ async def test_who_only_asks_who_is_there_is_not_linked_until_it_says_so(stack):
     hello.link = 5
     await call.write(pb.LinkRequest(hello=hello))
     assert (await call.read()).hello.link == 5
-    assert neighbour(made, "west-0", "east-0").state is State.UP
+    assert neighbour(made, "west-0", "east-0").state is LinkState.UP
     call.cancel()
 
 
@@ -338,8 +338,8 @@ async def test_of_two_threads_that_took_a_name_while_their_routers_were_apart_th
     other = neighbour(made, "east-0", "east-1")
     await made["east-1"].stop()
     other.window.retry = HASTY
-    [linking] = made["east-0"].node.linkings
-    held = linking._clock = Held()
+    [dialer] = made["east-0"].node.dialers
+    held = dialer._clock = Held()
     older, _ = await attach("east-0", "bob")
     made["east-1"].links = LinksSettings()
     made["east-0"].node.neighbours.tick()
@@ -455,8 +455,8 @@ async def test_when_udp_loses_everything_messages_are_tried_several_times_and_th
 
 async def test_a_router_that_does_not_answer_over_udp_is_told_of(stack):
     made = await stack.enter_async_context(site(*PAIR, udp_loss=1.0))
-    [linking] = made["east-0"].node.linkings
-    await eventually(lambda: "does not answer over UDP: see whether its router listens there" in linking.problem)
+    [dialer] = made["east-0"].node.dialers
+    await eventually(lambda: "does not answer over UDP: see whether its router listens there" in dialer.problem)
 
 
 async def test_a_recorded_session_cannot_be_opened_again(stack):
@@ -469,5 +469,5 @@ async def test_a_recorded_session_cannot_be_opened_again(stack):
     await eventually(lambda: len(recorded) > 2)
     session.close()
     for datagram in recorded:
-        west.datagram_received(west._seal.close(datagram), session.address)
+        west.datagram_received(west._codec.encode(datagram), session.address)
     assert session.key not in west._sessions

@@ -72,9 +72,9 @@ async def test_when_a_stream_is_cut_messages_are_handled_once_and_in_order():
         alice = await one.thread("alice", on_event=told.on_event)
         for number in range(2000):
             if number % 400 == 200:
-                attachments = one._attaching.attachments
-                one._attaching.cut()
-                await eventually(lambda attachments=attachments: one._attaching.attachments > attachments)
+                attachments = one._stream.attachments
+                one._stream.cut()
+                await eventually(lambda attachments=attachments: one._stream.attachments > attachments)
             alice.send("bob", "m", str(number).encode())
             await alice.drain()
         await one.flush()
@@ -98,7 +98,7 @@ async def test_a_request_survives_the_restart_of_the_router():
 async def test_a_thread_that_begins_while_the_router_is_away_is_known_when_it_is_back():
     async with site("one") as (router, one):
         await router.stop()
-        await eventually(lambda: not one._attaching.attached.is_set())
+        await eventually(lambda: not one._stream.attached.is_set())
         beginning = asyncio.ensure_future(one.thread("alice"))
         await asyncio.sleep(0.1)
         assert not beginning.done()
@@ -116,19 +116,19 @@ async def test_threads_of_one_process_go_on_without_a_router():
         alice.send("bob", "m")
         await inbox.got(1)
         await router.start()
-        await eventually(lambda: one._attaching.attached.is_set())
+        await eventually(lambda: one._stream.attached.is_set())
 
 
 async def test_a_thread_whose_name_is_taken_meanwhile_ends():
     async with site("one") as (router, one):
         alice = await one.thread("alice")
-        waiting, one._attaching._later._clock = one._attaching._later._clock, Held()
+        waiting, one._stream._reconnect_retry._clock = one._stream._reconnect_retry._clock, Held()
         await router.stop()
-        await eventually(lambda: not one._attaching.attached.is_set())
+        await eventually(lambda: not one._stream.attached.is_set())
         await router.start()
         async with Process.connect(router.address, "two", settings=QUICK) as two:
             await two.thread("alice")
-            held, one._attaching._later._clock = one._attaching._later._clock, waiting
+            held, one._stream._reconnect_retry._clock = one._stream._reconnect_retry._clock, waiting
             held.open.set()
             await asyncio.wait([alice.ended], timeout=30)
             assert alice.ended.done()

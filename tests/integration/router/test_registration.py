@@ -52,7 +52,7 @@ async def test_a_process_may_only_use_names_that_it_is_allowed():
 
 
 async def test_a_domain_takes_no_more_threads_than_it_may():
-    settings = RouterSettings(grace=0.0, most_threads=1)
+    settings = RouterSettings(grace=0.0, max_threads=1)
     async with running_router(settings) as router, Process.connect(router.address, "one") as one:
         await one.thread("bob")
         with pytest.raises(RegistrationError, match="the domain has 1 threads"):
@@ -60,7 +60,7 @@ async def test_a_domain_takes_no_more_threads_than_it_may():
 
 
 async def test_a_router_takes_no_more_processes_than_it_may():
-    settings = RouterSettings(grace=0.0, most_processes=1)
+    settings = RouterSettings(grace=0.0, max_processes=1)
     async with running_router(settings) as router, Process.connect(router.address, "one"):
         with pytest.raises(ResourceExhaustedError, match="as many as may be"):
             async with Process.connect(router.address, "two", settings=ProcessSettings(patience=0.0)):

@@ -48,14 +48,14 @@ async def test_a_full_queue_takes_the_message_and_its_sender_waits_until_it_is_l
     alice = await process.thread("alice")
     for number in range(6):
         alice.send("bob", "m", bytes([number]))
-    assert alice.pacing.blockers == ["bob@local"]
+    assert alice.gate.blockers == ["bob@local"]
     assert len(bob.queue) == 6
     waiting = asyncio.ensure_future(alice.drain())
     await asyncio.sleep(0)
     assert not waiting.done()
     inbox.open.set()
     await waiting
-    assert not alice.pacing.blockers
+    assert not alice.gate.blockers
     assert inbox.bodies[:4] == [bytes([number]) for number in range(4)]
     await inbox.got(6)
     assert router.switch.messages == 0
@@ -84,10 +84,10 @@ async def test_a_sender_waits_for_each_of_its_full_recipients(process):
     for name in inboxes:
         for _ in range(4):
             alice.send(name, "m")
-    assert alice.pacing.blockers == ["bob@local", "carol@local"]
+    assert alice.gate.blockers == ["bob@local", "carol@local"]
     inboxes["carol"].open.set()
-    await eventually(lambda: alice.pacing.blockers == ["bob@local"])
-    assert alice.pacing.held
+    await eventually(lambda: alice.gate.blockers == ["bob@local"])
+    assert alice.gate.held
     inboxes["bob"].open.set()
     await alice.drain()
 
@@ -104,7 +104,7 @@ async def test_a_thread_may_fill_its_own_queue(process):
     alice = await process.thread("alice", handler)
     alice.send("alice", "begin")
     await eventually(lambda: len(seen) == 11)
-    assert not alice.pacing.held
+    assert not alice.gate.held
 
 
 async def test_urgent_messages_are_handled_first(process):

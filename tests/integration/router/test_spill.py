@@ -23,7 +23,7 @@ pytestmark = pytest.mark.slow
 
 BODY = bytes(10_000)
 SENT = 1000
-LIMITS = OutletLimits(high=100_000, low=50_000, most=200_000, response=50_000)
+LIMITS = OutletLimits(high=100_000, low=50_000, limit=200_000, response=50_000)
 SETTINGS = RouterSettings(grace=0.0, heartbeat=HEARTBEAT, outlets=LIMITS)
 PROCESS = ProcessSettings(
     farewell=10.0,
@@ -56,7 +56,7 @@ async def router(valkey):
 async def begin(router, url, uid="uid"):
     await router.start()
     router.node.spill(Spill(SpillSettings(url=url, holder="ab"), "router", uid), router.settings.router)
-    await eventually(lambda: not router.node.reservoir.problem)
+    await eventually(lambda: not router.node.overflow_pump.problem)
 
 
 @pytest.fixture
@@ -98,13 +98,13 @@ async def test_what_exceeds_the_limit_waits_in_redis_and_comes_back_in_its_order
     alice = await (await attach("one")).thread("alice")
     await pour(alice, 300)
     await eventually(lambda: router.switch.messages == 300)
-    await eventually(lambda: router.node.reservoir.octets > 2_000_000 and not outlet.overflow._put)
-    assert outlet.octets < 250_000, "memory stays bounded"
+    await eventually(lambda: router.node.overflow_pump.nbytes > 2_000_000 and not outlet.overflow._unwritten)
+    assert outlet.nbytes < 250_000, "memory stays bounded"
     assert router.switch.dropped == {}
     go()
     await inbox.got(300)
     assert numbers(inbox) == list(range(300))
-    await eventually(lambda: router.node.reservoir.octets == 0 and not outlet.spilling)
+    await eventually(lambda: router.node.overflow_pump.nbytes == 0 and not outlet.spilling)
 
 
 async def test_senders_wait_until_what_was_spilled_has_come_back(router, attach):
@@ -113,7 +113,7 @@ async def test_senders_wait_until_what_was_spilled_has_come_back(router, attach)
     outlet, go = stall(router, "two")
     alice = await (await attach("one")).thread("alice")
     await pour(alice, 100)
-    await eventually(lambda: alice.pacing.blockers == ["bob@local"])
+    await eventually(lambda: alice.gate.blockers == ["bob@local"])
     await eventually(lambda: outlet.spilling)
     go()
     await alice.drain()
@@ -132,12 +132,12 @@ async def test_a_message_that_is_sent_again_meanwhile_waits_once(router, attach)
     alice = await (await attach("one", patient)).thread("alice")
     await pour(alice, 60, flags=Flag.NOTIFY_DROP)
     await eventually(lambda: router.switch.messages >= 60)
-    await eventually(lambda: outlet.overflow and not outlet.overflow._put and outlet.overflow._stored)
-    known = outlet.overflow.octets
-    repeats = alice._process.dispatch
+    await eventually(lambda: outlet.overflow and not outlet.overflow._unwritten and outlet.overflow._stored)
+    known = outlet.overflow.nbytes
+    repeats = alice._process.outboxes
     repeats.rewind()
     await eventually(lambda: router.switch.messages >= 120)
-    assert outlet.overflow.octets == known
+    assert outlet.overflow.nbytes == known
     go()
     await inbox.got(60)
     await alice._process.flush()
@@ -145,14 +145,14 @@ async def test_a_message_that_is_sent_again_meanwhile_waits_once(router, attach)
 
 
 async def test_messages_that_a_running_redis_lost_are_reported_and_sent_again(router, attach, valkey):
-    inbox, reservoir = Inbox(), router.node.reservoir
+    inbox, overflow_pump = Inbox(), router.node.overflow_pump
     await (await attach("two")).thread("bob", inbox)
     outlet, go = stall(router, "two")
     await pour(await (await attach("one")).thread("alice"), 60, flags=Flag.NOTIFY_DROP)
     await eventually(lambda: outlet.overflow and outlet.overflow._stored)
     await on_keys(valkey, "*:B:1", "DEL")
-    await reservoir._spill.verify()
-    await eventually(lambda: reservoir.losses.entries)
+    await overflow_pump._spill.verify()
+    await eventually(lambda: overflow_pump.losses.entries)
     go()
     await inbox.got(60)
     assert numbers(inbox) == list(range(60))
@@ -164,7 +164,7 @@ async def test_parcels_of_a_closed_connection_are_counted(router, attach):
     await pour(await (await attach("one")).thread("alice"), 60)
     await eventually(lambda: outlet.overflow and outlet.overflow._stored)
     outlet.close()
-    await eventually(lambda: router.node.reservoir.discarded)
+    await eventually(lambda: router.node.overflow_pump.discarded)
     go()
 
 
@@ -198,7 +198,7 @@ async def test_a_process_that_dies_leaves_nothing_in_redis(router, valkey, attac
     await eventually(lambda: outlet.overflow and outlet.overflow._stored)
     await process._close()
     await eventually(lambda: no_keys(valkey))
-    await eventually(lambda: router.node.reservoir.octets == 0)
+    await eventually(lambda: router.node.overflow_pump.nbytes == 0)
 
 
 async def no_keys(valkey):
@@ -212,12 +212,12 @@ async def test_while_redis_is_away_senders_keep_what_they_send_and_nothing_is_lo
     await (await attach("two")).thread("bob", inbox)
     outlet, go = stall(router, "two")
     await valkey.kill()
-    await eventually(lambda: router.node.reservoir.problem)
+    await eventually(lambda: router.node.overflow_pump.problem)
     alice = await (await attach("one")).thread("alice")
     await pour(alice, 60, flags=Flag.NOTIFY_DROP)
     await eventually(lambda: router.switch.dropped["skal-drop-full"])
-    await eventually(lambda: alice.pacing.blockers == ["bob@local"])
-    assert outlet.octets < 250_000
+    await eventually(lambda: alice.gate.blockers == ["bob@local"])
+    assert outlet.nbytes < 250_000
     go()
     await inbox.got(60)
     await alice._process.flush()
@@ -230,9 +230,9 @@ async def test_what_lies_in_redis_when_it_goes_away_comes_once_it_is_back(router
     outlet, go = stall(router, "two")
     alice = await (await attach("one")).thread("alice")
     await pour(alice, 60, flags=Flag.NOTIFY_DROP)
-    await eventually(lambda: outlet.overflow and outlet.overflow._stored and not outlet.overflow._put)
+    await eventually(lambda: outlet.overflow and outlet.overflow._stored and not outlet.overflow._unwritten)
     await valkey.kill()
-    await eventually(lambda: router.node.reservoir.problem)
+    await eventually(lambda: router.node.overflow_pump.problem)
     await pour(alice, 20, first=60, flags=Flag.NOTIFY_DROP)
     go()
     await valkey.start()
@@ -247,7 +247,7 @@ async def test_a_redis_that_has_forgotten_all_costs_no_message_that_is_kept(rout
     outlet, go = stall(router, "two")
     alice = await (await attach("one")).thread("alice")
     await pour(alice, 60, flags=Flag.NOTIFY_DROP)
-    await eventually(lambda: outlet.overflow and outlet.overflow._stored and not outlet.overflow._put)
+    await eventually(lambda: outlet.overflow and outlet.overflow._stored and not outlet.overflow._unwritten)
     await valkey.command("FLUSHALL")
     go()
     await inbox.got(60)
@@ -269,7 +269,7 @@ async def test_a_full_redis_takes_no_more_and_nothing_is_lost(stack):
     _, go = stall(router, "two")
     alice = await one.thread("alice")
     await pour(alice, 600, flags=Flag.NOTIFY_DROP)
-    await eventually(lambda: router.node.reservoir.problem)
+    await eventually(lambda: router.node.overflow_pump.problem)
     go()
     await inbox.got(600)
     await one.flush()

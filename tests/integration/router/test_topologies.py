@@ -115,7 +115,7 @@ async def test_a_full_queue_makes_its_sender_wait_until_xon(place, one, two):
     alice = await one.thread("alice")
     for _ in range(6):
         alice.send(place.bob, "m")
-    await eventually(lambda: alice.pacing.blockers == [place.bob])
+    await eventually(lambda: alice.gate.blockers == [place.bob])
     inbox.open.set()
     await alice.drain()
     await inbox.got(6)
@@ -158,9 +158,9 @@ async def test_a_crash_is_told_everywhere_and_who_waits_goes_on(place, one):
 
         def blocked():
             # What a link that is given up on a busy machine drops does not fill the queue.
-            if not alice.pacing.blockers:
+            if not alice.gate.blockers:
                 alice.send(place.bob, "m")
-            return alice.pacing.blockers == [place.bob]
+            return alice.gate.blockers == [place.bob]
 
         await eventually(blocked)
         process.kill()

@@ -21,7 +21,7 @@ async def client(router):
 
 
 async def test_threads_are_listed_by_name(client, router, attach, monkeypatch):
-    monkeypatch.setattr(router_client, "PAGE", 2)
+    monkeypatch.setattr(router_client, "PAGE_SIZE", 2)
     one = await attach("one")
     names = [f"thread-{number}" for number in range(5)]
     for name in [*reversed(names), "other"]:

@@ -99,7 +99,7 @@ async def test_owners_are_those_of_the_registry(filled, compactor):
 async def test_temporaries_become_permanent_and_nothing_else_is_left(filled, compactor, valkey):
     compaction = stage(compactor, "peer")
     ages = [await valkey.command("PTTL", output.stream) for output in compaction.outputs]
-    assert all(0 < age <= staging.STAY * 1000 for age in ages)
+    assert all(0 < age <= staging.TEMPORARY_TTL * 1000 for age in ages)
     compactor.commit(*compaction)
     await filled.release()
     names = {name.decode().rpartition("}:")[2] for name in await valkey.command("KEYS", "forebay:{outfeed/uid/*")}
@@ -284,7 +284,7 @@ async def test_a_list_of_what_was_dropped_that_has_expired_ends_it(filled, compa
 
 
 async def test_temporaries_expire_unless_they_are_refreshed(filled, compactor, valkey, monkeypatch):
-    monkeypatch.setattr(staging, "STAY", 60)
+    monkeypatch.setattr(staging, "TEMPORARY_TTL", 60)
     compaction = stage(compactor, "peer")
     monkeypatch.undo()
     compactor.refresh(compaction.dropped)
@@ -405,8 +405,8 @@ async def test_a_repeated_commit_is_one(filled, compactor, valkey):
 
 
 async def test_a_repeated_batch_is_written_once(filled, compactor):
-    ask = compactor._client.ask
-    compactor._client.ask = lambda *command: [ask(*command), ask(*command)][1]
+    ask = compactor._client.submit
+    compactor._client.submit = lambda *command: [ask(*command), ask(*command)][1]
     (output,) = compactor.stage(compactor.plan("peer"), Kind.BACKLOG, [(1, b"a"), (1, b"b")], 100)
     assert [entry.data for entry in compactor.read(output.stream, None, 10)] == [b"a", b"b"]
 

@@ -12,7 +12,7 @@ from hypothesis.stateful import invariant, precondition, rule, run_state_machine
 from forebay.spill import Dropped, Entry, Kind, TlsFiles
 from forebay.spill.compaction import Compactor
 from forebay.spill.redis.blocking import BlockingClient
-from forebay.spill.spool.metadata import Ledger
+from forebay.spill.spool.metadata import SpoolMetadata
 from integration.spill.test_model import ROTATE_BYTES, SpoolMachine, Stream, depth
 from support.common.environment import examples
 from support.peers.valkey import new_valkey
@@ -162,17 +162,20 @@ class CompactionMachine(SpoolMachine):
     def the_streams_agree(self) -> None:
         keys = self.spool.tenure.keys
         fields = self.client.run("HGETALL", keys.meta)
-        ledger = Ledger.parse([part for pair in fields.items() for part in pair])
+        ledger = SpoolMetadata.parse([part for pair in fields.items() for part in pair])
         for kind, queue in ledger.queues.items():
             found = [[entry.data for entry in self.read(keys.stream(kind, segment.id))] for segment in queue]
             assert found == [stream.entries for stream in self.streams[kind]]
             assert [(item.entries, item.bytes) for item in queue] == [(len(e), depth(e).bytes) for e in found]
         resend = [entry.data for entry in self.read(keys.resend, ledger.checkpoint)]
         assert resend == (self.resend.held if self.resend else [])
-        found = [(item.reason, self.castoff(keys.castoff(item.id)), item.kind) for item in ledger.castoffs]
+        found = [
+            (item.reason, self.dropped_stream(keys.dropped_stream(item.id)), item.kind)
+            for item in ledger.dropped_streams
+        ]
         assert found == self.castoffs
 
-    def castoff(self, stream: str) -> list[bytes]:
+    def dropped_stream(self, stream: str) -> list[bytes]:
         return [data for _, fields in self.client.run("XRANGE", stream, "-", "+") for data in fields[1::2]]
 
     def read(self, stream: str, after: bytes | None = None) -> Iterable[Entry]:

@@ -133,7 +133,7 @@ async def test_a_lost_answer_to_forgetting_does_no_harm(valkey, compacted):
         compacted()
         await spool.load()
         await told(spool)
-        run, lost = spool._desk.run, []
+        run, lost = spool._context.run, []
 
         async def run_once(*commands, **options):
             replies = await run(*commands, **options)
@@ -142,7 +142,7 @@ async def test_a_lost_answer_to_forgetting_does_no_harm(valkey, compacted):
                 raise ConnectionError
             return replies
 
-        spool._desk.run = run_once
+        spool._context.run = run_once
         with pytest.raises(ConnectionError):
             await spool.forget_dropped()
         await spool.forget_dropped()

@@ -124,7 +124,7 @@ async def test_a_lease_that_runs_out_while_a_command_is_on_its_way_changes_nothi
 
 async def test_a_lease_is_renewed(clients: Clients, valkey: Valkey) -> None:
     spill = await clients(lease_ttl=0.6)
-    assert spill._renewer._pause < 0.6 / 2
+    assert spill._renewer._interval < 0.6 / 2
     with overridden(spill, lease_ttl=60):
         spool = await loaded(spill)
 

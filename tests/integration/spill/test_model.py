@@ -143,7 +143,7 @@ class SpoolMachine(RuleBasedStateMachine):
         entries = [(entry, self.fresh()) for entry in self.picked(picks)]
         self.run(self.spool.defer([(entry.id, again) for entry, again in entries]))
         self.put(Kind.DEFERRED, [again for _, again in entries])
-        self.take_out([entry for entry, _ in entries])
+        self.remove([entry for entry, _ in entries])
 
     @precondition(lambda self: self.resend)
     @rule(picks=PICKS)
@@ -151,9 +151,9 @@ class SpoolMachine(RuleBasedStateMachine):
         entries = self.picked(picks)
         self.run(self.spool.dead_letter([DeadLetter(entry.data, "why", 1, 2, entry.id) for entry in entries]))
         self.dead += [entry.data for entry in entries]
-        self.take_out(entries)
+        self.remove(entries)
 
-    def take_out(self, entries: list[Entry]) -> None:
+    def remove(self, entries: list[Entry]) -> None:
         assert self.resend is not None
         self.resend.read = [entry for entry in self.resend.read if entry not in entries]
         if not self.resend.held:
@@ -177,7 +177,7 @@ class SpoolMachine(RuleBasedStateMachine):
     @rule()
     def doubt(self) -> None:
         """As after an answer that was lost: the ledger is read again before the next command."""
-        self.spool._doubt = True
+        self.spool._needs_reload = True
 
     @invariant()
     def the_state_agrees(self) -> None:

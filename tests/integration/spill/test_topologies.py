@@ -20,7 +20,7 @@ from forebay.spill import (
     StateEvent,
     TlsFiles,
 )
-from forebay.spill.keys import OwnerKeys, registry_key, slot_of
+from forebay.spill.keys import OwnerKeys, hash_slot, registry_key
 from integration.spill.conftest import QUICK, connect, contents, drain
 from support.common.authority import Authority
 from support.common.eventually import eventually
@@ -123,7 +123,7 @@ async def test_an_owner_whose_slot_is_on_the_move_has_to_wait(cluster: Cluster) 
 
 
 async def test_a_registry_on_the_move_is_followed_by_asking(cluster: Cluster) -> None:
-    slot = slot_of(registry_key("outfeed", "uid"))
+    slot = hash_slot(registry_key("outfeed", "uid"))
     target = await start_move(cluster, slot)
     async with connect(cluster.url) as spill:
         await loaded(spill)

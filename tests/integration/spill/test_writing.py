@@ -54,7 +54,7 @@ async def test_a_long_append_keeps_its_order_over_many_streams(spool: Spool) -> 
     await spool.append(Kind.BACKLOG, entries)
     assert (await contents(spool))[Kind.BACKLOG] == entries
     assert spool.state.backlog.bytes == 30_000
-    assert len(spool._desk.ledger.queues[Kind.BACKLOG]) == 5
+    assert len(spool._context.metadata.queues[Kind.BACKLOG]) == 5
 
 
 async def test_order_is_kept_when_redis_forgets_the_scripts(spool: Spool, valkey: Valkey) -> None:

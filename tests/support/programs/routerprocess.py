@@ -23,7 +23,7 @@ from support.router.routers import Router
 
 PATIENT = 2.0
 """Seconds for which messages wait for threads that may be about to attach."""
-SMALL = OutletLimits(high=100_000, low=50_000, most=200_000, response=50_000)
+SMALL = OutletLimits(high=100_000, low=50_000, limit=200_000, response=50_000)
 
 
 class RouterProcess:

@@ -115,11 +115,11 @@ class MortalClient(BlockingClient):
             raise KilledError
         return answer
 
-    def ask(self, key, *command):
+    def submit(self, key, *command):
         self.lives -= 1
         if self.lives < 0 and (self.lives < -1 or not self.late):
             raise KilledError
-        question = super().ask(key, *command)
+        question = super().submit(key, *command)
         if self.lives < 0:
             raise KilledError
         return question

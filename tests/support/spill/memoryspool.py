@@ -30,7 +30,7 @@ from forebay.spill import (
     StateEvent,
 )
 from forebay.spill.deadletter import decode
-from forebay.spill.durable import Round
+from forebay.spill.durable import SyncRound
 from forebay.spill.losses import Losses
 from forebay.spill.spool.metadata import ResendWindow
 from support.spill.compacting import Choose
@@ -114,17 +114,17 @@ class MemoryRedis:
     def _start(self) -> None:
         self.run_id = f"run-{next(self._runs)}"
         self._synced = deepcopy(self.owners)
-        self._round = Round(self.run_id)
+        self._round = SyncRound(self.run_id)
 
     def sync(self) -> None:
         """All that was appended is on disk."""
         self._synced = deepcopy(self.owners)
-        done, self._round = self._round, Round(self.run_id)
+        done, self._round = self._round, SyncRound(self.run_id)
         done.over.set()
 
     def fail_sync(self) -> None:
         """Whether what was appended is on disk cannot be told, though Redis goes on."""
-        failed, self._round = self._round, Round(self.run_id)
+        failed, self._round = self._round, SyncRound(self.run_id)
         failed.fail(SpillUnavailableError("not known to be on disk"))
 
     def restart(self, *, lost: str = "nothing") -> None:
@@ -404,7 +404,7 @@ class MemorySpool:
         return entries
 
     def _checkpoint(self) -> None:
-        passed, resend = self._window.passed(), self.streams.resend
+        passed, resend = self._window.next_checkpoint(), self.streams.resend
         if passed is None or resend is None:
             return
         there = [entry.id for entry in resend.entries]
@@ -424,7 +424,7 @@ class MemorySpool:
             return False
         before = len(resend.entries)
         resend.entries = [entry for entry in resend.entries if entry.id != entry_id]
-        self._window.take_out([entry_id])
+        self._window.remove([entry_id])
         return len(resend.entries) < before
 
     def _finish(self) -> None:

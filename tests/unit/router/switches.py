@@ -1,7 +1,7 @@
 """A switch with a fake clock, and what its outlets hold."""
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.registry import Entry
+from forebay.router.registry import ThreadRecord
 from forebay.router.settings import OutletLimits, RouterSettings
 from forebay.router.switch import Switch
 from support.common.fakeclock import FakeClock
@@ -19,7 +19,7 @@ def attach(switch, *names, process="p"):
     outlet = switch.outlet(process)
     switch.outlets.add(outlet)
     for name in names:
-        switch.add_thread(Entry(name, 1, outlet, process, switch.settings.router, 0))
+        switch.add_thread(ThreadRecord(name, 1, outlet, process, switch.settings.router, 0))
     return outlet
 
 

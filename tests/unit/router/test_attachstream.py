@@ -6,8 +6,8 @@ import pytest
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.attachstream import AttachStream
-from forebay.router.outlet import BURDEN, MOST_RECEIPTS
-from forebay.router.processes import Processes
+from forebay.router.outlet import MAX_RECEIPTS, MAX_UNREAD_RECEIPTS
+from forebay.router.processes import ProcessTable
 from support.common.fakeclock import settle
 from unit.router.switches import make_switch, parcel
 
@@ -27,7 +27,7 @@ async def test_a_process_that_does_not_read_is_not_listened_to_after_a_while(req
             yield request_
             handled += 1
 
-    processes = Processes(make_switch())
+    processes = ProcessTable(make_switch())
     attachment = processes.attach(pb.Hello(process="p", incarnation=1), ())
     written: asyncio.Queue[pb.AttachResponse] = asyncio.Queue()
 
@@ -40,15 +40,15 @@ async def test_a_process_that_does_not_read_is_not_listened_to_after_a_while(req
     try:
         assert (await written.get()).HasField("welcome")
         await settle()
-        assert handled <= BURDEN // 1000, "the first that is not listened to has been handled"
+        assert handled <= MAX_UNREAD_RECEIPTS // 1000, "the first that is not listened to has been handled"
         answers = 0
         while handled < 200:
             written.task_done()
             response = await written.get()
-            assert len(response.freight.receipts) <= MOST_RECEIPTS
+            assert len(response.freight.receipts) <= MAX_RECEIPTS
             answers += len(response.freight.receipts) + len(response.registrations)
             await settle()
-        assert answers >= BURDEN, "what waited is told, and then the rest is listened to"
+        assert answers >= MAX_UNREAD_RECEIPTS, "what waited is told, and then the rest is listened to"
     finally:
         running.cancel()
         await asyncio.wait([running])

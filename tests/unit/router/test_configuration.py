@@ -104,8 +104,8 @@ def test_a_spec_as_settings():
     ).resource.spec
     settings = router_settings(spec, "pod-1")
     assert (settings.router, settings.domain, settings.heartbeat, settings.missed) == ("pod-1", "east", 2.0, 5)
-    assert (settings.outlets.high, settings.outlets.low, settings.outlets.most) == (2**20, 1024, 2**21)
-    assert (settings.most_processes, settings.most_threads) == (7, 8)
+    assert (settings.outlets.high, settings.outlets.low, settings.outlets.limit) == (2**20, 1024, 2**21)
+    assert (settings.max_processes, settings.max_threads) == (7, 8)
     assert settings.may_use(["p"], "alice")
     assert not settings.may_use(["p"], "bob")
     assert [(rule.domain, rule.principals) for rule in domain_rules(spec)] == [("w*", ("q",))]

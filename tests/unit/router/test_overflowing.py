@@ -7,7 +7,7 @@ from forebay.router.settings import OutletLimits
 
 from .switches import attach, make_switch, parcel
 
-LIMITS = OutletLimits(high=20, low=10, most=30, response=100)
+LIMITS = OutletLimits(high=20, low=10, limit=30, response=100)
 
 
 class Tank:
@@ -125,7 +125,7 @@ def test_other_limits_hold_at_once(switch):
     from dataclasses import replace
 
     one, two = attach(switch, "a"), attach(switch, "b")
-    switch.configure(replace(switch.settings, outlets=OutletLimits(high=5, low=2, most=10), router="other"))
+    switch.configure(replace(switch.settings, outlets=OutletLimits(high=5, low=2, limit=10), router="other"))
     pour(switch, one, range(1, 4))
     assert len(two.overflow.parcels) == 2
     assert switch.settings.router == "r", "its name stays"

@@ -1,19 +1,19 @@
 import pytest
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.processes import Processes
+from forebay.router.processes import ProcessTable
 from forebay.runtime import InvalidArgumentError, ResourceExhaustedError
 from unit.router.switches import make_switch, parcel
 
 
 @pytest.fixture
 def switch():
-    return make_switch(heartbeat=1.0, most_processes=3)
+    return make_switch(heartbeat=1.0, max_processes=3)
 
 
 @pytest.fixture
 def processes(switch):
-    return Processes(switch)
+    return ProcessTable(switch)
 
 
 def attach(processes, name="p", incarnation=1, principals=(), threads=()):
@@ -130,8 +130,8 @@ def test_deaths_and_leaving_end_threads(switch, processes):
 
 
 def test_a_process_joins_only_so_many_groups_and_none_without_a_name():
-    switch = make_switch(most_groups=2)
-    attachment = attach(Processes(switch), threads=["b"])
+    switch = make_switch(max_groups=2)
+    attachment = attach(ProcessTable(switch), threads=["b"])
 
     def tell(*groups, leave=False):
         memberships = [pb.Membership(thread="b", group=group, leave=leave) for group in groups]

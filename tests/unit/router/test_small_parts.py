@@ -5,12 +5,12 @@ import pytest
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router import alarmboard, traces
 from forebay.router.alarmboard import AlarmBoard
-from forebay.router.core.message import plain_opening
-from forebay.router.group_routes import GroupWays
+from forebay.router.core.message import plain_prefix
+from forebay.router.group_routes import GroupRoutes
 from forebay.router.outlet import Outlet
-from forebay.router.registry import Entry, Registry
+from forebay.router.registry import ThreadRecord, ThreadRegistry
 from forebay.router.settings import NameRule, RouterSettings
-from forebay.router.traces import Trace, Traces
+from forebay.router.traces import Trace, Tracer
 from forebay.runtime import NotFoundError
 from support.common.fakeclock import FakeClock
 from unit.router.switches import LIMITS, parcel, receipt, signal
@@ -25,14 +25,14 @@ def test_an_outlet_gives_what_fits_into_one_message():
     outlet.signal(signal(1))
     outlet.receipt(receipt())
     outlet.obituary(pb.Obituary())
-    assert outlet.octets == 270
+    assert outlet.nbytes == 270
     first = outlet.take()
     assert ([len(each.messages) for each in first.parcels], len(first.signals)) == ([200], 1)
     assert (len(first.receipts), len(first.obituaries)) == (1, 1)
     assert [len(each.messages) for each in outlet.take().parcels] == [50]
     assert [len(each.messages) for each in outlet.take().parcels] == [20]
     assert outlet.take() is None
-    assert outlet.octets == 0
+    assert outlet.nbytes == 0
     assert len(woken) == 6
 
 
@@ -65,17 +65,17 @@ def test_an_outlet_takes_over_what_waits_in_another():
     former.receipt(receipt())
     former.wait("a@x", "b@x")
     outlet.adopt(former)
-    assert outlet.octets == 10
+    assert outlet.nbytes == 10
     assert outlet.close() == [("a@x", "b@x")]
-    assert outlet.octets == 0
+    assert outlet.nbytes == 0
 
 
 def entry(name, outlet):
-    return Entry(name, 1, outlet, "p", "r", 0)
+    return ThreadRecord(name, 1, outlet, "p", "r", 0)
 
 
 def test_the_registry_knows_threads_by_name_and_by_outlet():
-    registry, one, two = Registry(), Outlet("1", LIMITS), Outlet("2", LIMITS)
+    registry, one, two = ThreadRegistry(), Outlet("1", LIMITS), Outlet("2", LIMITS)
     for name in ("b", "a", "c"):
         registry.add(entry(name, one))
     registry.add(entry("b", two))
@@ -89,23 +89,23 @@ def test_the_registry_knows_threads_by_name_and_by_outlet():
 
 
 def test_groups_count_their_members_at_each_outlet():
-    ways, one, two = GroupWays(), Outlet("1", LIMITS), Outlet("2", LIMITS)
-    assert ways.join("g", "a", one)
-    assert not ways.join("g", "a", one)
-    assert not ways.join("g", "b", one)
-    ways.add("g", two)
-    ways.add("h", two)
-    assert set(ways.ways("g")) == {one, two}
-    assert ways.of("a") == ["g"]
-    assert ways.here() == ["g"]
-    assert ways.drop("a", one) == []
-    assert set(ways.ways("g")) == {one, two}
-    assert not ways.leave("g", "a", one)
-    assert ways.drop("b", one) == ["g"]
-    assert set(ways.ways("g")) == {two}
-    ways.remove_all(two)
-    assert not list(ways.ways("g"))
-    assert not list(ways.ways("h"))
+    outlets, one, two = GroupRoutes(), Outlet("1", LIMITS), Outlet("2", LIMITS)
+    assert outlets.join("g", "a", one)
+    assert not outlets.join("g", "a", one)
+    assert not outlets.join("g", "b", one)
+    outlets.add("g", two)
+    outlets.add("h", two)
+    assert set(outlets.outlets("g")) == {one, two}
+    assert outlets.of("a") == ["g"]
+    assert outlets.here() == ["g"]
+    assert outlets.drop("a", one) == []
+    assert set(outlets.outlets("g")) == {one, two}
+    assert not outlets.leave("g", "a", one)
+    assert outlets.drop("b", one) == ["g"]
+    assert set(outlets.outlets("g")) == {two}
+    outlets.remove_all(two)
+    assert not list(outlets.outlets("g"))
+    assert not list(outlets.outlets("h"))
 
 
 @pytest.fixture
@@ -124,28 +124,28 @@ def test_an_alarm_that_is_raised_again_keeps_its_time(board):
     assert (alarm.comment, alarm.severity, alarm.time.seconds) == ("second", pb.SEVERITY_ERROR, 1_700_000_000)
     assert len(changes) == 2
     assert not board.clear("n", "o").on
-    board.settle("n", "o")
+    board.clear_if_raised("n", "o")
     with pytest.raises(NotFoundError, match="ListAlarms"):
         board.clear("n", "o")
     assert len(changes) == 2
 
 
 def test_of_too_many_alarms_the_oldest_goes(board, monkeypatch):
-    monkeypatch.setattr(alarmboard, "MOST_ALARMS", 2)
+    monkeypatch.setattr(alarmboard, "MAX_ALARMS", 2)
     for origin in "abc":
         board.raise_("n", origin, pb.SEVERITY_NOTICE, "")
     assert [alarm.origin for alarm in board.raised()] == ["b", "c"]
 
 
 def test_a_trace_that_is_read_too_slowly_leaves_out_the_oldest(monkeypatch):
-    monkeypatch.setattr(traces, "MOST_WAITING", 2)
-    watchers, trace = Traces(), Trace("", lambda: None)
+    monkeypatch.setattr(traces, "MAX_QUEUED", 2)
+    watchers, trace = Tracer(), Trace("", lambda: None)
     assert not watchers
     with watchers.watched(trace):
         assert watchers
-        messages = b"".join(plain_opening(name, 0) for name in "xyz")
-        watchers.see(parcel(count=3, messages=messages), "p")
-        watchers.see(parcel(messages=b"\xff\xff"), "p")
+        messages = b"".join(plain_prefix(name, 0) for name in "xyz")
+        watchers.record(parcel(count=3, messages=messages), "p")
+        watchers.record(parcel(messages=b"\xff\xff"), "p")
         response = trace.take()
     assert [(each.sequence, each.message.name) for each in response.messages] == [(2, "y"), (3, "z")]
     assert response.missed == 1

@@ -120,7 +120,7 @@ def test_a_crash_is_told_once_to_everybody_but_where_it_came_from(switch):
 def test_in_the_time_of_grace_messages_wait_for_their_recipient():
     switch = make_switch(grace=2.0)
     one = attach(switch, "a")
-    switch.limbo.open()
+    switch.unknown_recipients.open()
     switch.parcels([parcel(), parcel("c@x")], one)
     switch.signals([signal(NTF_XON)])
     assert one.take() is None
@@ -137,9 +137,9 @@ def test_in_the_time_of_grace_messages_wait_for_their_recipient():
 
 
 def test_in_the_time_of_grace_only_so_much_is_held():
-    switch = make_switch(grace=2.0, grace_octets=15)
+    switch = make_switch(grace=2.0, grace_bytes=15)
     one = attach(switch, "a")
-    switch.limbo.open()
+    switch.unknown_recipients.open()
     switch.parcels([parcel(), parcel(first=2)], one)
     assert outcomes(one) == [(pb.OUTCOME_NO_RECIPIENT, 2, 1, 4)]
     two = attach(switch, "b")
@@ -175,7 +175,7 @@ def test_observers_are_told_of_threads_and_groups(switch):
 
 
 def test_a_full_outlet_takes_only_so_much_and_what_it_does_not_take_gets_no_receipt():
-    switch = make_switch(outlets=OutletLimits(high=20, low=10, most=50, response=100))
+    switch = make_switch(outlets=OutletLimits(high=20, low=10, limit=50, response=100))
     one, two = attach(switch, "a"), attach(switch, "b")
     switch.join("g", "b", two)
     for first in range(1, 8):

@@ -3,32 +3,38 @@
 import pytest
 
 from forebay.spill import SpillSettingsError
-from forebay.spill.address import Address, Endpoint, Form, parse_url
+from forebay.spill.address import Address, Deployment, Endpoint, parse_url
 
 
 @pytest.mark.parametrize(
     ("url", "expected"),
     [
-        pytest.param("redis://host", Address(Form.SINGLE, (Endpoint("host", 6379),)), id="port by default"),
-        pytest.param("redis://[::1]:7000/3", Address(Form.SINGLE, (Endpoint("::1", 7000),), db=3), id="IPv6, database"),
-        pytest.param("redis://[::1]", Address(Form.SINGLE, (Endpoint("::1", 6379),)), id="IPv6 without port"),
+        pytest.param("redis://host", Address(Deployment.SINGLE, (Endpoint("host", 6379),)), id="port by default"),
+        pytest.param(
+            "redis://[::1]:7000/3", Address(Deployment.SINGLE, (Endpoint("::1", 7000),), db=3), id="IPv6, database"
+        ),
+        pytest.param("redis://[::1]", Address(Deployment.SINGLE, (Endpoint("::1", 6379),)), id="IPv6 without port"),
         pytest.param(
             "rediss://ann:p%40ss%2F@host:1",
-            Address(Form.SINGLE, (Endpoint("host", 1),), tls=True, username="ann", password="p@ss/"),
+            Address(Deployment.SINGLE, (Endpoint("host", 1),), tls=True, username="ann", password="p@ss/"),
             id="TLS, user and quoted password",
         ),
         pytest.param(
-            "redis://:secret@host", Address(Form.SINGLE, (Endpoint("host", 6379),), password="secret"), id="no user"
+            "redis://:secret@host",
+            Address(Deployment.SINGLE, (Endpoint("host", 6379),), password="secret"),
+            id="no user",
         ),
-        pytest.param("unix:///run/redis.sock?db=2", Address(Form.UNIX, path="/run/redis.sock", db=2), id="socket"),
+        pytest.param(
+            "unix:///run/redis.sock?db=2", Address(Deployment.UNIX, path="/run/redis.sock", db=2), id="socket"
+        ),
         pytest.param(
             "redis+sentinel://a,b:2/main/1",
-            Address(Form.SENTINEL, (Endpoint("a", 26379), Endpoint("b", 2)), service="main", db=1),
+            Address(Deployment.SENTINEL, (Endpoint("a", 26379), Endpoint("b", 2)), service="main", db=1),
             id="Sentinels",
         ),
         pytest.param(
             "rediss+cluster://a:1,b:2",
-            Address(Form.CLUSTER, (Endpoint("a", 1), Endpoint("b", 2)), tls=True),
+            Address(Deployment.CLUSTER, (Endpoint("a", 1), Endpoint("b", 2)), tls=True),
             id="cluster with TLS",
         ),
     ],

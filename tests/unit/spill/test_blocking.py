@@ -6,7 +6,7 @@ import pytest
 from redis.exceptions import ConnectionError, ResponseError
 
 from forebay.spill.errors import SpillUnavailableError
-from forebay.spill.redis.blocking import Dialogue
+from forebay.spill.redis.blocking import Pipeline
 
 
 class FakeConnection:
@@ -63,52 +63,52 @@ class Alone:
 
 def test_all_is_sent_before_anything_is_answered():
     connection, alone = FakeConnection("A", "B"), Alone()
-    dialogue = Dialogue(FakePool(connection), alone)
-    questions = [dialogue.ask((name,)) for name in "ab"]
+    dialogue = Pipeline(FakePool(connection), alone)
+    questions = [dialogue.submit((name,)) for name in "ab"]
     assert connection.sent == [b"*1\r\n$1\r\na\r\n", b"*1\r\n$1\r\nb\r\n"]
-    assert [question.answer() for question in questions] == ["A", "B"]
-    assert questions[0].answer() == "A"
+    assert [question.result() for question in questions] == ["A", "B"]
+    assert questions[0].result() == "A"
     assert alone.ran == []
 
 
 def test_answers_that_nobody_wanted_are_passed_over():
-    dialogue = Dialogue(FakePool(FakeConnection("A", "B", "C")), Alone())
-    *_, last = [dialogue.ask((name,)) for name in "abc"]
-    assert last.answer() == "C"
+    dialogue = Pipeline(FakePool(FakeConnection("A", "B", "C")), Alone())
+    *_, last = [dialogue.submit((name,)) for name in "abc"]
+    assert last.result() == "C"
 
 
 @pytest.mark.parametrize("error", [ConnectionError("gone"), ResponseError("MOVED"), OSError("cut")])
 def test_from_what_failed_on_all_is_run_alone_in_order(error):
     pool, alone = FakePool(FakeConnection("A", error, "C")), Alone()
-    dialogue = Dialogue(pool, alone)
-    questions = [dialogue.ask((name,)) for name in "abc"]
-    assert [question.answer() for question in questions] == ["A", "b alone", "c alone"]
+    dialogue = Pipeline(pool, alone)
+    questions = [dialogue.submit((name,)) for name in "abc"]
+    assert [question.result() for question in questions] == ["A", "b alone", "c alone"]
     assert alone.ran == ["b", "c"]
-    assert not dialogue.is_sound
+    assert not dialogue.is_usable
     assert pool.released == [pool.connection]
     assert not pool.connection.is_open
 
 
 def test_what_stands_behind_a_failure_fails_unrun():
     alone = Alone("b")
-    dialogue = Dialogue(FakePool(FakeConnection("A", ConnectionError("gone"))), alone)
-    questions = [dialogue.ask((name,)) for name in "abc"]
-    assert questions[0].answer() == "A"
+    dialogue = Pipeline(FakePool(FakeConnection("A", ConnectionError("gone"))), alone)
+    questions = [dialogue.submit((name,)) for name in "abc"]
+    assert questions[0].result() == "A"
     for question in questions[1:]:
         with pytest.raises(SpillUnavailableError, match="b"):
-            question.answer()
+            question.result()
     assert alone.ran == ["b"]
 
 
 def test_what_cannot_be_sent_is_run_behind_what_was():
     alone = Alone()
-    dialogue = Dialogue(FakePool(FakeConnection("A", most=1)), alone)
-    questions = [dialogue.ask((name,)) for name in "ab"]
+    dialogue = Pipeline(FakePool(FakeConnection("A", most=1)), alone)
+    questions = [dialogue.submit((name,)) for name in "ab"]
     assert alone.ran == ["a", "b"]
-    assert [question.answer() for question in questions] == ["a alone", "b alone"]
+    assert [question.result() for question in questions] == ["a alone", "b alone"]
 
 
 def test_without_a_connection_commands_are_run_alone():
-    dialogue = Dialogue(FakePool(None), Alone())
-    assert dialogue.ask(("a",)).answer() == "a alone"
-    assert not dialogue.is_sound
+    dialogue = Pipeline(FakePool(None), Alone())
+    assert dialogue.submit(("a",)).result() == "a alone"
+    assert not dialogue.is_usable

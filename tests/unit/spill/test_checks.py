@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.spill import SpillCheckError, SpillUnavailableError
-from forebay.spill.address import Form
+from forebay.spill.address import Deployment
 from forebay.spill.redis.session import check_server, check_sync, parse_info
 
 GOOD = {
@@ -23,7 +23,7 @@ def test_info_is_read() -> None:
 
 @pytest.mark.parametrize("version", ["7.2.0", "7.4.1", "8.0.0", "10.1"])
 def test_a_good_server_passes(version: str) -> None:
-    check_server(GOOD | {"redis_version": version}, Form.SINGLE)
+    check_server(GOOD | {"redis_version": version}, Deployment.SINGLE)
 
 
 @pytest.mark.parametrize(
@@ -38,7 +38,7 @@ def test_a_good_server_passes(version: str) -> None:
 )
 def test_an_unfit_server_is_told_by_setting_and_remedy(found: dict[str, str], setting: str, remedy: str) -> None:
     with pytest.raises(SpillCheckError) as caught:
-        check_server(GOOD | found, Form.SINGLE)
+        check_server(GOOD | found, Deployment.SINGLE)
     assert caught.value.setting == setting
     assert remedy in caught.value.remedy
     assert setting in str(caught.value)
@@ -47,7 +47,7 @@ def test_an_unfit_server_is_told_by_setting_and_remedy(found: dict[str, str], se
 @pytest.mark.parametrize("found", [{"loading": "1"}, {"role": "slave"}], ids=["loading", "replica"])
 def test_what_passes_by_waiting_is_no_fault_of_settings(found: dict[str, str]) -> None:
     with pytest.raises(SpillUnavailableError):
-        check_server(GOOD | found, Form.SINGLE)
+        check_server(GOOD | found, Deployment.SINGLE)
 
 
 def test_a_log_that_is_never_synced_is_told() -> None:
@@ -58,4 +58,4 @@ def test_a_log_that_is_never_synced_is_told() -> None:
 
 def test_a_single_server_is_no_cluster() -> None:
     with pytest.raises(SpillCheckError, match="redis://"):
-        check_server(GOOD, Form.CLUSTER)
+        check_server(GOOD, Deployment.CLUSTER)

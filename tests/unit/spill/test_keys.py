@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.spill.keys import Kind, OwnerKeys, owner_of, registry_member, slot_of
+from forebay.spill.keys import Kind, OwnerKeys, hash_slot, owner_of, registry_member
 
 
 def test_keys_carry_service_uid_and_owner() -> None:
@@ -18,7 +18,7 @@ def test_keys_carry_service_uid_and_owner() -> None:
 def test_all_keys_of_an_owner_share_a_slot(owner: str) -> None:
     keys = OwnerKeys("router", "u", owner)
     names = [keys.meta, keys.resend, keys.dead, keys.fence, keys.stream(Kind.DEFERRED, 1)]
-    assert {slot_of(name) for name in names} == {keys.slot}
+    assert {hash_slot(name) for name in names} == {keys.slot}
 
 
 @given(st.text(min_size=1))
@@ -28,4 +28,4 @@ def test_the_registry_gives_an_owner_back(owner: str) -> None:
 
 @pytest.mark.parametrize(("key", "slot"), [("123456789", 0x31C3), ("a{foo}b", 12182), ("foo", 12182)])
 def test_slots_are_those_of_the_cluster_specification(key: str, slot: int) -> None:
-    assert slot_of(key) == slot
+    assert hash_slot(key) == slot

@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.spill import Depth, Kind, SpillAnswerError
-from forebay.spill.spool.metadata import Castoff, Ledger, Segment
+from forebay.spill.spool.metadata import DroppedStream, Segment, SpoolMetadata
 
 META = (
     b"generation 9 last 4 turn 17 B 1 open:B x D 3,4 open:D 4 R 2 R:kind B checkpoint 95-3 X:entries 1 X:bytes 10 "
@@ -17,7 +17,7 @@ def flat(text: bytes = META) -> list[bytes]:
 
 
 def test_meta_is_read() -> None:
-    ledger = Ledger.parse(flat())
+    ledger = SpoolMetadata.parse(flat())
     assert ledger.queues[Kind.BACKLOG] == [Segment(1, Kind.BACKLOG, 100, 5, 50, closed=True)]
     assert [segment.closed for segment in ledger.queues[Kind.DEFERRED]] == [True, False]
     assert ledger.resend == Segment(2, Kind.BACKLOG, 90, 3, 30, closed=True)
@@ -25,21 +25,24 @@ def test_meta_is_read() -> None:
 
 
 def test_the_state_adds_up() -> None:
-    state = Ledger.parse(flat()).state()
+    state = SpoolMetadata.parse(flat()).state()
     assert (state.backlog, state.deferred) == (Depth(5, 50), Depth(3, 33))
     assert (state.resend, state.dead) == (Depth(3, 30), Depth(1, 10))
     assert (state.oldest_backlog, state.oldest_resend, state.generation) == (100, 95, 9)
 
 
 def test_what_compactions_have_dropped_is_listed() -> None:
-    ledger = Ledger.parse(flat(META + b" dropped 5,6 5:kind B 5:reason duplicate 6:kind D 6:reason limit-age"))
-    assert ledger.castoffs == [Castoff(5, Kind.BACKLOG, "duplicate"), Castoff(6, Kind.DEFERRED, "limit-age")]
+    ledger = SpoolMetadata.parse(flat(META + b" dropped 5,6 5:kind B 5:reason duplicate 6:kind D 6:reason limit-age"))
+    assert ledger.dropped_streams == [
+        DroppedStream(5, Kind.BACKLOG, "duplicate"),
+        DroppedStream(6, Kind.DEFERRED, "limit-age"),
+    ]
     assert ledger.state().castoffs == 2
     assert ledger.state().segments == 4
 
 
 def test_an_empty_meta_is_an_empty_ledger() -> None:
-    state = Ledger.parse([]).state()
+    state = SpoolMetadata.parse([]).state()
     assert state.backlog == state.resend == Depth()
     assert state.oldest_backlog is state.oldest_deferred is state.oldest_resend is None
 
@@ -57,11 +60,11 @@ def test_an_empty_meta_is_an_empty_ledger() -> None:
 )
 def test_a_damaged_meta_is_told(text: bytes) -> None:
     with pytest.raises(SpillAnswerError, match="meta: the record of segments is damaged"):
-        Ledger.parse(flat(text))
+        SpoolMetadata.parse(flat(text))
 
 
 def test_a_new_segment_closes_the_one_before() -> None:
-    ledger = Ledger()
+    ledger = SpoolMetadata()
     ledger.added(Kind.BACKLOG, 1, 100, 2, 20)
     ledger.added(Kind.BACKLOG, 2, 200, 1, 10)
     first, second = ledger.queues[Kind.BACKLOG]
@@ -71,7 +74,7 @@ def test_a_new_segment_closes_the_one_before() -> None:
 
 
 def test_a_promoted_open_segment_takes_no_more() -> None:
-    ledger = Ledger()
+    ledger = SpoolMetadata()
     ledger.added(Kind.DEFERRED, 1, 100, 2, 20)
     ledger.promoted(Kind.DEFERRED)
     assert ledger.open_segment(Kind.DEFERRED) is None
@@ -79,7 +82,7 @@ def test_a_promoted_open_segment_takes_no_more() -> None:
 
 
 def test_a_segment_that_is_gone_leaves_the_list() -> None:
-    ledger = Ledger.parse(flat())
+    ledger = SpoolMetadata.parse(flat())
     ledger.removed(Kind.DEFERRED, 1, 11, gone=True)
     ledger.removed(Kind.RESEND, 3, 30, gone=True)
     assert [segment.id for segment in ledger.segments()] == [1, 4]

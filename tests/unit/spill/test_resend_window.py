@@ -3,8 +3,8 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.spill.redis.replies import Entry, entries_of
-from forebay.spill.spool.metadata import Passed, ResendWindow
+from forebay.spill.redis.replies import Entry, parse_entries
+from forebay.spill.spool.metadata import CheckpointAdvance, ResendWindow
 
 
 def window(*names: bytes) -> ResendWindow:
@@ -14,7 +14,7 @@ def window(*names: bytes) -> ResendWindow:
 
 
 def test_an_answer_is_read_as_entries() -> None:
-    entries = entries_of([(b"1-0", [b"t", b"one"]), (b"2-0", [b"t", b"two"])])
+    entries = parse_entries([(b"1-0", [b"t", b"one"]), (b"2-0", [b"t", b"two"])])
     assert entries == [Entry(b"1-0", b"one"), Entry(b"2-0", b"two")]
     assert entries[1].data == b"two"
 
@@ -27,26 +27,26 @@ def test_the_cursor_follows_what_was_read() -> None:
 
 
 def test_nothing_settled_moves_nothing() -> None:
-    assert window(b"1", b"2").passed() is None
+    assert window(b"1", b"2").next_checkpoint() is None
 
 
 def test_a_settled_prefix_is_passed() -> None:
     resend = window(b"1", b"2", b"3")
     resend.settle([b"2", b"1"])
-    assert resend.passed() == Passed(b"2", 2, 6)
+    assert resend.next_checkpoint() == CheckpointAdvance(b"2", 2, 6)
 
 
 def test_an_unsettled_entry_holds_back_those_behind_it() -> None:
     resend = window(b"1", b"2")
     resend.settle([b"2"])
-    assert resend.passed() is None
+    assert resend.next_checkpoint() is None
 
 
 def test_an_entry_taken_out_is_passed_but_not_counted() -> None:
     resend = window(b"1", b"2", b"3")
-    resend.take_out([b"1"])
+    resend.remove([b"1"])
     resend.settle([b"2"])
-    assert resend.passed() == Passed(b"2", 1, 3)
+    assert resend.next_checkpoint() == CheckpointAdvance(b"2", 1, 3)
 
 
 def test_unknown_entries_are_ignored() -> None:
@@ -54,7 +54,7 @@ def test_unknown_entries_are_ignored() -> None:
     resend.settle([b"9"])
     resend.settle([b"1"])
     resend.settle([b"1"])
-    assert resend.passed() == Passed(b"1", 1, 3)
+    assert resend.next_checkpoint() == CheckpointAdvance(b"1", 1, 3)
 
 
 def test_what_the_checkpoint_passed_is_forgotten() -> None:
@@ -62,21 +62,21 @@ def test_what_the_checkpoint_passed_is_forgotten() -> None:
     resend.settle([b"1", b"2"])
     resend.move(b"2")
     assert resend.span == 1
-    assert resend.passed() is None
+    assert resend.next_checkpoint() is None
 
 
 def test_a_checkpoint_whose_answer_was_lost_is_not_counted_again() -> None:
     resend = window(b"1", b"2", b"3")
     resend.settle([b"1", b"2"])
     resend.align(b"1", [b"2", b"3"])
-    assert resend.passed() == Passed(b"2", 1, 3)
+    assert resend.next_checkpoint() == CheckpointAdvance(b"2", 1, 3)
 
 
 def test_a_move_whose_answer_was_lost_is_not_counted() -> None:
     resend = window(b"1", b"2")
     resend.align(None, [b"2"])
     assert b"1" not in resend
-    assert resend.passed() == Passed(b"1", 0, 0)
+    assert resend.next_checkpoint() == CheckpointAdvance(b"1", 0, 0)
 
 
 def test_the_cursor_is_the_entry_read_last() -> None:
@@ -91,10 +91,10 @@ def test_in_whatever_order_entries_settle_each_is_counted_once(order: list[int],
     counted = 0
     for number in order:
         resend.settle([names[number]])
-        if number % (step + 1) == 0 and (passed := resend.passed()):
+        if number % (step + 1) == 0 and (passed := resend.next_checkpoint()):
             counted += passed.entries
             resend.move(passed.checkpoint)
-    if passed := resend.passed():
+    if passed := resend.next_checkpoint():
         counted += passed.entries
         assert passed.checkpoint == names[-1]
     assert counted == 12
@@ -104,7 +104,7 @@ def test_what_was_read_and_not_passed_is_counted_until_the_checkpoint_moves():
     window = ResendWindow()
     window.add([Entry(b"1-0", b"a"), Entry(b"2-0", b"b"), Entry(b"3-0", b"c")])
     window.settle([b"1-0"])
-    window.take_out([b"2-0"])
-    assert window.unpassed == 2
+    window.remove([b"2-0"])
+    assert window.uncheckpointed == 2
     window.move(b"1-0")
-    assert window.unpassed == 1
+    assert window.uncheckpointed == 1

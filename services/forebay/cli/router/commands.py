@@ -51,10 +51,10 @@ def send(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Send one message, and wait until the recipient's process has it. Exit status 1 when it was dropped."""
-    from forebay.cli.router.send import Letter, send_letter
+    from forebay.cli.router.send import SendOptions, send_message
 
-    letter = Letter(recipient, name, body, field or [], group, urgent, ttl, reply, sender)
-    _run(send_letter(letter, address, tls, output))
+    options = SendOptions(recipient, name, body, field or [], group, urgent, ttl, reply, sender)
+    _run(send_message(options, address, tls, output))
 
 
 @group.command(epilog="Example: `forebay router threads lobby`")

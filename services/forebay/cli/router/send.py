@@ -24,13 +24,13 @@ from forebay.client.router import (
     ThreadError,
 )
 
-PATIENCE = 5.0
+CONNECT_TIMEOUT = 5.0
 """Seconds that the router may be away."""
-SETTINGS = ProcessSettings(patience=PATIENCE)
+SETTINGS = ProcessSettings(patience=CONNECT_TIMEOUT)
 
 
 @dataclass(frozen=True)
-class Letter:
+class SendOptions:
     """A message, as the command line has it."""
 
     recipient: str
@@ -45,44 +45,44 @@ class Letter:
     """Seconds to wait for one; None: there is to be none."""
     sender: str
 
-    def octets(self) -> bytes:
+    def body_bytes(self) -> bytes:
         """The body."""
         return sys.stdin.buffer.read() if self.body == "-" else self.body.encode()
 
-    def pairs(self) -> dict[str, str]:
+    def parsed_fields(self) -> dict[str, str]:
         """The fields by name. Raises `InputError`."""
-        return dict(map(_pair, self.fields))
+        return dict(map(_parse_field, self.fields))
 
 
-def _pair(text: str) -> tuple[str, str]:
+def _parse_field(text: str) -> tuple[str, str]:
     name, equals, value = text.partition("=")
     if not (name and equals):
         raise InputError(f"--field {text}: give NAME=VALUE, as room=12")
     return name, value
 
 
-async def send_letter(letter: Letter, address: str, tls: Path | None, output: Output) -> None:
+async def send_message(options: SendOptions, address: str, tls: Path | None, output: Output) -> None:
     """Send it, and tell what became of it. Raises `InputError`, and `UndoneError` when it was dropped."""
-    if letter.group and letter.reply is not None:
+    if options.group and options.reply is not None:
         raise InputError("--group and --reply exclude each other: nobody of a group replies", "Leave one out.")
-    body, fields = letter.octets(), letter.pairs()
+    body, fields = options.body_bytes(), options.parsed_fields()
     dropped: list[Dropped] = []
 
-    def note(_: Thread, event: Event) -> None:
+    def on_event(_: Thread, event: Event) -> None:
         if isinstance(event, Dropped):
             dropped.append(event)
 
-    name = letter.sender or f"cli-{os.getpid()}-{secrets.token_hex(3)}"
+    name = options.sender or f"cli-{os.getpid()}-{secrets.token_hex(3)}"
     try:
         async with Process.connect(address, name, tls=tls, settings=SETTINGS) as process:
-            thread = await process.thread(name, on_event=note)
-            if letter.reply is not None:
-                answer = await thread.request(
-                    letter.recipient, letter.name, body, fields, within=letter.reply, ttl=letter.ttl
+            thread = await process.thread(name, on_event=on_event)
+            if options.reply is not None:
+                reply = await thread.request(
+                    options.recipient, options.name, body, fields, within=options.reply, ttl=options.ttl
                 )
-                _show(answer, output)
+                _print_reply(reply, output)
                 return
-            _put(thread, letter, body, fields)
+            _send(thread, options, body, fields)
             async with asyncio.timeout(SETTINGS.farewell):
                 await process.flushed(thread)
             # A notice that has come is handled before the thread ends.
@@ -94,27 +94,27 @@ async def send_letter(letter: Letter, address: str, tls: Path | None, output: Ou
     for event in dropped:
         raise UndoneError(f"{event.name}: {event.extra}")
     if output is Output.JSON:
-        print_json({"recipient": letter.recipient, "received": not letter.group})
-    elif not letter.group:
-        print(f"{letter.recipient} has it")
+        print_json({"recipient": options.recipient, "received": not options.group})
+    elif not options.group:
+        print(f"{options.recipient} has it")
 
 
-def _put(thread: Thread, letter: Letter, body: bytes, fields: dict[str, str]) -> None:
-    urgent = Flag.URGENT if letter.urgent else Flag.NONE
-    if letter.group:
-        thread.multicast(letter.recipient, letter.name, body, fields, flags=urgent, ttl=letter.ttl)
+def _send(thread: Thread, options: SendOptions, body: bytes, fields: dict[str, str]) -> None:
+    urgent = Flag.URGENT if options.urgent else Flag.NONE
+    if options.group:
+        thread.multicast(options.recipient, options.name, body, fields, flags=urgent, ttl=options.ttl)
     else:
         flags = urgent | Flag.NOTIFY_DROP
-        thread.send(letter.recipient, letter.name, body, fields, flags=flags, ttl=letter.ttl)
+        thread.send(options.recipient, options.name, body, fields, flags=flags, ttl=options.ttl)
 
 
-def _show(answer: Message, output: Output) -> None:
+def _print_reply(reply: Message, output: Output) -> None:
     """Print a reply."""
-    fields = {name: value.hex() if isinstance(value, bytes) else value for name, value in answer.fields.items()}
+    fields = {name: value.hex() if isinstance(value, bytes) else value for name, value in reply.fields.items()}
     if output is Output.JSON:
-        body = answer.body.decode(errors="replace")
-        print_json({"name": answer.name, "sender": answer.sender, "fields": fields, "body": body})
+        body = reply.body.decode(errors="replace")
+        print_json({"name": reply.name, "sender": reply.sender, "fields": fields, "body": body})
         return
-    print(answer.body.decode(errors="replace"))
+    print(reply.body.decode(errors="replace"))
     for name, value in fields.items():
         print(f"{name}={value}")

@@ -12,7 +12,7 @@ from forebay.pb.router.v1 import router_pb2 as pb
 
 ALARM_COLUMNS = ("since", "severity", "alarm", "origin", "comment")
 _SEVERITY = pb.Alarm.DESCRIPTOR.fields_by_name["severity"]
-SHOWN = 60
+MAX_BODY_LENGTH = 60
 """Characters of a body that a line of a trace has room for."""
 
 
@@ -42,8 +42,8 @@ def print_router(router: pb.GetRouterResponse) -> None:
         print_table("Links", ("router", "domain", "link", "state", ">octets waiting"), map(link_row, router.links))
     if router.routes:
         print()
-        ways = ((each.domain, each.cost, " ".join(each.path)) for each in router.routes)
-        print_table("Ways to other domains", ("domain", ">cost", "path"), ways)
+        routes = ((each.domain, each.cost, " ".join(each.path)) for each in router.routes)
+        print_table("Ways to other domains", ("domain", ">cost", "path"), routes)
     print()
 
 
@@ -100,11 +100,11 @@ def alarm_row(alarm: pb.Alarm) -> tuple[str, ...]:
     return (_time(alarm.time), short_name(_SEVERITY, alarm.severity), alarm.name, alarm.origin, alarm.comment)
 
 
-async def trace_messages(of: str, limit: int | None, address: str, tls: Path | None, output: Output) -> None:
+async def trace_messages(target: str, limit: int | None, address: str, tls: Path | None, output: Output) -> None:
     """Print messages as they pass, so many, or for ever."""
     shown = 0
     async with RouterClient.connect(address, tls) as client:
-        async for response in client.trace(of):
+        async for response in client.trace(target):
             if response.missed and output is Output.TABLE:
                 print(f"({response.missed} are not shown: they pass faster than they are read)", flush=True)
             for traced in response.messages:
@@ -132,7 +132,7 @@ def print_traced(traced: pb.TracedMessage, output: Output) -> None:
         }
         print_json_line(values)
         return
-    text = body if len(body) <= SHOWN else f"{body[:SHOWN]}…"
+    text = body if len(body) <= MAX_BODY_LENGTH else f"{body[:MAX_BODY_LENGTH]}…"
     marks = f" [{' '.join(flags)}]" if flags else ""
     print(f"{traced.sender} -> {traced.recipient} by {traced.way}: {message.name} {text!r}{marks}", flush=True)
 

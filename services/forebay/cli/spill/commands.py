@@ -47,8 +47,8 @@ def purge(
     """
     import uvloop
 
-    from forebay.cli.spill.purge import purge_service, url_of
+    from forebay.cli.spill.purge import purge_service, read_url
     from forebay.runtime import configure_logs
 
     configure_logs("warning")
-    uvloop.run(purge_service(service, uid, url_of(url, url_file, url_options), wait, output))
+    uvloop.run(purge_service(service, uid, read_url(url, url_file, url_options), wait, output))

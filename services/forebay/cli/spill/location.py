@@ -37,13 +37,13 @@ def place_of(files: Sequence[Path], data: Path, name: str, redis: str) -> Iterat
     if not uid:
         raise InputError(f"{title(outfeed)} never ran in {data}, so it has no backlogs", "Give its folder by --data.")
     # A URL may hold a password, and arguments are no secret.
-    with tempfile.TemporaryDirectory(prefix="forebay-") as folder:
-        file = Path(folder) / "url"
-        file.write_text(url_of(manifests, outfeed, data, redis))
+    with tempfile.TemporaryDirectory(prefix="forebay-") as directory:
+        file = Path(directory) / "url"
+        file.write_text(outfeed_redis_url(manifests, outfeed, data, redis))
         yield ["--uid", uid, "--url-file", str(file)]
 
 
-def url_of(manifests: Manifests, outfeed: Outfeed, data: Path, redis: str) -> str:
+def outfeed_redis_url(manifests: Manifests, outfeed: Outfeed, data: Path, redis: str) -> str:
     """The URL of the Redis of an Outfeed. Raises `InputError` when an embedded Valkey does not run."""
     namespace, name = outfeed.metadata.namespace, outfeed.spec.spill_ref.name
     spill = next(spill for spill in manifests.of(Spill) if spill.identity == ("Spill", namespace, name))
@@ -57,10 +57,10 @@ def url_of(manifests: Manifests, outfeed: Outfeed, data: Path, redis: str) -> st
         raise InputError(f"Spill/{name}: {error.violation.field}: {error.violation.description}") from error
 
 
-def embedded_url(folder: Path) -> str:
+def embedded_url(directory: Path) -> str:
     """The URL of the embedded Valkey of a folder. Raises `InputError` when it does not run."""
-    lock = folder / LOCK
+    lock = directory / LOCK
     _, _, sockets = lock.read_text().strip().partition(" ") if lock.exists() else ("", "", "")
-    if not sockets or owns_sockets(folder, sockets) is False:
-        raise InputError(f"no Valkey runs in {folder}", "Start `forebay up`, or name another folder by --data.")
+    if not sockets or owns_sockets(directory, sockets) is False:
+        raise InputError(f"no Valkey runs in {directory}", "Start `forebay up`, or name another folder by --data.")
     return f"unix://{sockets}/valkey"

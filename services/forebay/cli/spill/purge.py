@@ -13,11 +13,11 @@ from forebay.runtime import Secret
 from forebay.spill import Depth, Spill, SpillSettings, purge
 from forebay.spill.address import with_options
 
-TOLD = 100
+PROGRESS_INTERVAL = 100
 """Owners after which progress is told."""
 
 
-def url_of(url: str, file: Path | None, options: str = "") -> Secret:
+def read_url(url: str, file: Path | None, options: str = "") -> Secret:
     """The URL that is meant. Raises `InputError` unless it is given in exactly one way, `OSError` for the file."""
     if bool(url) is (file is not None):
         raise InputError("give the URL of the Redis by --url or by --url-file, one of them and not both")
@@ -33,7 +33,7 @@ async def purge_service(service: str, uid: str, url: Secret, wait: float, output
     async with _connected(Spill(SpillSettings(url.reveal()), service, uid), wait) as spill:
         async for depth in purge(spill, wait):
             owners, total = owners + 1, total + depth
-            if owners % TOLD == 0:
+            if owners % PROGRESS_INTERVAL == 0:
                 print(f"{owners} owners deleted", file=sys.stderr)
     if output is Output.JSON:
         print_json({"owners": owners, "entries": total.entries, "bytes": total.bytes})

@@ -8,13 +8,17 @@ from forebay.router.core.outbox import Outbox
 from forebay.runtime import Clock
 
 
-class Pacing:
+class FlowGate:
     """Of one thread."""
 
     def __init__(
-        self, settings: FlowSettings, clock: Clock, ask: Callable[[str], None], overdue: Callable[[str], None]
+        self,
+        settings: FlowSettings,
+        clock: Clock,
+        request_xon: Callable[[str], None],
+        on_overdue: Callable[[str], None],
     ) -> None:
-        """`ask` sends ntf-xon to a recipient; `overdue` is told of one that is not waited for any more."""
+        """`request_xon` sends ntf-xon to a recipient; `on_overdue` is told of one that is not waited for any more."""
         self.held = False
         """The thread has to wait before it handles more."""
         self.waiters = Waiters()
@@ -22,8 +26,8 @@ class Pacing:
         self._throttle = Throttle(settings)
         self._full: set[Outbox] = set()
         self._clock = clock
-        self._ask = ask
-        self._overdue = overdue
+        self._request_xon = request_xon
+        self._on_overdue = on_overdue
         self._draining: list[asyncio.Future[None]] = []
         self._sleeping: asyncio.Future[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
@@ -43,7 +47,7 @@ class Pacing:
     def xon(self, blocker: str) -> None:
         """A recipient is not full any more, or has gone."""
         if self._throttle.xon(blocker):
-            self._look_on()
+            self._update()
 
     def window_full(self, outbox: Outbox) -> bool:
         """Too much of what was sent has no receipt; False when that was known."""
@@ -57,9 +61,9 @@ class Pacing:
         """Messages have their receipts."""
         if not outbox.full and outbox in self._full:
             self._full.discard(outbox)
-            self._look_on()
+            self._update()
 
-    def _look_on(self) -> None:
+    def _update(self) -> None:
         self.held = self._throttle.blocked or bool(self._full)
         if not self.held:
             self.wake()
@@ -99,17 +103,17 @@ class Pacing:
         """Look after those who are waited for, even when nothing else happens."""
         if self._timer is None and not self._closed and (due := self._throttle.next_due()) is not None:
             delay = max(0.0, due - self._clock.monotonic())
-            self._timer = asyncio.get_running_loop().call_later(delay, self._look_after)
+            self._timer = asyncio.get_running_loop().call_later(delay, self._on_timer)
 
-    def _look_after(self) -> None:
+    def _on_timer(self) -> None:
         """Ask again those who have not told xon, and give up on those who have not for too long."""
         self._timer = None
         now = self._clock.monotonic()
         for blocker in self._throttle.overdue(now):
-            self._overdue(blocker)
-            self._look_on()
+            self._on_overdue(blocker)
+            self._update()
         for blocker in self._throttle.repeats(now):
-            self._ask(blocker)
+            self._request_xon(blocker)
         self._arm()
 
     def close(self) -> None:

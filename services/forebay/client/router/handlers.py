@@ -20,7 +20,7 @@ R = TypeVar("R")
 
 TURN_SECONDS = 0.005
 """How long one thread handles messages before others have their turn."""
-LOOK_MESSAGES = 16
+CLOCK_CHECK_MESSAGES = 16
 """Messages between two looks at the time."""
 
 
@@ -59,24 +59,26 @@ class BlockingThread:
         self, recipient: str, name: str, body: bytes = b"", fields: Fields | None = None, *, within: float = 30.0
     ) -> Message:
         """As `Thread.request`."""
-        self.settle()
+        self.flush()
         return self._wait(self._thread.request(recipient, name, body, fields, within=within))
 
     def drain(self) -> None:
         """As `Thread.drain`."""
-        self.settle()
+        self.flush()
         self._wait(self._thread.drain())
 
     def stop(self) -> None:
         """As `Thread.stop`."""
         self._calls.append(self._thread.stop)
 
-    def settle(self) -> None:
+    def flush(self) -> None:
         """Do what was asked for since the last time, on the event loop."""
         if self._calls:
-            self._wait(self._do())
+            self._wait(self._run_calls())
 
-    async def _do(self) -> None:
+    settle = flush
+
+    async def _run_calls(self) -> None:
         while self._calls:
             self._calls.popleft()()
 
@@ -94,12 +96,12 @@ async def run(thread: Thread, handler: Handler | None, on_event: OnEvent | None)
     while not thread.ending:
         if thread.queue.internal:
             await _handle_events(thread, on_event)
-        if handler is not None and not thread.pacing.held and len(thread.queue):
+        if handler is not None and not thread.gate.held and len(thread.queue):
             await _take_turn(thread, handler)
             if len(thread.queue):
                 await asyncio.sleep(0)
         elif not thread.ending and not thread.queue.internal:
-            await thread.pacing.sleep()
+            await thread.gate.sleep()
 
 
 async def _handle_events(thread: Thread, on_event: OnEvent | None) -> None:
@@ -112,48 +114,48 @@ async def _handle_events(thread: Thread, on_event: OnEvent | None) -> None:
 
 async def _take_turn(thread: Thread, handler: Handler) -> None:
     """Handle messages for a while, as long as nothing else is to be done."""
-    queue, pacing, monotonic = thread.queue, thread.pacing, time.monotonic
+    queue, gate, monotonic = thread.queue, thread.gate, time.monotonic
     end = monotonic() + TURN_SECONDS
     number = 0
-    while not (pacing.held or thread.ending or queue.internal):
+    while not (gate.held or thread.ending or queue.internal):
         message = queue.take()
         if message is None:
             return
-        if thread.pacing.waiters and queue.low:
+        if thread.gate.waiters and queue.low:
             thread.release()
         await handler(thread, message)
         number += 1
-        if not number % LOOK_MESSAGES and monotonic() > end:
+        if not number % CLOCK_CHECK_MESSAGES and monotonic() > end:
             return
 
 
 async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEvent | None) -> None:
     """The same with a handler that blocks, which runs in a thread of the operating system."""
     loop = asyncio.get_running_loop()
-    face = BlockingThread(thread, loop)
+    facade = BlockingThread(thread, loop)
     pool = ThreadPoolExecutor(1, thread_name_prefix=thread.name)
     try:
         while not thread.ending:
             await _handle_events(thread, on_event)
-            if not thread.pacing.held and len(thread.queue):
-                await loop.run_in_executor(pool, _take_blocking_turn, thread, face, handler)
-                if thread.pacing.waiters and thread.queue.low:
+            if not thread.gate.held and len(thread.queue):
+                await loop.run_in_executor(pool, _take_blocking_turn, thread, facade, handler)
+                if thread.gate.waiters and thread.queue.low:
                     thread.release()
             elif not thread.ending and not thread.queue.internal:
-                await thread.pacing.sleep()
+                await thread.gate.sleep()
     finally:
         # A handler that is still running may wait for the event loop, which therefore does not wait for it.
         pool.shutdown(wait=False)
 
 
-def _take_blocking_turn(thread: Thread, face: BlockingThread, handler: BlockingHandler) -> None:
-    queue, pacing, end = thread.queue, thread.pacing, time.monotonic() + TURN_SECONDS
-    while not (pacing.held or thread.ending or queue.internal):
+def _take_blocking_turn(thread: Thread, facade: BlockingThread, handler: BlockingHandler) -> None:
+    queue, gate, end = thread.queue, thread.gate, time.monotonic() + TURN_SECONDS
+    while not (gate.held or thread.ending or queue.internal):
         message = queue.take()
         if message is None:
             return
-        handler(face, message)
+        handler(facade, message)
         # What the handler has sent may make the thread wait: it shall be looked at first.
-        face.settle()
+        facade.flush()
         if time.monotonic() > end:
             return

@@ -13,15 +13,15 @@ import structlog
 from forebay.client.channels import open_channel
 from forebay.client.router.errors import RegistrationError, ThreadEndedError
 from forebay.client.router.handlers import BlockingHandler, Handler, OnEvent, run, run_blocking
-from forebay.client.router.outgoing import Outgoing
+from forebay.client.router.request_buffer import RequestBuffer
 from forebay.client.router.settings import ProcessSettings
-from forebay.client.router.stream import Attaching, Incoming
-from forebay.client.router.thread import MOST_NUMBERS, Dispatch, Thread
+from forebay.client.router.stream import FreightDispatcher, RouterStream
+from forebay.client.router.thread import MAX_INCARNATIONS, OutboxRegistry, Thread
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.address import DEFAULT_DOMAIN, check_name, split
 from forebay.router.core.events import Dropped
 from forebay.router.core.flags import MULTICAST
-from forebay.router.core.groups import Filters
+from forebay.router.core.groups import GroupFilters
 from forebay.router.core.message import Message
 from forebay.router.core.skal import ALARM_THREAD_CRASHED, DROP_SHUTDOWN
 from forebay.router.core.threadqueue import QueueLimits
@@ -65,15 +65,15 @@ class Process:
         """By name. Those that are ending too."""
         self.epoch = 0
         """Counts changes of `threads`."""
-        self.filters = Filters()
-        self.outgoing = Outgoing(settings.request_octets)
-        self.dispatch = Dispatch(self.outgoing, clock)
+        self.filters = GroupFilters()
+        self.outgoing = RequestBuffer(settings.request_octets)
+        self.outboxes = OutboxRegistry(self.outgoing, clock)
         """What was sent."""
-        self.incoming = Incoming(self)
-        self._attaching = Attaching(self, [open_channel(router, tls) for router in routers])
-        self._births = Births(name, self.outgoing)
+        self.incoming = FreightDispatcher(self)
+        self._stream = RouterStream(self, [open_channel(router, tls) for router in routers])
+        self._registrations = PendingRegistrations(name, self.outgoing)
         self._tasks: set[asyncio.Task[None]] = set()
-        self._lives = Lives(self)
+        self._supervisor = ThreadSupervisor(self)
         self._running: asyncio.Task[None]
 
     @classmethod
@@ -96,7 +96,7 @@ class Process:
     async def __aenter__(self) -> Self:
         """Attach. Raises `ServiceError` when no router takes the process."""
         running = self.spawn(self._attach())
-        attached = asyncio.ensure_future(self._attaching.attached.wait())
+        attached = asyncio.ensure_future(self._stream.attached.wait())
         try:
             await asyncio.wait([running, attached], return_when=asyncio.FIRST_COMPLETED)
             if running.done():
@@ -122,9 +122,9 @@ class Process:
     async def _attach(self) -> None:
         """Stay attached. When no router takes the process any more, all its threads end."""
         try:
-            await self._attaching.run()
+            await self._stream.run()
         except ServiceError as error:
-            self._lives.fail(error)
+            self._supervisor.fail(error)
             raise
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
@@ -136,14 +136,14 @@ class Process:
 
     async def _end(self) -> None:
         """End all threads, and leave."""
-        await self._lives.stop(self.settings.farewell)
+        await self._supervisor.stop(self.settings.farewell)
         try:
             async with asyncio.timeout(self.settings.farewell):
                 await self.flush()
         except TimeoutError:
-            log.warning("the process ends before all receipts have come", messages=self.dispatch.unresolved())
-        if self._attaching.attached.is_set():
-            self._attaching.leave()
+            log.warning("the process ends before all receipts have come", messages=self.outboxes.unresolved())
+        if self._stream.attached.is_set():
+            self._stream.leave()
             await asyncio.wait([self._running])
 
     async def _close(self) -> None:
@@ -151,7 +151,7 @@ class Process:
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
-        await self._attaching.close()
+        await self._stream.close()
 
     # Threads.
 
@@ -181,15 +181,15 @@ class Process:
             raise RegistrationError(
                 pb.Registration(name=name, state=taken, problem=f"process {self.name} has a thread {name} already")
             )
-        thread = Thread(self, name, secrets.randbits(39) * MOST_NUMBERS, queue or self.settings.queue)
+        thread = Thread(self, name, secrets.randbits(39) * MAX_INCARNATIONS, queue or self.settings.queue)
         self.threads[name] = thread
         self.epoch += 1
         try:
-            await self._births.register(thread, self._running, attached=self._attaching.attached.is_set())
+            await self._registrations.register(thread, self._running, attached=self._stream.attached.is_set())
         except BaseException:
             self.remove(thread)
             raise
-        self._lives.begin(thread, handler, on_event)
+        self._supervisor.begin(thread, handler, on_event)
         return thread
 
     def remove(self, thread: Thread) -> None:
@@ -216,11 +216,11 @@ class Process:
 
     async def flush(self) -> None:
         """Wait until all that was sent has its receipt."""
-        await self.dispatch.emptied(lambda _: True)
+        await self.outboxes.wait_empty(lambda _: True)
 
     async def flushed(self, thread: Thread) -> None:
         """Wait until all that a thread has sent has its receipt."""
-        await self.dispatch.emptied(lambda owner: owner is thread)
+        await self.outboxes.wait_empty(lambda owner: owner is thread)
 
     # Called by the attachment.
 
@@ -232,63 +232,70 @@ class Process:
             self.outgoing.birth(thread.name, thread.incarnation)
         for name, group in self.filters.memberships():
             self.outgoing.membership(name, group)
-        self.dispatch.rewind()
+        self.outboxes.rewind()
 
     def receive(self, response: pb.AttachResponse) -> None:
         """What a router tells."""
         # Those parts that are there, in the order of their numbers.
-        for part, told in response.ListFields():
+        for part, value in response.ListFields():
             if part.name == "freight":
-                self.incoming.freight(told)
+                self.incoming.freight(value)
             elif part.name == "registrations":
-                for registration in told:
+                for registration in value:
                     self._registered(registration)
 
     def _registered(self, registration: pb.Registration) -> None:
         known = registration.state == pb.REGISTRATION_STATE_REGISTERED
-        if not self._births.answered(registration) and not known and (thread := self.threads.get(registration.name)):
+        if (
+            not self._registrations.answered(registration)
+            and not known
+            and (thread := self.threads.get(registration.name))
+        ):
             # It was registered before, by a router that is gone, and meanwhile another has its name.
             log.error("a thread has lost its name", thread=thread.address, problem=registration.problem)
             thread.stop()
 
-    def tell_xon(self, thread: Thread, sender: str) -> None:
+    def send_xon(self, thread: Thread, sender: str) -> None:
         """A thread is not full any more, and somebody waits for that."""
         local = self.local(sender)
         if local:
-            local.pacing.xon(thread.address)
+            local.gate.xon(thread.address)
         else:
             self.outgoing.signal(thread.address, sender, pb.SIGNAL_KIND_XON)
 
-    def ask_xon(self, thread: Thread, blocker: str) -> None:
+    def request_xon(self, thread: Thread, blocker: str) -> None:
         """A thread has waited for another for long."""
         local = self.local(blocker)
         if local is None:
-            if self._attaching.attached.is_set():
+            if self._stream.attached.is_set():
                 self.outgoing.signal(thread.address, blocker, pb.SIGNAL_KIND_NTF_XON)
         elif local.ending or local.queue.low:
-            thread.pacing.xon(blocker)
+            thread.gate.xon(blocker)
         else:
-            local.pacing.waiters.add(thread.address)
+            local.gate.waiters.add(thread.address)
+
+    tell_xon = send_xon
+    ask_xon = request_xon
 
     async def _tick(self) -> None:
         """Send again what has waited for its receipt for too long; let go of what is not used any more."""
-        tidied = self.now
+        pruned = self.now
         while True:
             await self.clock.sleep(TICK_SECONDS)
             self.now = now = self.clock.monotonic()
-            if self._attaching.attached.is_set():
-                self.dispatch.repeat(now)
-            if now - tidied > self.settings.idle:
-                tidied = now
+            if self._stream.attached.is_set():
+                self.outboxes.repeat(now)
+            if now - pruned > self.settings.idle:
+                pruned = now
                 for thread in self.threads.values():
                     thread.forget_idle(now - self.settings.idle)
-                self.dispatch.tidy()
+                self.outboxes.prune()
 
 
-class Births:
+class PendingRegistrations:
     """By name and incarnation. A router that is lost before it answers is told again, as of all threads."""
 
-    def __init__(self, process: str, outgoing: Outgoing) -> None:
+    def __init__(self, process: str, outgoing: RequestBuffer) -> None:
         self._process = process
         self._outgoing = outgoing
         self._waiting: dict[tuple[str, int], asyncio.Future[None]] = {}
@@ -323,7 +330,7 @@ class Births:
         return True
 
 
-class Lives:
+class ThreadSupervisor:
     """All threads of one process that run."""
 
     def __init__(self, process: Process) -> None:
@@ -333,14 +340,14 @@ class Lives:
 
     def begin(self, thread: Thread, handler: Handler | BlockingHandler | None, on_event: OnEvent | None) -> None:
         """Have a thread run."""
-        self._tasks[thread] = self._process.spawn(self._live(thread, handler, on_event))
+        self._tasks[thread] = self._process.spawn(self._run(thread, handler, on_event))
 
-    async def stop(self, patience: float) -> None:
+    async def stop(self, grace: float) -> None:
         """Have all of them end, and cut off those that take longer than so many seconds."""
         for thread in self._tasks:
             thread.stop()
         if tasks := list(self._tasks.values()):
-            _, late = await asyncio.wait(tasks, timeout=patience)
+            _, late = await asyncio.wait(tasks, timeout=grace)
             for task in late:
                 task.cancel()
             await asyncio.gather(*late, return_exceptions=True)
@@ -351,7 +358,7 @@ class Lives:
         for task in list(self._tasks.values()):
             task.cancel()
 
-    async def _live(self, thread: Thread, handler: Handler | BlockingHandler | None, on_event: OnEvent | None) -> None:
+    async def _run(self, thread: Thread, handler: Handler | BlockingHandler | None, on_event: OnEvent | None) -> None:
         """A thread, to its end."""
         error: Exception | None = None
         try:
@@ -376,7 +383,7 @@ class Lives:
         thread.close(error)
         self._process.filters.drop(thread.name)
         self._process.epoch += 1
-        self._process.spawn(self._bury(thread))
+        self._process.spawn(self._unregister(thread))
 
     def _drop(self, message: Message, thread: Thread) -> None:
         head = message.head
@@ -388,7 +395,7 @@ class Lives:
         else:
             self._process.outgoing.drop(message, extra)
 
-    async def _bury(self, thread: Thread) -> None:
+    async def _unregister(self, thread: Thread) -> None:
         """The name is free again once all that the thread has sent has its receipts."""
         await self._process.flushed(thread)
         self._process.remove(thread)

@@ -9,7 +9,7 @@ from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 
 TIMEOUT = 30.0
 """Seconds that a call may take; streams have no end."""
-PAGE = 1000
+PAGE_SIZE = 1000
 
 
 class RouterClient(ServiceClient):
@@ -29,7 +29,7 @@ class RouterClient(ServiceClient):
 
     async def threads(self, prefix: str = "") -> AsyncIterator[pb.ThreadStatus]:
         """Threads of the domain whose names have the prefix, by name; fetched by pages."""
-        request = pb.ListThreadsRequest(prefix=prefix, page_size=PAGE)
+        request = pb.ListThreadsRequest(prefix=prefix, page_size=PAGE_SIZE)
         while True:
             with service_errors():
                 response = await self._stub().ListThreads(request, timeout=TIMEOUT)

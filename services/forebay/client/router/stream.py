@@ -17,18 +17,18 @@ from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 from forebay.router.core.address import split
 from forebay.router.core.events import Crashed
 from forebay.router.core.flags import MULTICAST, REPLY, URGENT
-from forebay.router.core.groups import Filters
+from forebay.router.core.groups import GroupFilters
 from forebay.router.core.message import decode
-from forebay.router.core.sequencing import Intake, Verdict
+from forebay.router.core.sequencing import Disposition, SequenceTracker
 from forebay.router.core.skal import DROP_NAMES, DROP_NO_RECIPIENT
 from forebay.runtime import ClientChannel
 from forebay.runtime.cancellation import cut_off, failed
 
 Call = grpc.aio.StreamStreamCall[Any, pb.AttachResponse]
 
-MISSED = 3
+MAX_MISSED_HEARTBEATS = 3
 """Heartbeats that fail before a router counts as gone."""
-COMPANY_SECONDS = 0.01
+MAX_RECEIPT_DELAY = 0.01
 """Longest wait of a receipt. It is longer than most round trips: a receipt of its own costs as much as the message did,
 and next to nothing with another one."""
 LEAVE_SECONDS = 5.0
@@ -43,7 +43,7 @@ class StreamHost(ThreadHost, Protocol):
     name: str
     incarnation: int
     threads: dict[str, Thread]
-    filters: Filters
+    filters: GroupFilters
 
     def welcome(self, welcome: pb.Welcome) -> None:
         """Handle the start of a new attachment."""
@@ -52,7 +52,7 @@ class StreamHost(ThreadHost, Protocol):
         """Handle a response from the router."""
 
 
-class Attaching:
+class RouterStream:
     """Keeps one process attached to one of some routers."""
 
     def __init__(self, process: StreamHost, channels: Sequence[ClientChannel]) -> None:
@@ -64,32 +64,32 @@ class Attaching:
         """How often there was a new one."""
         self._process = process
         self._channels = channels
-        self._turn = 0
-        self._news = asyncio.Event()
-        self._beating = False
+        self._attempt = 0
+        self._wakeup = asyncio.Event()
+        self._heartbeat_due = False
         self._leaving = False
-        self._heard = 0.0
+        self._last_heard = 0.0
         self._call: Call | None = None
-        process.outgoing.wake = self._news.set
+        process.outgoing.wake = self._wakeup.set
         process.outgoing.wake_later = self._wake_later
-        self._later_news: asyncio.TimerHandle | None = None
+        self._receipt_timer: asyncio.TimerHandle | None = None
         clock = process.clock
-        self._first = Retrying("attaching", settings.backoff, settings.patience, clock)
-        self._later = Retrying("attaching", settings.backoff, math.inf, clock)
+        self._initial_retry = Retrying("attaching", settings.backoff, settings.patience, clock)
+        self._reconnect_retry = Retrying("attaching", settings.backoff, math.inf, clock)
 
     async def run(self) -> None:
         """Attach until the process leaves. Raises `ServiceError` when no router takes it."""
         while not self._leaving:
-            channel = self._channels[self._turn % len(self._channels)]
-            self._turn += 1
+            channel = self._channels[self._attempt % len(self._channels)]
+            self._attempt += 1
             try:
                 with cut_off(lambda: failed("the stream was given up")):
                     await self._attach(RouterServiceStub(channel.get()))
             except AioRpcError as error:
                 # There is another router to try: only when all have failed it is time to wait.
-                if self._turn % len(self._channels) and error.code() is grpc.StatusCode.UNAVAILABLE:
+                if self._attempt % len(self._channels) and error.code() is grpc.StatusCode.UNAVAILABLE:
                     continue
-                await (self._later if self.attachments else self._first).wait_after(error)
+                await (self._reconnect_retry if self.attachments else self._initial_retry).wait_after(error)
 
     async def _attach(self, stub: RouterServiceStub) -> None:
         """One stream, to its end."""
@@ -113,8 +113,8 @@ class Attaching:
         return response  # type: ignore[return-value]
 
     def _welcomed(self, welcome: pb.Welcome) -> None:
-        self._heard = self._process.clock.monotonic()
-        self._later.heard()
+        self._last_heard = self._process.clock.monotonic()
+        self._reconnect_retry.heard()
         self.attachments += 1
         self._process.welcome(welcome)
         self.attached.set()
@@ -123,8 +123,8 @@ class Attaching:
         """Write what there is to tell, and read what comes, until the stream ends or the process leaves."""
         heartbeat = first.welcome.heartbeat_ms / 1000
         receiving = asyncio.ensure_future(self._receive(call, first))
-        beating = asyncio.ensure_future(self._beat(call, heartbeat))
-        receiving.add_done_callback(lambda _: self._news.set())
+        beating = asyncio.ensure_future(self._heartbeat(call, heartbeat))
+        receiving.add_done_callback(lambda _: self._wakeup.set())
         try:
             await self._write(call, receiving)
             if receiving.done():
@@ -141,26 +141,26 @@ class Attaching:
         write: Callable[[pb.AttachRequest], Any] = call.write
         outgoing, clock = self._process.outgoing, self._process.clock
         while not receiving.done():
-            self._news.clear()
+            self._wakeup.clear()
             while not receiving.done() and (request := outgoing.take(clock.monotonic())) is not None:
-                self._beating = False
-                if self._later_news is not None and not outgoing.withholding:
-                    self._later_news.cancel()
-                    self._later_news = None
+                self._heartbeat_due = False
+                if self._receipt_timer is not None and not outgoing.has_receipts:
+                    self._receipt_timer.cancel()
+                    self._receipt_timer = None
                 await write(request)
             if self._leaving:
                 await write(pb.AttachRequest(leaving=True))
                 await call.done_writing()
                 return
-            if self._beating:
-                self._beating = False
+            if self._heartbeat_due:
+                self._heartbeat_due = False
                 await write(pb.AttachRequest())
-            await self._news.wait()
+            await self._wakeup.wait()
 
     async def _receive(self, call: Call, response: pb.AttachResponse) -> None:
         process, clock = self._process, self._process.clock
         while True:
-            self._heard = clock.monotonic()
+            self._last_heard = clock.monotonic()
             process.receive(response)
             following = await call.read()
             if following is grpc.aio.EOF:
@@ -169,7 +169,7 @@ class Attaching:
                 raise failed("the router has ended the stream")
             response = following  # type: ignore[assignment]
 
-    async def _beat(self, call: Call, heartbeat: float) -> None:
+    async def _heartbeat(self, call: Call, heartbeat: float) -> None:
         """Give signs of life, and see that the router does."""
         clock = self._process.clock
         while True:
@@ -177,21 +177,21 @@ class Attaching:
             await clock.sleep(heartbeat)
             now = clock.monotonic()
             # What kept us from looking also kept us from hearing.
-            self._heard += max(0.0, now - asleep - heartbeat)
-            if now - self._heard > MISSED * heartbeat:
+            self._last_heard += max(0.0, now - asleep - heartbeat)
+            if now - self._last_heard > MAX_MISSED_HEARTBEATS * heartbeat:
                 log.warning("the router gives no sign of life", process=self._process.name)
                 call.cancel()
                 return
-            self._beating = True
-            self._news.set()
+            self._heartbeat_due = True
+            self._wakeup.set()
 
     def _wake_later(self) -> None:
-        if self._later_news is None:
-            self._later_news = asyncio.get_running_loop().call_later(COMPANY_SECONDS, self._wake)
+        if self._receipt_timer is None:
+            self._receipt_timer = asyncio.get_running_loop().call_later(MAX_RECEIPT_DELAY, self._wake)
 
     def _wake(self) -> None:
-        self._later_news = None
-        self._process.outgoing.hasten()
+        self._receipt_timer = None
+        self._process.outgoing.flush_receipts()
 
     def cut(self) -> None:
         """Give the stream up, and attach anew."""
@@ -201,8 +201,8 @@ class Attaching:
     def leave(self) -> None:
         """The process ends."""
         self._leaving = True
-        self._process.outgoing.hasten()
-        self._news.set()
+        self._process.outgoing.flush_receipts()
+        self._wakeup.set()
 
     async def close(self) -> None:
         """End all connections."""
@@ -210,12 +210,12 @@ class Attaching:
             await channel.close()
 
 
-class Incoming:
+class FreightDispatcher:
     """Hands freight to threads, and tells what became of it."""
 
     def __init__(self, process: StreamHost) -> None:
         self._process = process
-        self._intake = Intake()
+        self._sequences = SequenceTracker()
         self._parts: dict[str, Callable[[Any], None]] = {
             "parcels": self._parcels,
             "signals": self._signals,
@@ -226,8 +226,8 @@ class Incoming:
     def freight(self, freight: pb.Freight) -> None:
         """All that has come in one gRPC message."""
         # Those parts that are there, in the order of their numbers.
-        for part, told in freight.ListFields():
-            self._parts[part.name](told)
+        for part, value in freight.ListFields():
+            self._parts[part.name](value)
 
     def _parcels(self, parcels: Iterable[pb.Parcel]) -> None:
         for parcel in parcels:
@@ -252,12 +252,12 @@ class Incoming:
             outcome = pb.OUTCOME_SHUTDOWN if thread else pb.OUTCOME_NO_RECIPIENT
             receipt(parcel, parcel.first, parcel.count, outcome, f"in process {self._process.name}")
             return
-        verdict, skip, expected = self._intake.judge(parcel)
-        if verdict is Verdict.GAP:
+        disposition, skip, expected = self._sequences.check(parcel)
+        if disposition is Disposition.GAP:
             receipt(parcel, expected, 1, pb.OUTCOME_GAP)
             return
         self._process.outgoing.received(parcel)
-        if verdict is Verdict.TAKE:
+        if disposition is Disposition.TAKE:
             self._deliver(parcel, skip, thread)
 
     def _deliver(self, parcel: pb.Parcel, skip: int, thread: Thread) -> None:
@@ -271,17 +271,17 @@ class Incoming:
 
     def _multicast(self, parcel: pb.Parcel) -> None:
         """To every thread that takes it. Nobody is made to wait."""
-        verdict, skip, _ = self._intake.judge(parcel)
-        if verdict is not Verdict.TAKE:
+        disposition, skip, _ = self._sequences.check(parcel)
+        if disposition is not Disposition.TAKE:
             return
         group = split(parcel.recipient)[0]
         urgent = parcel.flags & URGENT != 0
         for message in decode(parcel, skip):
-            for name in self._process.filters.takers(group, message.name):
+            for name in self._process.filters.matching_threads(group, message.name):
                 thread = self._process.threads[name]
                 if not thread.ending:
                     thread.queue.put(message, urgent=urgent)
-                    thread.pacing.wake()
+                    thread.gate.wake()
 
     def _signal(self, signal: pb.Signal) -> None:
         thread = self._process.local(signal.recipient)
@@ -289,18 +289,18 @@ class Incoming:
             if thread is None or thread.ending or thread.queue.low:
                 self._process.outgoing.signal(signal.recipient, signal.sender, pb.SIGNAL_KIND_XON)
             else:
-                thread.pacing.waiters.add(signal.sender)
+                thread.gate.waiters.add(signal.sender)
         elif thread is None:
             return
         elif signal.kind == pb.SIGNAL_KIND_XOFF:
-            thread.pacing.xoff(signal.sender)
+            thread.gate.xoff(signal.sender)
         elif signal.kind == pb.SIGNAL_KIND_XON:
-            thread.pacing.xon(signal.sender)
+            thread.gate.xon(signal.sender)
 
     def _receipts(self, receipts: Iterable[pb.Receipt]) -> None:
         now = self._process.clock.monotonic()
         for receipt in receipts:
-            owned = self._process.dispatch.get(receipt.incarnation)
+            owned = self._process.outboxes.get(receipt.incarnation)
             if owned is None:
                 continue
             outbox, thread = owned
@@ -310,7 +310,7 @@ class Incoming:
                 chunks = outbox.resolve(receipt.first, receipt.count)
                 if receipt.outcome != pb.OUTCOME_RECEIVED:
                     thread.drop_receipt(outbox, chunks, receipt, DROP_NAMES[receipt.outcome])
-                thread.pacing.received(outbox)
+                thread.gate.received(outbox)
             if outbox.waiting:
                 self._process.outgoing.ready(outbox)
 
@@ -321,15 +321,15 @@ class Incoming:
         """
         names = frozenset(obituary.threads)
         extra = f"process {obituary.process} has crashed: {obituary.reason}"
-        for outbox, thread in self._process.dispatch.to(names):
-            thread.given_up(outbox, list(outbox.give_up()), DROP_NO_RECIPIENT, extra)
-            thread.pacing.received(outbox)
+        for outbox, thread in self._process.outboxes.to(names):
+            thread.report_dropped(outbox, list(outbox.abandon()), DROP_NO_RECIPIENT, extra)
+            thread.gate.received(outbox)
         event = Crashed(obituary.process, tuple(obituary.threads), obituary.reason)
         for thread in self._process.threads.values():
-            for name in names.intersection(thread.pacing.blockers):
-                thread.pacing.xon(name)
-            thread.tell(event)
+            for name in names.intersection(thread.gate.blockers):
+                thread.gate.xon(name)
+            thread.notify(event)
 
     def forget(self, address: str) -> None:
         """A thread of this process has ended."""
-        self._intake.forget_recipient(address)
+        self._sequences.forget_recipient(address)

@@ -5,33 +5,33 @@ from collections.abc import Callable, Container
 from typing import Protocol
 
 from forebay.client.router.errors import DroppedError, NoReplyError, OverflowingError, ThreadEndedError
-from forebay.client.router.flow_gate import Pacing
-from forebay.client.router.outgoing import Outgoing
+from forebay.client.router.flow_gate import FlowGate
+from forebay.client.router.request_buffer import RequestBuffer
 from forebay.client.router.settings import ProcessSettings
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.address import check_address, check_name, qualified
 from forebay.router.core.events import Dropped, Event
 from forebay.router.core.flags import DROP_OK, MULTICAST, NOTIFY_DROP, REPLY, REQUEST, URGENT
-from forebay.router.core.message import Fields, Head, Marker, Message, check_fields
+from forebay.router.core.message import Fields, Header, Marker, Message, check_fields
 from forebay.router.core.outbox import Chunk, Outbox
 from forebay.router.core.skal import ALARM_BLOCK_LIMIT, DEFAULT_TTL, DROP_NAMES
 from forebay.router.core.threadqueue import QueueLimits, ThreadQueue
 from forebay.runtime import Clock
 
-MOST_NUMBERS = 2**24
+MAX_INCARNATIONS = 2**24
 """Incarnations that a thread has for its recipients."""
 
 
-LOOK_SECONDS = 0.01
+RECEIPT_POLL_SECONDS = 0.01
 """How often is looked whether all receipts have come."""
 
 
-Mark = tuple[int, int]
+MessageId = tuple[int, int]
 """Incarnation and sequence of the message of a request."""
 Reply = asyncio.Future[Message]
 
 
-Owned = tuple[Outbox, "Thread"]
+OwnedOutbox = tuple[Outbox, "Thread"]
 
 
 class ThreadHost(Protocol):
@@ -42,8 +42,8 @@ class ThreadHost(Protocol):
     clock: Clock
     now: float
     epoch: int
-    outgoing: Outgoing
-    dispatch: "Dispatch"
+    outgoing: RequestBuffer
+    outboxes: "OutboxRegistry"
 
     def local(self, address: str) -> "Thread | None":
         """Return the thread of this process that has the address, if any."""
@@ -57,10 +57,10 @@ class ThreadHost(Protocol):
     async def flushed(self, thread: "Thread") -> None:
         """Wait until every message of a thread has a receipt."""
 
-    def tell_xon(self, thread: "Thread", sender: str) -> None:
+    def send_xon(self, thread: "Thread", sender: str) -> None:
         """Send xon to a waiting sender."""
 
-    def ask_xon(self, thread: "Thread", blocker: str) -> None:
+    def request_xon(self, thread: "Thread", blocker: str) -> None:
         """Send ntf-xon to a recipient that the thread is waiting for."""
 
 
@@ -73,22 +73,22 @@ class Thread:
     """
 
     def __init__(self, process: ThreadHost, name: str, incarnation: int, limits: QueueLimits) -> None:
-        """See `Process.thread`. `incarnation` is a multiple of `recipients.MOST_NUMBERS`."""
+        """See `Process.thread`. `incarnation` is a multiple of `recipients.MAX_INCARNATIONS`."""
         self.name = name
         self.incarnation = incarnation
         self.address = f"{name}@{process.domain}"
         """`name@domain`."""
         self.queue: ThreadQueue[Event, Message] = ThreadQueue(limits)
         """What it has not handled yet."""
-        self.pacing = Pacing(process.settings.flow, process.clock, self._ask_xon, self._overdue)
+        self.gate = FlowGate(process.settings.flow, process.clock, self._request_xon, self._overdue)
         """When it has to wait."""
         self.ending = False
         """It takes nothing any more."""
         self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         """Done when it has ended, with the exception of its handler if there was one."""
         self._process = process
-        self._recipients = Recipients(self, process)
-        self._asking = Asking()
+        self._recipients = RecipientTable(self, process)
+        self._requests = PendingRequests()
 
     def __repr__(self) -> str:
         return f"<Thread {self.address}>"
@@ -145,14 +145,14 @@ class Thread:
         """
         to = self._recipients.find(recipient)
         # It has to be known before it is sent: in the same process it may be dropped at once.
-        number, reply = self._asking.begin(self._recipients.next_mark(to), within)
+        number, reply = self._requests.begin(self._recipients.next_message_id(to), within)
         try:
             self._emit(recipient, name, body, fields, NOTIFY_DROP | REQUEST, ttl, number)
             return await reply
         except TimeoutError:
             raise NoReplyError(f"{to.address} gave no reply to {name} within {within:g} s") from None
         finally:
-            self._asking.end(number)
+            self._requests.end(number)
 
     def reply(self, request: Message, name: str, body: bytes = b"", fields: Fields | None = None) -> None:
         """Answer a request. Raises `ValueError` when the message is none, and what `send` raises."""
@@ -162,7 +162,7 @@ class Thread:
 
     async def drain(self) -> None:
         """Wait until messages may be sent: no recipient is full, and not too much is on its way."""
-        await self.pacing.drain()
+        await self.gate.drain()
 
     def _emit(
         self,
@@ -201,10 +201,10 @@ class Thread:
         if not outbox.queued:
             recipient.used = self._process.now
             self._process.outgoing.ready(outbox)
-        if outbox.full and not self.pacing.window_full(outbox):
-            most = self._process.settings.most_octets
-            if outbox.octets > most:
-                raise OverflowingError(recipient.address, outbox.octets, most)
+        if outbox.full and not self.gate.window_full(outbox):
+            limit = self._process.settings.most_octets
+            if outbox.nbytes > limit:
+                raise OverflowingError(recipient.address, outbox.nbytes, limit)
 
     # Groups and alarms.
 
@@ -237,7 +237,7 @@ class Thread:
     def stop(self) -> None:
         """End once the message that is being handled is done; what is in the queue is dropped, and its senders told."""
         self.ending = True
-        self.pacing.wake()
+        self.gate.wake()
 
     async def end(self) -> None:
         """End as by `stop`, and wait until that is done, and what was sent has its receipts."""
@@ -255,37 +255,37 @@ class Thread:
         """A thread of the same process sends a message."""
         flags = message.head.flags
         if flags & REPLY:
-            self._asking.answer(message)
+            self._requests.complete(message)
         elif self.ending:
             sender.dropped(
                 Dropped(DROP_NAMES[pb.OUTCOME_SHUTDOWN], message.marker, self.address, "the thread is ending"), flags
             )
         else:
             self.queue.put(message, urgent=flags & URGENT != 0)
-            self.pacing.wake()
+            self.gate.wake()
             if self.queue.full and sender is not self:
-                sender.pacing.xoff(self.address)
-                self.pacing.waiters.add(sender.address)
+                sender.gate.xoff(self.address)
+                self.gate.waiters.add(sender.address)
 
     def deliver(self, messages: list[Message], sender: str, flags: int) -> bool:
         """Messages that have come from another process; whether their sender has to wait."""
         if flags & REPLY:
             for message in messages:
-                self._asking.answer(message)
+                self._requests.complete(message)
             return False
         self.queue.extend(messages, urgent=flags & URGENT != 0)
-        self.pacing.wake()
+        self.gate.wake()
         full = self.queue.full
         if full:
-            self.pacing.waiters.add(sender)
+            self.gate.waiters.add(sender)
         return full
 
     def dropped(self, event: Dropped, flags: int) -> None:
         """A message was dropped that had those flags."""
-        if not self._asking.dropped(event) and flags & NOTIFY_DROP and not flags & REQUEST:
-            self.tell(event)
+        if not self._requests.dropped(event) and flags & NOTIFY_DROP and not flags & REQUEST:
+            self.notify(event)
 
-    def given_up(self, outbox: Outbox, chunks: list[Chunk], notice: str, extra: str) -> None:
+    def report_dropped(self, outbox: Outbox, chunks: list[Chunk], notice: str, extra: str) -> None:
         """Messages were dropped."""
         for chunk in chunks:
             for sequence in range(chunk.first, chunk.first + chunk.count):
@@ -296,24 +296,27 @@ class Thread:
         """Word has come that messages were dropped. Of those that were kept it counts once."""
         kept = not receipt.flags & DROP_OK and receipt.outcome != pb.OUTCOME_SHUTDOWN
         if chunks:
-            self.given_up(outbox, chunks, notice, receipt.extra)
+            self.report_dropped(outbox, chunks, notice, receipt.extra)
         elif not kept:
             chunk = Chunk(receipt.first, receipt.count, 0, receipt.flags, b"")
-            self.given_up(outbox, [chunk], notice, receipt.extra)
+            self.report_dropped(outbox, [chunk], notice, receipt.extra)
 
-    def tell(self, event: Event) -> None:
+    def notify(self, event: Event) -> None:
         """Something has happened that the thread may want to know."""
         if not self.ending:
             self.queue.put_internal(event)
-            self.pacing.wake()
+            self.gate.wake()
 
     def release(self) -> None:
         """The queue is low: those who wait may go on."""
-        for sender in self.pacing.waiters.release():
-            self._process.tell_xon(self, sender)
+        for sender in self.gate.waiters.release():
+            self._process.send_xon(self, sender)
 
-    def _ask_xon(self, blocker: str) -> None:
-        self._process.ask_xon(self, blocker)
+    given_up = report_dropped
+    tell = notify
+
+    def _request_xon(self, blocker: str) -> None:
+        self._process.request_xon(self, blocker)
 
     def _overdue(self, blocker: str) -> None:
         self.raise_alarm(ALARM_BLOCK_LIMIT, f"{self.address} waits for {blocker} no more, whose queue stays full")
@@ -326,8 +329,8 @@ class Thread:
         """It has ended: nobody waits for it any more."""
         self.ending = True
         self.release()
-        self.pacing.close()
-        self._asking.close(self.name)
+        self.gate.close()
+        self._requests.close(self.name)
         if error is None:
             self.ended.set_result(None)
         else:
@@ -335,15 +338,15 @@ class Thread:
             self.ended.exception()  # whoever calls `wait` gets it, and nobody has to
 
 
-class Asking:
+class PendingRequests:
     """Each request has a number, its correlation, which its reply has too."""
 
     def __init__(self) -> None:
         self._last = 0
-        self._open: dict[int, tuple[Reply, Mark, asyncio.TimerHandle]] = {}
-        self._numbers: dict[Mark, int] = {}
+        self._open: dict[int, tuple[Reply, MessageId, asyncio.TimerHandle]] = {}
+        self._by_id: dict[MessageId, int] = {}
 
-    def begin(self, mark: Mark, within: float) -> tuple[int, Reply]:
+    def begin(self, message_id: MessageId, within: float) -> tuple[int, Reply]:
         """A request whose message will have that mark: its number, and what gets the reply.
 
         After so many seconds it fails with `TimeoutError`. `end` has to follow.
@@ -351,26 +354,26 @@ class Asking:
         self._last = number = self._last + 1
         loop = asyncio.get_running_loop()
         reply: Reply = loop.create_future()
-        self._open[number] = reply, mark, loop.call_later(within, _expire, reply)
-        self._numbers[mark] = number
+        self._open[number] = reply, message_id, loop.call_later(within, _expire, reply)
+        self._by_id[message_id] = number
         return number, reply
 
     def end(self, number: int) -> None:
         """Nobody waits for the reply any more."""
-        _, mark, timer = self._open.pop(number)
+        _, message_id, timer = self._open.pop(number)
         timer.cancel()
-        del self._numbers[mark]
+        del self._by_id[message_id]
 
-    def answer(self, message: Message) -> None:
+    def complete(self, message: Message) -> None:
         """A reply has come. One that nobody waits for any more is let go of."""
-        asked = self._open.get(message.correlation)
-        if asked and not asked[0].done():
-            asked[0].set_result(message)
+        pending = self._open.get(message.correlation)
+        if pending and not pending[0].done():
+            pending[0].set_result(message)
 
     def dropped(self, event: Dropped) -> bool:
         """A message was dropped; whether it was a request."""
         marker = event.original_marker
-        number = self._numbers.get((marker.incarnation, marker.sequence))
+        number = self._by_id.get((marker.incarnation, marker.sequence))
         if number is None:
             return False
         reply = self._open[number][0]
@@ -409,17 +412,17 @@ class Recipient:
         """Of the last message that went straight to the target."""
         self.used = 0.0
         """When something began to be sent by way of the router, not long ago."""
-        self._head = Head("", address, 0, 0, 0)
+        self._head = Header("", address, 0, 0, 0)
 
-    def head(self, sender: str, ttl: int, flags: int) -> Head:
+    def head(self, sender: str, ttl: int, flags: int) -> Header:
         """The head of a message that goes straight to the target; messages of one kind have one in common."""
         head = self._head
         if head.flags != flags or head.ttl != ttl or not head.sender:
-            head = self._head = Head(sender, self.address, self.number, ttl, flags)
+            head = self._head = Header(sender, self.address, self.number, ttl, flags)
         return head
 
 
-class Recipients:
+class RecipientTable:
     """All recipients of one thread, by the addresses that it used."""
 
     def __init__(self, thread: Thread, process: ThreadHost) -> None:
@@ -428,7 +431,7 @@ class Recipients:
         self._thread = thread
         self._process = process
         self._groups: dict[str, Recipient] = {}
-        self._numbers = 0
+        self._incarnations = 0
 
     def find(self, address: str) -> Recipient:
         """A recipient, with or without a domain, and whether it is of this process now.
@@ -439,7 +442,7 @@ class Recipients:
         recipient = self.known.get(address)
         if recipient is None:
             full = qualified(check_address(address), self._process.domain)
-            recipient = self.known.get(full) or Recipient(full, self._number())
+            recipient = self.known.get(full) or Recipient(full, self._next_incarnation())
             self.known[address] = self.known[full] = recipient
         recipient.target = self._process.local(recipient.address)
         recipient.epoch = self._process.epoch
@@ -458,23 +461,25 @@ class Recipients:
         if self._thread.ended.done():
             raise ThreadEndedError(f"thread {self._thread.name} has ended: it sends nothing any more")
 
-    def _number(self) -> int:
-        self._numbers += 1
-        if self._numbers >= MOST_NUMBERS:
+    def _next_incarnation(self) -> int:
+        self._incarnations += 1
+        if self._incarnations >= MAX_INCARNATIONS:
             raise ThreadEndedError(
-                f"thread {self._thread.name} has had {self._numbers} recipients: end it, and begin another"
+                f"thread {self._thread.name} has had {self._incarnations} recipients: end it, and begin another"
             )
-        return self._thread.incarnation + self._numbers
+        return self._thread.incarnation + self._incarnations
 
     def outbox(self, recipient: Recipient) -> Outbox:
         """The outbox to a recipient, opened when there is none."""
         if recipient.outbox is None:
-            outbox = Outbox(self._thread.address, recipient.address, self._number(), self._process.settings.outbox)
+            outbox = Outbox(
+                self._thread.address, recipient.address, self._next_incarnation(), self._process.settings.outbox
+            )
             recipient.outbox = outbox
-            self._process.dispatch.add(outbox, self._thread)
+            self._process.outboxes.add(outbox, self._thread)
         return recipient.outbox
 
-    def next_mark(self, recipient: Recipient) -> tuple[int, int]:
+    def next_message_id(self, recipient: Recipient) -> tuple[int, int]:
         """Incarnation and sequence of the next message to a recipient."""
         if recipient.target is not None:
             return recipient.number, recipient.sequence + 1
@@ -489,16 +494,16 @@ class Recipients:
                 if recipient.used < before and (outbox is None or outbox.empty):
                     del recipients[address]
                     if outbox is not None:
-                        self._process.dispatch.remove(outbox)
+                        self._process.outboxes.remove(outbox)
 
 
-class Dispatch:
+class OutboxRegistry:
     """The outboxes of all threads, those that have ended too."""
 
-    def __init__(self, outgoing: Outgoing, clock: Clock) -> None:
+    def __init__(self, outgoing: RequestBuffer, clock: Clock) -> None:
         self._outgoing = outgoing
         self._clock = clock
-        self._outboxes: dict[int, Owned] = {}
+        self._outboxes: dict[int, OwnedOutbox] = {}
 
     def add(self, outbox: Outbox, thread: Thread) -> None:
         """A thread begins to send to somebody."""
@@ -508,11 +513,11 @@ class Dispatch:
         """It is used no more."""
         self._outboxes.pop(outbox.incarnation, None)
 
-    def get(self, incarnation: int) -> Owned | None:
+    def get(self, incarnation: int) -> OwnedOutbox | None:
         """The one of that incarnation, and whose it is."""
         return self._outboxes.get(incarnation)
 
-    def to(self, recipients: Container[str]) -> list[Owned]:
+    def to(self, recipients: Container[str]) -> list[OwnedOutbox]:
         """Those to one of these recipients."""
         return [owned for owned in self._outboxes.values() if owned[0].recipient in recipients]
 
@@ -529,17 +534,17 @@ class Dispatch:
             if outbox.overdue(now):
                 self._outgoing.ready(outbox)
 
-    def tidy(self) -> None:
+    def prune(self) -> None:
         """Let go of what threads that have ended left behind."""
-        gone = [outbox for outbox, owner in self._outboxes.values() if owner.ended.done() and outbox.empty]
-        for outbox in gone:
+        finished = [outbox for outbox, owner in self._outboxes.values() if owner.ended.done() and outbox.empty]
+        for outbox in finished:
             self.remove(outbox)
 
     def unresolved(self) -> int:
         """Messages that have no receipt."""
         return sum(outbox.messages for outbox, _ in self._outboxes.values())
 
-    async def emptied(self, chosen: Callable[[Thread], bool]) -> None:
+    async def wait_empty(self, predicate: Callable[[Thread], bool]) -> None:
         """Wait until all that the chosen threads have sent has its receipt."""
-        while any(not outbox.empty for outbox, owner in self._outboxes.values() if chosen(owner)):
-            await self._clock.sleep(LOOK_SECONDS)
+        while any(not outbox.empty for outbox, owner in self._outboxes.values() if predicate(owner)):
+            await self._clock.sleep(RECEIPT_POLL_SECONDS)

@@ -5,9 +5,9 @@ from functools import lru_cache
 
 from forebay.router.core.errors import BadNameError
 
-LONGEST_NAME = 255
+MAX_NAME_LENGTH = 255
 """Characters of the name of a thread, a group or a process."""
-LONGEST_DOMAIN = 63
+MAX_DOMAIN_LENGTH = 63
 RESERVED = "skal"
 """What names of the router's own begin with, in any case."""
 DEFAULT_DOMAIN = "local"
@@ -28,23 +28,23 @@ def qualified(address: str, domain: str) -> str:
     return address if "@" in address else f"{address}@{domain}"
 
 
-def check_name(what: str, name: str) -> None:
-    """See that a thread, group or process may have the name; `what` says which of them. Raises `BadNameError`."""
-    if len(name) > LONGEST_NAME:
-        raise BadNameError(f"the name of a {what} has {len(name)} characters: give at most {LONGEST_NAME}")
+def check_name(kind: str, name: str) -> None:
+    """See that a thread, group or process may have the name; `kind` says which of them. Raises `BadNameError`."""
+    if len(name) > MAX_NAME_LENGTH:
+        raise BadNameError(f"the name of a {kind} has {len(name)} characters: give at most {MAX_NAME_LENGTH}")
     if not _NAME.fullmatch(name):
         raise BadNameError(
-            f"{name!r} is no name of a {what}: give letters, digits and _ . : / + -, with a letter, a digit or _ first"
+            f"{name!r} is no name of a {kind}: give letters, digits and _ . : / + -, with a letter, a digit or _ first"
         )
     if name.lower().startswith(RESERVED):
-        raise BadNameError(f"{name!r} begins with {RESERVED}, as the router's own names do: give the {what} another")
+        raise BadNameError(f"{name!r} begins with {RESERVED}, as the router's own names do: give the {kind} another")
 
 
 def check_domain(name: str) -> None:
     """See that a domain may have the name. Raises `BadNameError`."""
-    if len(name) > LONGEST_DOMAIN or not _DOMAIN.fullmatch(name):
+    if len(name) > MAX_DOMAIN_LENGTH or not _DOMAIN.fullmatch(name):
         raise BadNameError(
-            f"{name!r} is no name of a domain: give up to {LONGEST_DOMAIN} lower-case letters, digits, '.' and '-', "
+            f"{name!r} is no name of a domain: give up to {MAX_DOMAIN_LENGTH} lower-case letters, digits, '.' and '-', "
             "with a letter or digit at both ends"
         )
 

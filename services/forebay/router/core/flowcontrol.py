@@ -25,7 +25,7 @@ class FlowSettings:
 class _Block:
     since: float
     due: float
-    pause: float
+    interval: float
 
 
 class Throttle:
@@ -66,8 +66,8 @@ class Throttle:
         found = []
         for blocker, block in self._blocks.items():
             if block.due <= now:
-                block.pause = min(block.pause * 2, self._settings.longest_repeat)
-                block.due = now + block.pause
+                block.interval = min(block.interval * 2, self._settings.longest_repeat)
+                block.due = now + block.interval
                 found.append(blocker)
         return found
 

@@ -6,21 +6,21 @@ from functools import lru_cache
 
 from forebay.router.core.errors import BadNameError
 
-LONGEST_PATTERN = 500
+MAX_PATTERN_LENGTH = 500
 
 
 @lru_cache(maxsize=4096)
 def compiled(pattern: str) -> re.Pattern[str]:
     """A filter of message names. Raises `BadNameError` when it is no regular expression."""
-    if len(pattern) > LONGEST_PATTERN:
-        raise BadNameError(f"the filter has {len(pattern)} characters: give at most {LONGEST_PATTERN}")
+    if len(pattern) > MAX_PATTERN_LENGTH:
+        raise BadNameError(f"the filter has {len(pattern)} characters: give at most {MAX_PATTERN_LENGTH}")
     try:
         return re.compile(pattern)
     except re.error as error:
         raise BadNameError(f"the filter {pattern!r} is no regular expression: {error}") from error
 
 
-class Groups:
+class GroupMembership:
     """Which threads are in which groups. Names are whatever the user of this class takes."""
 
     def __init__(self) -> None:
@@ -66,7 +66,7 @@ class Groups:
         return self._members
 
 
-class Filters:
+class GroupFilters:
     """The filters of one process's threads by group: a thread takes what any of its filters matches."""
 
     def __init__(self) -> None:
@@ -101,7 +101,7 @@ class Filters:
         """Every thread with every group that it is in."""
         return [(thread, group) for group, threads in self._filters.items() for thread in threads]
 
-    def takers(self, group: str, name: str) -> list[str]:
+    def matching_threads(self, group: str, name: str) -> list[str]:
         """Threads that take a message of that name."""
         threads = self._filters.get(group, {})
         return [thread for thread, filters in threads.items() if _matches(filters, name)]

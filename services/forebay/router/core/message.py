@@ -13,7 +13,7 @@ FieldValue: TypeAlias = int | float | str | bytes | bool
 """What a field of a message can be; whole numbers have 64 bits."""
 Fields: TypeAlias = Mapping[str, FieldValue]
 
-_LEAST, _MOST = -(2**63), 2**63 - 1
+_MIN_INT, _MAX_INT = -(2**63), 2**63 - 1
 _NAME, _BODY, _CORRELATION, _MESSAGES = 1, 2, 4, 1
 """Numbers of the fields on the wire."""
 
@@ -32,7 +32,7 @@ class Marker(NamedTuple):
         return f"{self.sender}#{self.incarnation:x}.{self.sequence}"
 
 
-class Head(NamedTuple):
+class Header(NamedTuple):
     """What messages of one parcel have in common."""
 
     sender: str
@@ -49,7 +49,7 @@ class Message:
 
     def __init__(
         self,
-        head: Head,
+        head: Header,
         sequence: int,
         name: str,
         body: bytes,
@@ -116,7 +116,7 @@ def _read_value(value: Any) -> FieldValue:
 def check_fields(fields: Fields) -> dict[str, FieldValue]:
     """A copy of fields. Raises `FieldTypeError` for a value that does not travel."""
     for name, value in fields.items():
-        fits = _LEAST <= value <= _MOST if isinstance(value, int) else isinstance(value, float | str | bytes)
+        fits = _MIN_INT <= value <= _MAX_INT if isinstance(value, int) else isinstance(value, float | str | bytes)
         if not fits:
             raise FieldTypeError(name, value)
     return dict(fields)
@@ -136,20 +136,20 @@ def _put_value(field: pb.Value, value: FieldValue) -> None:
 
 
 @lru_cache(maxsize=16_384)
-def plain_opening(name: str, length: int, more: int = 0) -> bytes:
+def plain_prefix(name: str, length: int, trailing: int = 0) -> bytes:
     """What stands, in `Messages`, before the body of a message with a name and a body of so many octets, and no fields.
 
     more: octets that come behind the body.
     """
     text = name.encode()
     head = opening(_NAME, len(text)) + text + opening(_BODY, length)
-    return opening(_MESSAGES, len(head) + length + more) + head
+    return opening(_MESSAGES, len(head) + length + trailing) + head
 
 
-def plain(name: str, body: bytes, correlation: int) -> tuple[bytes, bytes, bytes]:
+def encode_correlated(name: str, body: bytes, correlation: int) -> tuple[bytes, bytes, bytes]:
     """A request or a reply without fields, in `Messages`, in pieces."""
     end = tag(_CORRELATION, VARINT) + varint(correlation)
-    return plain_opening(name, len(body), len(end)), body, end
+    return plain_prefix(name, len(body), len(end)), body, end
 
 
 def encode(name: str, body: bytes, fields: Fields, correlation: int = 0) -> bytes:
@@ -157,13 +157,13 @@ def encode(name: str, body: bytes, fields: Fields, correlation: int = 0) -> byte
     message = pb.Message(name=name, body=body, correlation=correlation)
     for key, value in fields.items():
         _put_value(message.fields[key], value)
-    octets = message.SerializeToString()
-    return opening(_MESSAGES, len(octets)) + octets
+    data = message.SerializeToString()
+    return opening(_MESSAGES, len(data)) + data
 
 
 def decode(parcel: pb.Parcel, skip: int = 0) -> list[Message]:
     """The messages of a parcel without the first few. Raises `DecodeError` when they are not what the head says."""
-    head = Head(parcel.sender, parcel.recipient, parcel.incarnation, parcel.ttl, parcel.flags)
+    head = Header(parcel.sender, parcel.recipient, parcel.incarnation, parcel.ttl, parcel.flags)
     contents: Sequence[pb.Message] | Iterable[pb.Message] = pb.Messages.FromString(parcel.messages).messages
     if skip:
         contents = list(contents)[skip:]

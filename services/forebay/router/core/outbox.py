@@ -6,10 +6,10 @@ from dataclasses import dataclass
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.flags import DROP_OK, MULTICAST
-from forebay.router.core.message import Fields, encode, plain, plain_opening
+from forebay.router.core.message import Fields, encode, encode_correlated, plain_prefix
 
 PARCEL_MESSAGES = 1024
-PARCEL_OCTETS = 256 * 1024
+PARCEL_BYTES = 256 * 1024
 """Sizes at which a parcel is closed, or a quarter of the window where that is less; a message may have more octets."""
 ALONE_BYTES = 1 << 20
 """A larger message gets its own parcel, so that neighbours cannot push it over the recipient's receive limit."""
@@ -57,25 +57,25 @@ class Outbox:
         """Sequence of the next message."""
         self.messages = 0
         """Messages in closed chunks that have no receipt."""
-        self.octets = 0
+        self.nbytes = 0
         """Octets of them."""
         self.full = False
         """The sender has to wait."""
         self.queued = False
         """For whoever hands out: it knows that something is waiting."""
         self._settings = settings
-        self._most_messages = max(1, min(PARCEL_MESSAGES, settings.window_messages // 4))
-        self._most_octets = max(1, min(PARCEL_OCTETS, settings.window_octets // 4))
+        self._max_messages = max(1, min(PARCEL_MESSAGES, settings.window_messages // 4))
+        self._max_bytes = max(1, min(PARCEL_BYTES, settings.window_octets // 4))
         self._first_open = 1
         """Sequence of the first message that is in no chunk yet."""
         self._parts: list[bytes] = []
         self._open_count = 0
-        self._open_octets = 0
+        self._open_bytes = 0
         self._ttl = self._flags = 0
         self._queue: deque[Chunk] = deque()
         self._unresolved: dict[int, Chunk] = {}
         """Chunks that have no receipt, by their first sequence and in its order; without those that are sent once."""
-        self._pause = settings.repeat
+        self._timeout = settings.repeat
         self._rewound: tuple[int, float] = (0, 0.0)
 
     @property
@@ -88,11 +88,11 @@ class Outbox:
         """Nothing is left to hand out or to wait for."""
         return not (self._open_count or self._queue or self._unresolved)
 
-    def _measure(self) -> None:
+    def _update_full(self) -> None:
         """Full at the window, and until half of it is left. What is in no chunk yet does not count."""
         settings = self._settings
         part = 2 if self.full else 1
-        self.full = self.messages * part >= settings.window_messages or self.octets * part >= settings.window_octets
+        self.full = self.messages * part >= settings.window_messages or self.nbytes * part >= settings.window_octets
 
     def put(self, name: str, body: bytes, fields: Fields | None, ttl: int, flags: int, correlation: int = 0) -> int:
         """Add a message; its sequence."""
@@ -104,14 +104,14 @@ class Outbox:
         if fields:
             parts.append(encoded)
         elif correlation:
-            parts += plain(name, body, correlation)
+            parts += encode_correlated(name, body, correlation)
         else:
-            parts.append(plain_opening(name, len(body)))
+            parts.append(plain_prefix(name, len(body)))
             parts.append(body)
         self._ttl, self._flags = ttl, flags
         self._open_count += 1
-        self._open_octets += size + 16
-        if self._open_count >= self._most_messages or self._open_octets >= self._most_octets:
+        self._open_bytes += size + 16
+        if self._open_count >= self._max_messages or self._open_bytes >= self._max_bytes:
             self._close()
         sequence = self.next
         self.next = sequence + 1
@@ -121,14 +121,14 @@ class Outbox:
         count, messages = self._open_count, b"".join(self._parts)
         first = self._first_open
         chunk = Chunk(first, count, self._ttl, self._flags, messages)
-        self._parts, self._open_count, self._open_octets = [], 0, 0
+        self._parts, self._open_count, self._open_bytes = [], 0, 0
         self._first_open = first + count
         self._queue.append(chunk)
         if not self._flags & _SENT_ONCE:
             self._unresolved[first] = chunk
         self.messages += count
-        self.octets += len(messages)
-        self._measure()
+        self.nbytes += len(messages)
+        self._update_full()
 
     def take(self, now: float) -> pb.Parcel | None:
         """The next chunk to send, as it travels; None when there is nothing."""
@@ -139,7 +139,7 @@ class Outbox:
         chunk = self._queue.popleft()
         chunk.sent = now
         if chunk.flags & _SENT_ONCE:
-            self._let_go(chunk)
+            self._release(chunk)
         return pb.Parcel(
             sender=self.sender,
             recipient=self.recipient,
@@ -164,9 +164,9 @@ class Outbox:
             found.append(chunk)
             first += chunk.count
         for chunk in found:
-            self._let_go(chunk)
+            self._release(chunk)
         if found:
-            self._pause = self._settings.repeat
+            self._timeout = self._settings.repeat
         return found
 
     def _scan(self, first: int, end: int) -> list[Chunk]:
@@ -174,16 +174,16 @@ class Outbox:
         keys = [key for key, chunk in self._unresolved.items() if first <= key and key + chunk.count <= end]
         return [self._unresolved.pop(key) for key in keys]
 
-    def _let_go(self, chunk: Chunk) -> None:
+    def _release(self, chunk: Chunk) -> None:
         self.messages -= chunk.count
-        self.octets -= len(chunk.messages)
-        self._measure()
+        self.nbytes -= len(chunk.messages)
+        self._update_full()
         if chunk.sent is None:
             self._queue.remove(chunk)
 
     def rewind(self) -> None:
         """The way was cut: all without a receipt is to be sent again."""
-        self._again(list(self._unresolved.values()))
+        self._requeue(list(self._unresolved.values()))
 
     def gap(self, sequence: int, now: float) -> bool:
         """The recipient lacks this, and what came behind it; whether something is to be sent again.
@@ -195,31 +195,31 @@ class Outbox:
             return False
         self._rewound = sequence, now
         again = [chunk for chunk in self._unresolved.values() if chunk.first + chunk.count > sequence]
-        self._again(again)
+        self._requeue(again)
         return bool(again)
 
     def overdue(self, now: float) -> bool:
         """Whether messages have waited too long for a receipt; they are to be sent again then."""
         oldest = next(iter(self._unresolved.values()), None)
-        if oldest is None or oldest.sent is None or now - oldest.sent < self._pause:
+        if oldest is None or oldest.sent is None or now - oldest.sent < self._timeout:
             return False
-        self._pause = min(self._pause * 2, self._settings.longest_repeat)
+        self._timeout = min(self._timeout * 2, self._settings.longest_repeat)
         self.rewind()
         return True
 
-    def _again(self, chunks: list[Chunk]) -> None:
+    def _requeue(self, chunks: list[Chunk]) -> None:
         sent = [chunk for chunk in chunks if chunk.sent is not None]
         for chunk in sent:
             chunk.sent = None
         self._queue = deque(sorted([*self._queue, *sent], key=lambda chunk: chunk.first))
 
-    def give_up(self) -> Iterator[Chunk]:
+    def abandon(self) -> Iterator[Chunk]:
         """Forget everything, since the recipient is gone; all that had no receipt."""
         if self._open_count:
             self._close()
         left = {chunk.first: chunk for chunk in self._queue} | self._unresolved
         self._queue.clear()
         self._unresolved.clear()
-        self.messages = self.octets = 0
+        self.messages = self.nbytes = 0
         self.full = False
         return iter(sorted(left.values(), key=lambda chunk: chunk.first))

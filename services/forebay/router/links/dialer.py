@@ -13,10 +13,10 @@ from grpc.aio import AioRpcError
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.links.linkstream import LinkStream
-from forebay.router.links.neighbours import ITSELF, Neighbour, Neighbours, State
+from forebay.router.links.neighbours import ITSELF, LinkState, Neighbour, NeighbourTable
 from forebay.router.links.settings import LinkSettings
-from forebay.router.links.udp import FRAMES, Session, UdpEndpoint, hello_of
-from forebay.router.links.window import MOST_FRAMES
+from forebay.router.links.udp import UDP_MAX_FRAMES, UdpEndpoint, UdpSession, read_hello
+from forebay.router.links.window import MAX_FRAMES
 from forebay.runtime.address import parse_address
 from forebay.runtime.backoff import Backoff
 from forebay.runtime.cancellation import cut_off, failed
@@ -30,7 +30,7 @@ from forebay.runtime.tasks import Supervisor
 
 HELLO_SECONDS = 5.0
 """How long a router may take to introduce itself over UDP, or when it is only asked who it is."""
-LOOK_SECONDS = 0.2
+POLL_SECONDS = 0.2
 """How often is looked whether a router that has called us is still there, and whether any link is in doubt."""
 
 LINK = f"/{pb.DESCRIPTOR.services_by_name['RouterService'].full_name}/Link"
@@ -41,17 +41,17 @@ Call = grpc.aio.StreamStreamCall[Any, pb.LinkRequest]
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Linking:
+class LinkDialer:
     """One link that this router makes, to one of several addresses."""
 
     def __init__(
-        self, neighbours: Neighbours, settings: LinkSettings, clock: Clock, udp: UdpEndpoint | None = None
+        self, neighbours: NeighbourTable, settings: LinkSettings, clock: Clock, udp: UdpEndpoint | None = None
     ) -> None:
         """udp: what links over UDP go out by. Raises `AddressError` or `CertificateError`."""
         self.settings = settings
         self.problem = ""
         """What keeps the link from being up; empty: it is, or was not tried yet, or there is nothing to link."""
-        self.itself = False
+        self.is_self = False
         """Its address is this router's own, as that of one of its domain's routers may be."""
         self.neighbour: Neighbour | None = None
         """The router that it was linked to last."""
@@ -59,9 +59,9 @@ class Linking:
         """Which calls; None before it does."""
         self._neighbours = neighbours
         self._clock = clock
-        self._turn = 0
+        self._attempt = 0
         tls = neighbours.settings.tls
-        self._folder = CertificateFolder(tls) if tls else None
+        self._certificates = CertificateFolder(tls) if tls else None
         self._options = ChannelSettings(
             receive_limit=LARGE_MESSAGE_LIMIT,
             send_limit=LARGE_MESSAGE_LIMIT,
@@ -73,19 +73,19 @@ class Linking:
         """Which it has made, and is in use."""
         self._udp = udp
         self._backoff = Backoff(neighbours.settings.backoff, clock, Random())  # noqa: S311 spreads routers
-        self.looks = Backoff(neighbours.settings.backoff, clock, Random())  # noqa: S311 spreads routers
+        self.probe_backoff = Backoff(neighbours.settings.backoff, clock, Random())  # noqa: S311 spreads routers
         """When to look again whether it has gone astray."""
 
     def _channel(self, address: str) -> ClientChannel:
-        return ClientChannel(f"dns:///{parse_address(address)}", self._folder, self._options)
+        return ClientChannel(f"dns:///{parse_address(address)}", self._certificates, self._options)
 
     @property
     def up(self) -> bool:
         """Whether the router at the other end is linked, whoever has called."""
-        return self.neighbour is not None and self.neighbour.state is State.UP
+        return self.neighbour is not None and self.neighbour.state is LinkState.UP
 
     @property
-    def carries(self) -> bool:
+    def owns_stream(self) -> bool:
         """Whether it has made the stream in use."""
         return self._stream is not None
 
@@ -103,10 +103,10 @@ class Linking:
         """Call, and call again, for ever."""
         while True:
             await self._until_wanted()
-            turn = self._turn % len(self._channels)
-            self._turn += 1
+            turn = self._attempt % len(self._channels)
+            self._attempt += 1
             try:
-                with given_up():
+                with translate_cancellation():
                     if self.settings.udp:
                         await self._call_udp(self.settings.addresses[turn])
                     else:
@@ -122,15 +122,15 @@ class Linking:
         if refusal.reason != ITSELF:
             return
         if self.settings.peer:
-            self.problem, self.itself = "", True
+            self.problem, self.is_self = "", True
         else:
             channel.renew()
 
     async def _until_wanted(self) -> None:
         """Wait while the router at the other end is reached already: it may have called us, or be this one."""
-        while self.itself or self._reached():
+        while self.is_self or self._reached():
             self.problem = ""
-            await self._clock.sleep(LOOK_SECONDS)
+            await self._clock.sleep(POLL_SECONDS)
 
     def _reached(self) -> bool:
         """Whether it is; after the other router was given up, or has begun anew, it is known as another."""
@@ -138,26 +138,26 @@ class Linking:
         if other is None:
             return False
         self.neighbour = other = self._neighbours.find(other.domain, other.router) or other
-        return other.state is State.UP
+        return other.state is LinkState.UP
 
     async def _call(self, channel: ClientChannel) -> None:
-        with calling(channel) as call:
-            if self.settings.peer and (there := self._known(await self._ask(call, channel))):
+        with open_call(channel) as call:
+            if self.settings.peer and (there := self._known(await self._exchange_hello(call, channel))):
                 # By whichever link: another stream would only end that.
                 self.neighbour, self.problem = there, ""
                 self._backoff.reset()
                 return
             number = self._number()
-            self._stream = stream = self._linked(await self._ask(call, channel, number), number)
+            self._stream = stream = self._linked(await self._exchange_hello(call, channel, number), number)
             try:
                 async with aclosing(stream.run(incoming(call))) as outgoing:
-                    async for told in outgoing:
-                        await call.write(told)
+                    async for request in outgoing:
+                        await call.write(request)
             finally:
                 self._stream = None
             self.problem = "the link was ended"
 
-    async def _ask(self, call: Call, channel: ClientChannel, number: int = 0) -> pb.LinkHello:
+    async def _exchange_hello(self, call: Call, channel: ClientChannel, number: int = 0) -> pb.LinkHello:
         """Introduce ourselves, and have the other router do so; without a number there is no link yet."""
         await call.write(pb.LinkRequest(hello=self._neighbours.hello(number, self.settings.cost)))
         hello = (await read(call)).hello
@@ -169,35 +169,35 @@ class Linking:
             raise
         return hello
 
-    async def is_astray(self) -> bool:
+    async def is_misdirected(self) -> bool:
         """Whether a link to a peer is better called again: its address, looked up anew, leads to where there is none.
 
         One that carries a link is left alone as long as there is nobody else to be linked instead.
         """
-        hello = await self._look()
+        hello = await self._probe()
         if hello is None:
-            return not (self.itself or self.carries)
-        if self.itself:
+            return not (self.is_self or self.owns_stream)
+        if self.is_self:
             return True
         linked = self._known(hello)
-        return linked is None if self.carries else linked is not self.neighbour
+        return linked is None if self.owns_stream else linked is not self.neighbour
 
-    async def _look(self) -> pb.LinkHello | None:
+    async def _probe(self) -> pb.LinkHello | None:
         """Who is at the address of a peer by now; None when nobody answers, or this router itself."""
         channel = self._channel(self.settings.addresses[0])
         try:
-            with given_up(), calling(channel) as call:
+            with translate_cancellation(), open_call(channel) as call:
                 async with asyncio.timeout(HELLO_SECONDS):
-                    return await self._ask(call, channel)
+                    return await self._exchange_hello(call, channel)
         except (AioRpcError, ServiceError, TimeoutError):
             return None
         finally:
             await channel.close()
 
-    def call_again(self) -> None:
+    def redial(self) -> None:
         """Call anew, over another connection."""
         self._channels[0].renew()
-        self.neighbour, self.itself = None, False
+        self.neighbour, self.is_self = None, False
         if self._stream:
             self._stream.end()
 
@@ -209,12 +209,12 @@ class Linking:
         try:
             await session.write(pb.LinkRequest(hello=self._neighbours.hello(number, self.settings.cost)))
             async with asyncio.timeout(HELLO_SECONDS):
-                hello = await hello_of(session)
+                hello = await read_hello(session)
             self._check(hello)
             stream = self._linked(hello, number)
             async with aclosing(stream.run(aiter(session))) as outgoing:
-                async for told in outgoing:
-                    await session.write(told)
+                async for request in outgoing:
+                    await session.write(request)
             self.problem = "the link was ended"
         except TimeoutError:
             raise UnavailableError(f"{address} has not introduced itself over UDP: it may not let us in") from None
@@ -227,7 +227,7 @@ class Linking:
     def _known(self, hello: pb.LinkHello) -> Neighbour | None:
         """The router that has introduced itself, if there is a link to it already."""
         known = self._neighbours.find(hello.domain, hello.router)
-        return known if known and known.state is State.UP and known.incarnation == hello.incarnation else None
+        return known if known and known.state is LinkState.UP and known.incarnation == hello.incarnation else None
 
     def _check(self, hello: pb.LinkHello) -> None:
         """Whether a router is of the domain that is wanted. Raises `UnavailableError`."""
@@ -243,7 +243,7 @@ class Linking:
         settings = self.settings
         hello.link, hello.cost = number, settings.cost
         neighbour = self.neighbour = self._neighbours.open(hello, None, settings.retry)
-        neighbour.window.most = FRAMES if settings.udp else MOST_FRAMES
+        neighbour.window.limit = UDP_MAX_FRAMES if settings.udp else MAX_FRAMES
         self.problem = ""
         self._backoff.reset()
         log.info("linked", link=settings.name, router=hello.router, domain=hello.domain)
@@ -258,103 +258,105 @@ class Linking:
             await channel.close()
 
 
-async def accept_udp(session: Session, neighbours: Neighbours, clock: Clock) -> None:
+async def accept_udp(session: UdpSession, neighbours: NeighbourTable, clock: Clock) -> None:
     """A link that another router has made over UDP, to its end."""
     try:
         async with asyncio.timeout(HELLO_SECONDS):
-            hello = await hello_of(session)
+            hello = await read_hello(session)
         # Whoever has the key has no certificate.
         neighbour = neighbours.open(hello, ())
-        neighbour.window.most = FRAMES
+        neighbour.window.limit = UDP_MAX_FRAMES
         stream = LinkStream(neighbours, neighbour, clock)
         await session.write(pb.LinkRequest(hello=neighbours.hello(hello.link, 0)))
-        async for told in stream.run(aiter(session)):
-            await session.write(told)
+        async for request in stream.run(aiter(session)):
+            await session.write(request)
     except (ServiceError, TimeoutError, DecodeError) as error:
         log.warning("a link over UDP has ended", peer=str(session.address), problem=str(error))
     finally:
         session.close()
 
 
-class Linkings:
+class DialerSet:
     """By name. Those whose settings stay the same are left alone when others change."""
 
-    def __init__(self, neighbours: Neighbours, clock: Clock, tasks: Supervisor) -> None:
+    def __init__(self, neighbours: NeighbourTable, clock: Clock, tasks: Supervisor) -> None:
         self._neighbours = neighbours
         self._clock = clock
         self._tasks = tasks
-        self._made: dict[str, Linking] = {}
+        self._dialers: dict[str, LinkDialer] = {}
         self._suspended: list[LinkSettings] = []
 
-    def __iter__(self) -> Iterator[Linking]:
-        return iter(list(self._made.values()))
+    def __iter__(self) -> Iterator[LinkDialer]:
+        return iter(list(self._dialers.values()))
 
     @property
     def suspended(self) -> Sequence[LinkSettings]:
         """Links that are not to be made."""
         return self._suspended
 
-    async def configure(self, wanted: Sequence[LinkSettings], udp: UdpEndpoint | None, *, anew: bool = False) -> None:
+    async def configure(
+        self, wanted: Sequence[LinkSettings], udp: UdpEndpoint | None, *, rebound: bool = False
+    ) -> None:
         """Make what is new, end what is not wanted any more. anew: links over UDP are made again, by another endpoint.
 
         Raises `AddressError` or `CertificateError`.
         """
         self._suspended = [link for link in wanted if link.suspended]
         active = {link.name: link for link in wanted if not link.suspended}
-        for name, linking in list(self._made.items()):
+        for name, dialer in list(self._dialers.items()):
             settings = active.get(name)
-            if settings != linking.settings or (anew and linking.settings.udp):
-                del self._made[name]
-                await self._stop(linking, active.values())
+            if settings != dialer.settings or (rebound and dialer.settings.udp):
+                del self._dialers[name]
+                await self._stop(dialer, active.values())
         for name, settings in active.items():
-            if name not in self._made:
-                self._make(settings, udp)
+            if name not in self._dialers:
+                self._start(settings, udp)
 
-    def _make(self, settings: LinkSettings, udp: UdpEndpoint | None) -> None:
-        linking = self._made[settings.name] = Linking(self._neighbours, settings, self._clock, udp)
-        linking.task = self._tasks.spawn(f"link {settings.name}", linking.run, self._neighbours.settings.backoff)
+    def _start(self, settings: LinkSettings, udp: UdpEndpoint | None) -> None:
+        dialer = self._dialers[settings.name] = LinkDialer(self._neighbours, settings, self._clock, udp)
+        dialer.task = self._tasks.spawn(f"link {settings.name}", dialer.run, self._neighbours.settings.backoff)
 
-    async def _stop(self, linking: Linking, wanted: Iterable[LinkSettings]) -> None:
+    async def _stop(self, dialer: LinkDialer, wanted: Iterable[LinkSettings]) -> None:
         """End a link. What waits for a router that another link leads to, or will when it is made anew, waits on."""
-        await linking.close()
-        other, ended = linking.neighbour, linking.settings
-        is_made_anew = any(each.name == ended.name or {*each.addresses} & {*ended.addresses} for each in wanted)
-        if other and not is_made_anew and not any(each.leads_to(other) for each in self):
+        await dialer.close()
+        other, ended = dialer.neighbour, dialer.settings
+        is_recreated = any(each.name == ended.name or {*each.addresses} & {*ended.addresses} for each in wanted)
+        if other and not is_recreated and not any(each.leads_to(other) for each in self):
             self._neighbours.dismiss(other)
 
-    async def look(self) -> None:
+    async def probe_loop(self) -> None:
         """Have links to peers that may have gone astray look where their names lead by now, for ever.
 
         A name may lead for a while to an address that another router has by now, and a connection stays where it is.
         """
         while True:
-            await self._clock.sleep(LOOK_SECONDS)
+            await self._clock.sleep(POLL_SECONDS)
             # One after the other: when the first has gone elsewhere, the second is in no doubt. Those that carry
             # nothing come first: nothing is cut when they go.
-            for linking in sorted(self, key=lambda each: each.carries):
-                if not self._doubtful(linking):
-                    linking.looks.reset()
-                elif not linking.looks.remaining():
-                    linking.looks.fail()
-                    if await linking.is_astray() and linking in self:
-                        linking.call_again()
+            for dialer in sorted(self, key=lambda each: each.owns_stream):
+                if not self._is_redundant(dialer):
+                    dialer.probe_backoff.reset()
+                elif not dialer.probe_backoff.remaining():
+                    dialer.probe_backoff.fail()
+                    if await dialer.is_misdirected() and dialer in self:
+                        dialer.redial()
 
-    def _doubtful(self, linking: Linking) -> bool:
+    def _is_redundant(self, dialer: LinkDialer) -> bool:
         """Whether it leads to where no link is needed: to this router itself, or to where another to a peer leads."""
-        if linking.itself:
+        if dialer.is_self:
             return True
-        other = linking.neighbour if linking.settings.peer and linking.up else None
-        rivals = [each for each in self if each.settings.peer and each is not linking]
+        other = dialer.neighbour if dialer.settings.peer and dialer.up else None
+        rivals = [each for each in self if each.settings.peer and each is not dialer]
         return other is not None and any(each.leads_to(other) for each in rivals)
 
     async def close(self) -> None:
         """End all links."""
-        for name in list(self._made):
-            await self._made.pop(name).close()
+        for name in list(self._dialers):
+            await self._dialers.pop(name).close()
 
 
 @contextmanager
-def calling(channel: ClientChannel) -> Iterator[Call]:
+def open_call(channel: ClientChannel) -> Iterator[Call]:
     """A stream to whoever is there, which ends with this."""
     make = channel.get().stream_stream(LINK, pb.LinkRequest.SerializeToString, pb.LinkRequest.FromString)
     call: Call = make()
@@ -372,15 +374,15 @@ async def incoming(call: Call) -> AsyncIterator[pb.LinkRequest]:
 
 async def read(call: Call) -> pb.LinkRequest:
     """What comes next. Raises `AioRpcError` when nothing does."""
-    told: Any = await call.read()
-    if told is grpc.aio.EOF:
+    message: Any = await call.read()
+    if message is grpc.aio.EOF:
         raise failed("the other router has ended the link")
-    request: pb.LinkRequest = told
+    request: pb.LinkRequest = message
     return request
 
 
 @contextmanager
-def given_up() -> Iterator[None]:
+def translate_cancellation() -> Iterator[None]:
     """A stream that was cancelled on our side has failed; for gRPC, and its caller, it would be cancelled."""
     try:
         with cut_off(lambda: AlreadyExistsError("another link to the same router is in use")):

@@ -11,11 +11,11 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.address import check_domain, check_name, split
 from forebay.router.core.errors import BadNameError
 from forebay.router.core.skal import ALARM_DUPLICATE_THREAD, ALARM_LINK_DOWN
-from forebay.router.links.routes import RouteTable, Way, offered
+from forebay.router.links.routes import RouteEntry, RouteTable, advertised_routes
 from forebay.router.links.settings import LinksSettings
 from forebay.router.links.window import Frame, LinkWindow, RetrySettings
 from forebay.router.outlet import Outlet
-from forebay.router.registry import Entry
+from forebay.router.registry import ThreadRecord
 from forebay.router.switch import Switch
 from forebay.runtime.errors import AlreadyExistsError, FieldViolation, InvalidArgumentError, PermissionDeniedError
 
@@ -29,7 +29,7 @@ Key = tuple[str, str]
 """Domain and router."""
 
 
-class State(enum.Enum):
+class LinkState(enum.Enum):
     """Whether it can be reached."""
 
     UP = "up"
@@ -41,18 +41,18 @@ class State(enum.Enum):
 class Neighbour:
     """A router that there is a link to, over as many streams as it takes. No I/O."""
 
-    def __init__(self, neighbours: "Neighbours", hello: pb.LinkHello, outlet: Outlet, retry: RetrySettings) -> None:
+    def __init__(self, neighbours: "NeighbourTable", hello: pb.LinkHello, outlet: Outlet, retry: RetrySettings) -> None:
         self.router = hello.router
         self.domain = hello.domain
         self.incarnation = hello.incarnation
         self.inside = hello.domain == neighbours.domain
         """It is of our domain."""
         self.outlet = outlet
-        self.state = State.DOWN
+        self.state = LinkState.DOWN
         self.link = 0
         """Number of the stream in use."""
         self.cost = hello.cost
-        self.heard = 0.0
+        self.last_heard = 0.0
         self.wanted = True
         """It has called, or a link of ours leads to it; False once none of ours does any more."""
         self.lost_at = 0.0
@@ -61,11 +61,11 @@ class Neighbour:
         """Ends the stream in use."""
         self.window = LinkWindow(retry, secrets.randbits(63))
         self._neighbours = neighbours
-        self._again: list[Frame] = []
+        self._retransmit: list[Frame] = []
         self._threads = pb.ThreadChanges()
         self._routes: pb.RouteChanges | None = None
         self._alarms: list[pb.Alarm] = []
-        self._told = 0
+        self._acknowledged = 0
         self._beat = False
         self._wrote = True
 
@@ -76,33 +76,33 @@ class Neighbour:
 
     def begin(self, link: int, now: float) -> None:
         """There is a new stream: tell everything, and send again what was on its way."""
-        self.link, self.heard, self.state = link, now, State.UP
-        self._again = self.window.again(now)
+        self.link, self.last_heard, self.state = link, now, LinkState.UP
+        self._retransmit = self.window.retransmit(now)
         self._threads = pb.ThreadChanges()
         self._alarms = []
-        self._told = -1
+        self._acknowledged = -1
         self.outlet.wake()
 
-    def tell_threads(self, entries: list[Entry], groups: list[str]) -> None:
+    def send_threads(self, entries: list[ThreadRecord], groups: list[str]) -> None:
         """All threads and groups of ours."""
-        self._threads = pb.ThreadChanges(added=map(as_entry, entries), complete=True, groups_added=groups)
+        self._threads = pb.ThreadChanges(added=map(thread_entry, entries), complete=True, groups_added=groups)
         self.outlet.wake()
 
-    def tell_routes(self, routes: list[pb.Route]) -> None:
+    def send_routes(self, routes: list[pb.Route]) -> None:
         """All ways that we offer."""
         self._routes = pb.RouteChanges(routes=routes)
         self.outlet.wake()
 
-    def tell_alarm(self, alarm: pb.Alarm) -> None:
+    def send_alarm(self, alarm: pb.Alarm) -> None:
         """An alarm has changed."""
-        told = pb.Alarm()
-        told.CopyFrom(alarm)
-        self._alarms.append(told)
+        copy = pb.Alarm()
+        copy.CopyFrom(alarm)
+        self._alarms.append(copy)
         self.outlet.wake()
 
-    def thread_added(self, entry: Entry) -> None:
+    def thread_added(self, entry: ThreadRecord) -> None:
         """A thread of ours has begun."""
-        self._threads.added.append(as_entry(entry))
+        self._threads.added.append(thread_entry(entry))
         self.outlet.wake()
 
     def thread_removed(self, name: str) -> None:
@@ -124,16 +124,16 @@ class Neighbour:
 
     def take(self, now: float) -> pb.LinkRequest | None:
         """The next message to it; None when there is nothing."""
-        frame = self._again.pop(0) if self._again else self._frame(now)
+        frame = self._retransmit.pop(0) if self._retransmit else self._frame(now)
         received = self.window.received
-        if frame is None and not self._beat and received == self._told:
+        if frame is None and not self._beat and received == self._acknowledged:
             return None
-        told = frame.told if frame else pb.LinkRequest()
-        told.received = received
+        request = frame.request if frame else pb.LinkRequest()
+        request.received = received
         if frame:
-            told.base = self.window.base
-        self._told, self._beat, self._wrote = received, False, True
-        return told
+            request.base = self.window.base
+        self._acknowledged, self._beat, self._wrote = received, False, True
+        return request
 
     def _frame(self, now: float) -> Frame | None:
         """What is new."""
@@ -143,39 +143,39 @@ class Neighbour:
         threads = self._threads if self.inside and self._threads.ByteSize() else None
         if not (freight or threads or self._routes or self._alarms):
             return None
-        told = pb.LinkRequest(freight=freight, threads=threads, routes=self._routes, alarms=self._alarms)
+        request = pb.LinkRequest(freight=freight, threads=threads, routes=self._routes, alarms=self._alarms)
         self._threads, self._routes, self._alarms = pb.ThreadChanges(), None, []
-        return self.window.send(told, now)
+        return self.window.send(request, now)
 
     # What it tells.
 
-    def handle(self, told: pb.LinkRequest | pb.LinkResponse, now: float) -> None:
+    def handle(self, request: pb.LinkRequest | pb.LinkResponse, now: float) -> None:
         """A message of its."""
-        self.heard = now
-        self.window.acknowledge(told.received)
-        if not told.number:
+        self.last_heard = now
+        self.window.acknowledge(request.received)
+        if not request.number:
             return
-        if self.window.accept(told):
-            self._learn(told)
+        if self.window.accept(request):
+            self._learn(request)
         # What has come before was not known to have: it is acknowledged once more.
-        self._told = -1
+        self._acknowledged = -1
         self.outlet.wake()
 
-    def _learn(self, told: pb.LinkRequest | pb.LinkResponse) -> None:
+    def _learn(self, request: pb.LinkRequest | pb.LinkResponse) -> None:
         neighbours = self._neighbours
-        if told.HasField("threads") and self.inside:
-            neighbours.learn_threads(self, told.threads)
-        if told.HasField("routes"):
-            neighbours.learn_routes(self, told.routes.routes)
-        if told.alarms and self.inside:
-            neighbours.learn_alarms(told.alarms)
-        if told.HasField("freight"):
-            neighbours.learn_freight(self, told.freight)
+        if request.HasField("threads") and self.inside:
+            neighbours.learn_threads(self, request.threads)
+        if request.HasField("routes"):
+            neighbours.learn_routes(self, request.routes.routes)
+        if request.alarms and self.inside:
+            neighbours.learn_alarms(request.alarms)
+        if request.HasField("freight"):
+            neighbours.learn_freight(self, request.freight)
 
     def tick(self, now: float) -> None:
         """Send again what was lost on the way."""
-        if not self._again and (again := self.window.overdue(now)):
-            self._again = again
+        if not self._retransmit and (again := self.window.overdue(now)):
+            self._retransmit = again
             self.outlet.wake()
 
     def beat(self) -> None:
@@ -185,23 +185,23 @@ class Neighbour:
             self.outlet.wake()
         self._wrote = False
 
-    def left(self) -> list[pb.Freight]:
+    def take_undelivered(self) -> list[pb.Freight]:
         """What was on its way, or waited to be, when the router was given up."""
-        left = self.window.give_up()
-        self._again = []
+        undelivered = self.window.abandon()
+        self._retransmit = []
         while (freight := self.outlet.take()) is not None:
-            left.append(freight)
-        return left
+            undelivered.append(freight)
+        return undelivered
 
 
-def as_entry(entry: Entry) -> pb.ThreadEntry:
+def thread_entry(entry: ThreadRecord) -> pb.ThreadEntry:
     """A thread as it is told."""
     return pb.ThreadEntry(
         name=entry.name, incarnation=entry.incarnation, since_ms=entry.since_ms, process=entry.process
     )
 
 
-def check_introduction(
+def check_hello(
     hello: pb.LinkHello, ours: pb.LinkHello, principals: Iterable[str] | None, settings: LinksSettings
 ) -> None:
     """See that the router of `hello` may link to ours. principals: names in its certificate; None: we have called.
@@ -216,9 +216,9 @@ def check_introduction(
         raise InvalidArgumentError(f"hello: {error}", violations=[violation]) from error
     who = f"{hello.router}@{hello.domain}"
     if (hello.domain, hello.router) == (ours.domain, ours.router):
-        itself = hello.incarnation == ours.incarnation
-        problem = "is this router itself" if itself else "is the name of two routers: rename one"
-        raise AlreadyExistsError(f"{who} {problem}", reason=ITSELF if itself else "")
+        is_self = hello.incarnation == ours.incarnation
+        problem = "is this router itself" if is_self else "is the name of two routers: rename one"
+        raise AlreadyExistsError(f"{who} {problem}", reason=ITSELF if is_self else "")
     if principals is not None and not settings.admits(tuple(principals), hello.domain):
         raise PermissionDeniedError(
             f"{', '.join(principals) or 'a router without a certificate'} may not link for domain {hello.domain}: "
@@ -226,29 +226,29 @@ def check_introduction(
         )
 
 
-class Evicting(Protocol):
+class ThreadEvictor(Protocol):
     """Who has the threads of this router."""
 
-    def evict(self, entry: Entry, problem: str | None) -> None:
+    def evict(self, entry: ThreadRecord, problem: str | None) -> None:
         """A thread of ours has to give its name up; without a problem it has only moved."""
         ...
 
 
-class Neighbours:
+class NeighbourTable:
     """Learns from links, and has the switch use it. No I/O."""
 
-    def __init__(self, switch: Switch, settings: LinksSettings, evicting: Evicting, incarnation: int) -> None:
+    def __init__(self, switch: Switch, settings: LinksSettings, evictor: ThreadEvictor, incarnation: int) -> None:
         """`incarnation` is a number that this router chose when it began."""
         self.domain = switch.settings.domain
         self.settings = settings
         self.incarnation = incarnation
         self._switch = switch
-        self._evicting = evicting
+        self._evictor = evictor
         self._known: dict[Key, Neighbour] = {}
         self._table: RouteTable[Neighbour] = RouteTable(self.domain)
-        self._best: dict[str, Way[Neighbour]] = {}
+        self._best: dict[str, RouteEntry[Neighbour]] = {}
         self._learning = False
-        self._beaten = switch.clock.monotonic()
+        self._last_heartbeat = switch.clock.monotonic()
         switch.alarms.watch(self._alarm_changed)
 
     def __iter__(self) -> Iterator[Neighbour]:
@@ -279,7 +279,7 @@ class Neighbours:
         key = (hello.domain, hello.router)
         neighbour = self._known.get(key)
         if neighbour and neighbour.incarnation != hello.incarnation:
-            self._give_up(neighbour)
+            self._abandon(neighbour)
             neighbour = None
         if neighbour is None:
             outlet = self._switch.outlet(f"{hello.router}@{hello.domain}")
@@ -287,7 +287,7 @@ class Neighbours:
         elif retry:
             neighbour.window.retry = retry
         neighbour.wanted = neighbour.wanted or principals is None
-        if neighbour.state is State.UP:
+        if neighbour.state is LinkState.UP:
             if hello.link <= neighbour.link:
                 raise AlreadyExistsError(f"a later link to {hello.router}@{hello.domain} is in use")
             neighbour.end()
@@ -296,7 +296,7 @@ class Neighbours:
 
     def check(self, hello: pb.LinkHello, principals: Iterable[str] | None) -> None:
         """Whether a router may link, as `open` has it, which see."""
-        check_introduction(hello, self.hello(0, 0), principals, self.settings)
+        check_hello(hello, self.hello(0, 0), principals, self.settings)
 
     def _begin(self, neighbour: Neighbour, hello: pb.LinkHello) -> None:
         switch = self._switch
@@ -305,30 +305,30 @@ class Neighbours:
         switch.links.add(neighbour.outlet)
         if neighbour.inside:
             switch.peers.add(neighbour.outlet)
-            self._tell_all(neighbour)
+            self._send_state(neighbour)
             self._table.inside(neighbour, ())
         else:
             self._table.outside(neighbour, neighbour.domain, max(1, neighbour.cost), ())
-        switch.alarms.settle(ALARM_LINK_DOWN, f"{neighbour.router}@{neighbour.domain}")
-        self._choose(neighbour)
+        switch.alarms.clear_if_raised(ALARM_LINK_DOWN, f"{neighbour.router}@{neighbour.domain}")
+        self._select_routes(neighbour)
 
-    def _tell_all(self, neighbour: Neighbour) -> None:
+    def _send_state(self, neighbour: Neighbour) -> None:
         """What a router of our domain has to know of our threads."""
         switch = self._switch
         switch.observers.add(neighbour)
         ours = [entry for entry in switch.registry.entries.values() if entry.outlet in switch.outlets]
-        neighbour.tell_threads(ours, switch.groups.here())
+        neighbour.send_threads(ours, switch.groups.here())
         for alarm in switch.alarms.raised():
-            neighbour.tell_alarm(alarm)
+            neighbour.send_alarm(alarm)
 
     def lost(self, neighbour: Neighbour, link: int) -> None:
         """A stream has ended. Unless there is a later one, the router may be gone."""
-        if neighbour.link != link or neighbour.state is not State.UP:
+        if neighbour.link != link or neighbour.state is not LinkState.UP:
             return
-        neighbour.state = State.SUSPECT
+        neighbour.state = LinkState.SUSPECT
         neighbour.lost_at = self._switch.clock.monotonic()
         self._switch.observers.discard(neighbour)
-        self._choose()
+        self._select_routes()
 
     def dismiss(self, neighbour: Neighbour) -> None:
         """No link of ours wants a router any more: it is given up, unless it is linked all the same: it has called.
@@ -336,17 +336,17 @@ class Neighbours:
         That it is down, or will be, alarms nobody.
         """
         known = self.find(neighbour.domain, neighbour.router)
-        if known and known.state is State.UP:
+        if known and known.state is LinkState.UP:
             known.wanted = False
             return
         if known:
-            self._give_up(known)
-        self._switch.alarms.settle(ALARM_LINK_DOWN, f"{neighbour.router}@{neighbour.domain}")
+            self._abandon(known)
+        self._switch.alarms.clear_if_raised(ALARM_LINK_DOWN, f"{neighbour.router}@{neighbour.domain}")
 
-    def _give_up(self, neighbour: Neighbour) -> None:
+    def _abandon(self, neighbour: Neighbour) -> None:
         """A router is gone: what was for it goes another way, or is dropped."""
         switch = self._switch
-        neighbour.state = State.DOWN
+        neighbour.state = LinkState.DOWN
         neighbour.end()
         self._known.pop((neighbour.domain, neighbour.router), None)
         switch.observers.discard(neighbour)
@@ -356,8 +356,8 @@ class Neighbours:
         for entry in switch.registry.at(neighbour.outlet):
             switch.registry.remove(entry.name, neighbour.outlet)
         self._table.remove(neighbour)
-        self._choose()
-        for freight in neighbour.left():
+        self._select_routes()
+        for freight in neighbour.take_undelivered():
             for parcel in freight.parcels:
                 parcel.ttl += 1  # this router is passed once, whatever it tries
             switch.parcels(freight.parcels, None)
@@ -386,23 +386,25 @@ class Neighbours:
 
     def _learn_thread(self, neighbour: Neighbour, added: pb.ThreadEntry) -> None:
         switch = self._switch
-        entry = Entry(added.name, added.incarnation, neighbour.outlet, added.process, neighbour.router, added.since_ms)
+        entry = ThreadRecord(
+            added.name, added.incarnation, neighbour.outlet, added.process, neighbour.router, added.since_ms
+        )
         known = switch.registry.entries.get(added.name)
         if known and known.outlet in switch.outlets and not self._yields(known, entry):
             return
         switch.learn_thread(entry)
 
-    def _yields(self, ours: Entry, theirs: Entry) -> bool:
+    def _yields(self, ours: ThreadRecord, theirs: ThreadRecord) -> bool:
         """Whether a thread of ours gives its name up to one of another router: the older stays."""
         if ours.incarnation == theirs.incarnation:
-            self._evicting.evict(ours, None)
+            self._evictor.evict(ours, None)
             return True
         if (theirs.since_ms, theirs.router) > (ours.since_ms, ours.router):
             return False
         problem = f"an older thread {ours.name} runs in process {theirs.process} at router {theirs.router}"
         address = f"{ours.name}@{self.domain}"
         self._switch.alarms.raise_(ALARM_DUPLICATE_THREAD, address, pb.SEVERITY_WARNING, problem)
-        self._evicting.evict(ours, f"{problem}: choose another name")
+        self._evictor.evict(ours, f"{problem}: choose another name")
         return True
 
     def learn_routes(self, neighbour: Neighbour, routes: Iterable[pb.Route]) -> None:
@@ -411,17 +413,17 @@ class Neighbours:
             self._table.inside(neighbour, routes)
         else:
             self._table.outside(neighbour, neighbour.domain, max(1, neighbour.cost), routes)
-        self._choose()
+        self._select_routes()
 
-    def _choose(self, newcomer: Neighbour | None = None) -> None:
+    def _select_routes(self, newcomer: Neighbour | None = None) -> None:
         """Take the best ways, and tell all others when they have changed; a newcomer in any case."""
-        best = self._table.best(each for each in self._known.values() if each.state is State.UP)
+        best = self._table.best(each for each in self._known.values() if each.state is LinkState.UP)
         changed = best != self._best
         self._best = best
-        self._switch.routes = {domain: way.link.outlet for domain, way in best.items()}
+        self._switch.routes = {domain: route.link.outlet for domain, route in best.items()}
         for neighbour in self._known.values():
-            if neighbour.state is State.UP and (changed or neighbour is newcomer):
-                neighbour.tell_routes(offered(best, neighbour.domain, inside=neighbour.inside))
+            if neighbour.state is LinkState.UP and (changed or neighbour is newcomer):
+                neighbour.send_routes(advertised_routes(best, neighbour.domain, inside=neighbour.inside))
 
     def learn_alarms(self, alarms: Iterable[pb.Alarm]) -> None:
         """Alarms of another router of our domain. They are told to no third: all routers of a domain are linked."""
@@ -435,8 +437,8 @@ class Neighbours:
     def _alarm_changed(self, alarm: pb.Alarm) -> None:
         if not self._learning:
             for neighbour in self._known.values():
-                if neighbour.inside and neighbour.state is State.UP:
-                    neighbour.tell_alarm(alarm)
+                if neighbour.inside and neighbour.state is LinkState.UP:
+                    neighbour.send_alarm(alarm)
 
     def learn_freight(self, neighbour: Neighbour, freight: pb.Freight) -> None:
         """Messages and what belongs to them."""
@@ -460,32 +462,34 @@ class Neighbours:
         now = self._switch.clock.monotonic()
         for neighbour in self:
             retry = neighbour.window.retry
-            if neighbour.state is State.SUSPECT and now - neighbour.lost_at > retry.attempts * retry.interval:
-                self._mourn(neighbour, "there is no link to it any more")
-            elif neighbour.state is State.UP:
+            if neighbour.state is LinkState.SUSPECT and now - neighbour.lost_at > retry.attempts * retry.interval:
+                self._declare_down(neighbour, "there is no link to it any more")
+            elif neighbour.state is LinkState.UP:
                 neighbour.tick(now)
                 if neighbour.window.exhausted:
-                    self._mourn(neighbour, f"it has not acknowledged what was sent {retry.attempts} times")
+                    self._declare_down(neighbour, f"it has not acknowledged what was sent {retry.attempts} times")
 
-    def _mourn(self, neighbour: Neighbour, problem: str) -> None:
+    def _declare_down(self, neighbour: Neighbour, problem: str) -> None:
         if neighbour.wanted:
             address = f"{neighbour.router}@{neighbour.domain}"
             self._switch.alarms.raise_(ALARM_LINK_DOWN, address, pb.SEVERITY_ERROR, f"router {address}: {problem}")
-        self._give_up(neighbour)
+        self._abandon(neighbour)
 
     def beat(self) -> None:
         """Once every heartbeat: give signs of life, and look for streams that give none."""
         now, heartbeat = self._switch.clock.monotonic(), self._switch.settings.heartbeat
-        late = max(0.0, now - self._beaten - heartbeat)
-        self._beaten = now
+        late = max(0.0, now - self._last_heartbeat - heartbeat)
+        self._last_heartbeat = now
         for neighbour in self:
-            if neighbour.state is State.UP:
-                neighbour.heard += late
-                if now - neighbour.heard > self._switch.settings.missed * heartbeat:
+            if neighbour.state is LinkState.UP:
+                neighbour.last_heard += late
+                if now - neighbour.last_heard > self._switch.settings.missed * heartbeat:
                     neighbour.end()
                 else:
                     neighbour.beat()
 
     def routes(self) -> list[pb.Route]:
         """The ways in use."""
-        return [pb.Route(domain=domain, path=way.path, cost=way.cost) for domain, way in sorted(self._best.items())]
+        return [
+            pb.Route(domain=domain, path=route.path, cost=route.cost) for domain, route in sorted(self._best.items())
+        ]

@@ -74,12 +74,14 @@ class LinksSettings:
     def wanted(self, domain: str) -> list[LinkSettings]:
         """All links that a router of a domain makes, those to its peers among them."""
         peers = [
-            LinkSettings(f"peer {address}", [address], domain=domain, server_name=self._name_of(address), peer=True)
+            LinkSettings(
+                f"peer {address}", [address], domain=domain, server_name=self._certificate_name(address), peer=True
+            )
             for address in self.peers
         ]
         return [*peers, *self.links]
 
-    def _name_of(self, address: str) -> str:
+    def _certificate_name(self, address: str) -> str:
         """Return the name in a peer's certificate. The Service of another Router has a certificate of its own."""
         service = ROUTER_SERVICE.fullmatch(address)
         if not (service and self.server_name):

@@ -11,25 +11,25 @@ import structlog
 from google.protobuf.message import DecodeError
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.links.datagrams import Datagram, Kind, Receiving, Seal, Sending
+from forebay.router.links.datagrams import Datagram, DatagramCodec, Fragmenter, Kind, Reassembler
 from forebay.runtime.address import parse_address
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnavailableError
 
-MOST_SESSIONS = 1000
-MOST_KNOCKS = 1000
+MAX_SESSIONS = 1000
+MAX_COOKIES = 1000
 """Callers that have a cookie and no session yet."""
-MOST_WAITING = 1000
+MAX_QUEUED = 1000
 """Messages of a session that have come and were not read; beyond it the session ends."""
-KNOCK_SECONDS = 0.2
-KNOCKS = 10
+INIT_SECONDS = 0.2
+INIT_ATTEMPTS = 10
 """How often is knocked before the other router counts as away."""
-LOOK_SECONDS = 0.025
+POLL_SECONDS = 0.025
 """How often is looked for lacking fragments."""
 BURST = 32
 """Datagrams that are sent at once; others have their turn before the next, so that no buffer runs over."""
 BURST_SECONDS = 0.001
-FRAMES = 16
+UDP_MAX_FRAMES = 16
 """Frames of a link that may be on their way."""
 
 Address = tuple[Any, ...]
@@ -37,7 +37,7 @@ Address = tuple[Any, ...]
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Session:
+class UdpSession:
     """Messages to and from one other router, in their order."""
 
     def __init__(self, endpoint: "UdpEndpoint", address: Address, caller: bool, number: int, cookie: int) -> None:
@@ -45,17 +45,17 @@ class Session:
         self.address = address
         self.key = (number, cookie)
         self._endpoint = endpoint
-        self._sending = Sending(caller, number, cookie)
-        self._receiving = Receiving(not caller, number, cookie)
-        self._incoming: asyncio.Queue[bytes | None] = asyncio.Queue(MOST_WAITING)
+        self._fragmenter = Fragmenter(caller, number, cookie)
+        self._reassembler = Reassembler(not caller, number, cookie)
+        self._incoming: asyncio.Queue[bytes | None] = asyncio.Queue(MAX_QUEUED)
 
-    async def write(self, told: pb.LinkRequest) -> None:
+    async def write(self, request: pb.LinkRequest) -> None:
         """Send a message; it may be lost all the same."""
-        fragments = self._sending.split(told.SerializeToString())
-        for place in range(0, len(fragments), BURST):
-            if place:
+        fragments = self._fragmenter.split(request.SerializeToString())
+        for position in range(0, len(fragments), BURST):
+            if position:
                 await asyncio.sleep(BURST_SECONDS)
-            self._endpoint.send(self.address, fragments[place : place + BURST])
+            self._endpoint.send(self.address, fragments[position : position + BURST])
 
     async def __aiter__(self) -> AsyncIterator[pb.LinkRequest]:
         """What comes, until the session is closed."""
@@ -65,9 +65,9 @@ class Session:
     def handle(self, datagram: Datagram, now: float) -> None:
         """A datagram of this session has come."""
         if datagram.kind is Kind.DATA:
-            self._deliver(self._receiving.take(datagram, now))
-        elif datagram.kind is Kind.LACK:
-            self._endpoint.send(self.address, self._sending.again(datagram))
+            self._deliver(self._reassembler.take(datagram, now))
+        elif datagram.kind is Kind.NACK:
+            self._endpoint.send(self.address, self._fragmenter.retransmit(datagram))
 
     def _deliver(self, messages: list[bytes]) -> None:
         for message in messages:
@@ -78,8 +78,8 @@ class Session:
 
     def tick(self, now: float) -> None:
         """Ask for what is lacking."""
-        self._endpoint.send(self.address, self._receiving.lacking(now))
-        self._deliver(self._receiving.skip(now))
+        self._endpoint.send(self.address, self._reassembler.missing(now))
+        self._deliver(self._reassembler.skip(now))
 
     def close(self) -> None:
         """Nothing more comes."""
@@ -92,14 +92,14 @@ class Session:
 class UdpEndpoint(asyncio.DatagramProtocol):
     """The socket, and the sessions over it."""
 
-    def __init__(self, key: bytes, clock: Clock, accept: Callable[[Session], None]) -> None:
+    def __init__(self, key: bytes, clock: Clock, accept: Callable[[UdpSession], None]) -> None:
         """`accept` is called with each session that another router has opened."""
-        self._seal = Seal(key)
+        self._codec = DatagramCodec(key)
         self._clock = clock
         self._accept = accept
         self._transport: asyncio.DatagramTransport
-        self._sessions: dict[tuple[int, int], Session] = {}
-        self._knocks: OrderedDict[tuple[Address, int], int] = OrderedDict()
+        self._sessions: dict[tuple[int, int], UdpSession] = {}
+        self._cookies: OrderedDict[tuple[Address, int], int] = OrderedDict()
         """Cookies of those who have knocked."""
         self._answers: dict[int, asyncio.Future[tuple[Address, int]]] = {}
         """Who waits for a cookie, by the number of the session."""
@@ -114,48 +114,50 @@ class UdpEndpoint(asyncio.DatagramProtocol):
         port: int = transport.get_extra_info("sockname")[1]
         return port
 
-    async def call(self, where: str, number: int) -> Session:
+    async def call(self, target: str, number: int) -> UdpSession:
         """Open a session of that number with another router. Raises `UnavailableError` when it does not answer."""
-        address = await self._resolve(where)
+        address = await self._resolve(target)
         answer = self._answers[number] = asyncio.get_running_loop().create_future()
         try:
-            for _ in range(KNOCKS):
-                self.send(address, [Datagram(Kind.KNOCK, True, number, 0)])
-                await asyncio.wait([answer], timeout=KNOCK_SECONDS)
+            for _ in range(INIT_ATTEMPTS):
+                self.send(address, [Datagram(Kind.INIT, True, number, 0)])
+                await asyncio.wait([answer], timeout=INIT_SECONDS)
                 if answer.done():
-                    where_from, cookie = answer.result()
-                    session = Session(self, where_from, True, number, cookie)
+                    source, cookie = answer.result()
+                    session = UdpSession(self, source, True, number, cookie)
                     self._sessions[session.key] = session
                     return session
             raise UnavailableError(
-                f"{where} does not answer over UDP: see whether its router listens there, and the key"
+                f"{target} does not answer over UDP: see whether its router listens there, and the key"
             )
         finally:
             del self._answers[number]
 
-    async def _resolve(self, where: str) -> Address:
+    async def _resolve(self, target: str) -> Address:
         """The address of a router as our socket takes it: one for IPv6 wants those of IPv4 mapped."""
-        address, family = parse_address(where), self._transport.get_extra_info("socket").family
+        address, family = parse_address(target), self._transport.get_extra_info("socket").family
         mapped = socket.AI_V4MAPPED if family == socket.AF_INET6 else 0
         try:
             found = await asyncio.get_running_loop().getaddrinfo(
                 address.host, address.port, family=family, type=socket.SOCK_DGRAM, flags=mapped
             )
         except OSError as error:
-            raise UnavailableError(f"{where} is not known ({error.strerror}): see whether the name is right") from error
+            raise UnavailableError(
+                f"{target} is not known ({error.strerror}): see whether the name is right"
+            ) from error
         return found[0][4]
 
     def send(self, address: Address, datagrams: list[Datagram]) -> None:
         """Send datagrams; each may be lost."""
         for datagram in datagrams:
-            self._transport.sendto(self._seal.close(datagram), address)
+            self._transport.sendto(self._codec.encode(datagram), address)
 
     def datagram_received(self, data: bytes, addr: Address) -> None:
         """A datagram has come from wherever; what is not sealed by our key is let go of."""
-        if (datagram := self._seal.open(data)) is None:
+        if (datagram := self._codec.decode(data)) is None:
             return
-        if datagram.kind is Kind.KNOCK:
-            self._knocked(datagram, addr)
+        if datagram.kind is Kind.INIT:
+            self._send_cookie(datagram, addr)
         elif datagram.kind is Kind.COOKIE:
             answer = self._answers.get(datagram.session)
             if answer and not answer.done() and not datagram.caller:
@@ -166,32 +168,32 @@ class UdpEndpoint(asyncio.DatagramProtocol):
     def error_received(self, exc: Exception) -> None:
         """Whoever does not answer is noticed by that."""
 
-    def _knocked(self, datagram: Datagram, addr: Address) -> None:
-        cookie = self._knocks.setdefault((addr, datagram.session), secrets.randbits(63))
-        if len(self._knocks) > MOST_KNOCKS:
-            self._knocks.popitem(last=False)
+    def _send_cookie(self, datagram: Datagram, addr: Address) -> None:
+        cookie = self._cookies.setdefault((addr, datagram.session), secrets.randbits(63))
+        if len(self._cookies) > MAX_COOKIES:
+            self._cookies.popitem(last=False)
         self.send(addr, [Datagram(Kind.COOKIE, False, datagram.session, cookie)])
 
-    def _session(self, datagram: Datagram, addr: Address) -> Session | None:
+    def _session(self, datagram: Datagram, addr: Address) -> UdpSession | None:
         """The session of a datagram; opened where a caller shows its cookie for the first time."""
         key = (datagram.session, datagram.cookie)
         session = self._sessions.get(key)
-        if session is None and datagram.caller and self._knocks.get((addr, datagram.session)) == datagram.cookie:
-            if len(self._sessions) >= MOST_SESSIONS:
+        if session is None and datagram.caller and self._cookies.get((addr, datagram.session)) == datagram.cookie:
+            if len(self._sessions) >= MAX_SESSIONS:
                 return None
-            del self._knocks[addr, datagram.session]
-            session = self._sessions[key] = Session(self, addr, False, *key)
+            del self._cookies[addr, datagram.session]
+            session = self._sessions[key] = UdpSession(self, addr, False, *key)
             self._accept(session)
         return session
 
-    def forget(self, session: Session) -> None:
+    def forget(self, session: UdpSession) -> None:
         """A session is closed."""
         self._sessions.pop(session.key, None)
 
     async def run(self) -> None:
         """Ask for what is lacking, for ever."""
         while True:
-            await self._clock.sleep(LOOK_SECONDS)
+            await self._clock.sleep(POLL_SECONDS)
             now = self._clock.monotonic()
             for session in list(self._sessions.values()):
                 session.tick(now)
@@ -203,11 +205,11 @@ class UdpEndpoint(asyncio.DatagramProtocol):
         self._transport.close()
 
 
-async def hello_of(session: Session) -> pb.LinkHello:
+async def read_hello(session: UdpSession) -> pb.LinkHello:
     """How the other router introduces itself. Raises `UnavailableError` when it does not."""
     try:
-        async for told in session:
-            return told.hello
+        async for request in session:
+            return request.hello
     except DecodeError as error:
         raise UnavailableError("the other router says what cannot be read: is it of another version?") from error
     raise UnavailableError("the other router has ended the link")

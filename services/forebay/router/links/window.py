@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 from forebay.pb.router.v1 import router_pb2 as pb
 
-MOST_FRAMES = 256
+MAX_FRAMES = 256
 """Frames without an acknowledgement, beyond which no more are sent, unless said otherwise."""
 
 
@@ -22,7 +22,7 @@ class RetrySettings:
 class Frame:
     """A message that was sent, under its number."""
 
-    told: pb.LinkRequest
+    request: pb.LinkRequest
     sent: float
     """When it was sent last, by the monotonic clock."""
     tries: int = 1
@@ -35,7 +35,7 @@ class LinkWindow:
         """`epoch` tells these numbers from those of other windows of ours."""
         self.received = 0
         """Highest number of theirs that has come without a gap."""
-        self.most = MOST_FRAMES
+        self.limit = MAX_FRAMES
         """Frames that may be on their way; fewer where the transport can take no more at once."""
         self.retry = retry
         """May be replaced at any time."""
@@ -49,12 +49,12 @@ class LinkWindow:
     @property
     def full(self) -> bool:
         """Nothing more may be sent for now."""
-        return len(self._frames) >= self.most
+        return len(self._frames) >= self.limit
 
-    def send(self, told: pb.LinkRequest, now: float) -> Frame:
+    def send(self, request: pb.LinkRequest, now: float) -> Frame:
         """Number a message, and keep it."""
-        told.number, told.epoch = self._next, self._epoch
-        frame = self._frames[self._next] = Frame(told, now)
+        request.number, request.epoch = self._next, self._epoch
+        frame = self._frames[self._next] = Frame(request, now)
         self._next += 1
         return frame
 
@@ -68,14 +68,14 @@ class LinkWindow:
         while self._frames and (number := next(iter(self._frames))) <= received:
             del self._frames[number]
 
-    def accept(self, told: pb.LinkRequest | pb.LinkResponse) -> bool:
+    def accept(self, request: pb.LinkRequest | pb.LinkResponse) -> bool:
         """A numbered message has come; whether it is its turn. Otherwise it has come before, or will again."""
-        if told.epoch != self._theirs:
-            self._theirs, self.received = told.epoch, 0
-        self.received = max(self.received, told.base - 1)
-        if told.number != self.received + 1:
+        if request.epoch != self._theirs:
+            self._theirs, self.received = request.epoch, 0
+        self.received = max(self.received, request.base - 1)
+        if request.number != self.received + 1:
             return False
-        self.received = told.number
+        self.received = request.number
         return True
 
     def overdue(self, now: float) -> list[Frame]:
@@ -83,9 +83,9 @@ class LinkWindow:
         first = next(iter(self._frames.values()), None)
         if first is None or now - first.sent < self.retry.interval:
             return []
-        return self.again(now)
+        return self.retransmit(now)
 
-    def again(self, now: float) -> list[Frame]:
+    def retransmit(self, now: float) -> list[Frame]:
         """All that has no acknowledgement, to be sent now."""
         frames = list(self._frames.values())
         for frame in frames:
@@ -99,8 +99,8 @@ class LinkWindow:
         first = next(iter(self._frames.values()), None)
         return first is not None and first.tries > self.retry.attempts
 
-    def give_up(self) -> list[pb.Freight]:
+    def abandon(self) -> list[pb.Freight]:
         """Forget what has no acknowledgement, and tell what freight there was."""
-        left = [frame.told.freight for frame in self._frames.values() if frame.told.HasField("freight")]
+        left = [frame.request.freight for frame in self._frames.values() if frame.request.HasField("freight")]
         self._frames.clear()
         return left

@@ -5,7 +5,7 @@ import secrets
 import structlog
 
 from forebay.router.outlet import Outlet
-from forebay.router.overflow.overflow_queue import Overflow
+from forebay.router.overflow.overflow_queue import OverflowQueue
 from forebay.runtime.clock import Clock
 from forebay.spill import Spill
 from forebay.spill.pump import SpillPump
@@ -13,7 +13,7 @@ from forebay.spill.pump import SpillPump
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Reservoir(SpillPump[Overflow]):
+class OverflowPump(SpillPump[OverflowQueue]):
     """The overflow queues of one router.
 
     Spool names contain the router's name and incarnation, and the spools of earlier incarnations are purged. That
@@ -29,29 +29,29 @@ class Reservoir(SpillPump[Overflow]):
         """Parcels deleted from Redis because their connection, or the router, had ended."""
         self._router_prefix = f"{router}/"
         self._incarnation_prefix = f"{router}/{secrets.token_hex(4)}/"
-        self._overflows: list[Overflow] = []
+        self._overflows: list[OverflowQueue] = []
         self._number = 0
 
     @property
-    def octets(self) -> int:
+    def nbytes(self) -> int:
         """Bytes queued in all overflow queues."""
-        return sum(overflow.octets for overflow in self._overflows)
+        return sum(overflow.nbytes for overflow in self._overflows)
 
-    def give(self, outlet: Outlet) -> Overflow | None:
+    def create_queue(self, outlet: Outlet) -> OverflowQueue | None:
         """Create the overflow queue of an outlet. Return None while Redis is unusable."""
         if not self._spill.available or self._spill.full or self._problem:
             return None
         self._number += 1
         spool = self._spill.spool(f"{self._incarnation_prefix}{self._number}/{outlet.name}")
-        overflow = outlet.overflow = Overflow(outlet, spool, self.wake)
+        overflow = outlet.overflow = OverflowQueue(outlet, spool, self.wake)
         self._overflows.append(overflow)
         return overflow
 
-    async def tidy(self) -> None:
+    async def purge_stale(self) -> None:
         """Purge the spools of earlier incarnations of this router, retrying until that succeeds."""
-        await self._retry(self._spill, self._purge_stale)
+        await self._retry(self._spill, self._purge_stale_once)
 
-    async def _purge_stale(self) -> None:
+    async def _purge_stale_once(self) -> None:
         for owner in await self._spill.owners():
             if owner.startswith(self._router_prefix) and not owner.startswith(self._incarnation_prefix):
                 spool = self._spill.spool(owner)
@@ -60,18 +60,18 @@ class Reservoir(SpillPump[Overflow]):
                 await spool.purge()
                 self._discard(owner, parcels)
 
-    def _queues(self) -> list[Overflow]:
+    def _queues(self) -> list[OverflowQueue]:
         return self._overflows
 
-    async def _transfer(self, queue: Overflow) -> None:
+    async def _transfer(self, queue: OverflowQueue) -> None:
         queue.check_lease()
         if queue.closed:
             await self._close_queue(queue)
             self._overflows.remove(queue)
         else:
-            await queue.round()
+            await queue.transfer()
 
-    async def _close_queue(self, queue: Overflow) -> None:
+    async def _close_queue(self, queue: OverflowQueue) -> None:
         self._discard(queue.outlet.name, await queue.purge())
 
     def _discard(self, owner: str, parcels: int) -> None:

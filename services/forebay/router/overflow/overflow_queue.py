@@ -17,45 +17,45 @@ if TYPE_CHECKING:
 
 from enum import Enum
 
-MOST_PUT = 8 * 1024 * 1024
+MAX_UNWRITTEN_BYTES = 8 * 1024 * 1024
 """Octets of parcels that are not written yet, beyond which no more are taken."""
-BATCH = 256
+BATCH_PARCELS = 256
 """Parcels that are written, or read, at once at most."""
-BATCH_OCTETS = 1024 * 1024
+BATCH_BYTES = 1024 * 1024
 """Octets of them, likewise."""
-MOST_PAIRS = 65_536
+MAX_PAIRS = 65_536
 """Senders and recipients that are told apart."""
 
 
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Place(Enum):
+class Position(Enum):
     """What a parcel is to those that wait."""
 
     NEXT = "next"
     """The one behind them, or the first."""
-    KNOWN = "known"
+    DUPLICATE = "duplicate"
     """It waits already: its sender has grown impatient."""
     EARLY = "early"
     """Others have to come before it, which were refused."""
 
 
-class WaitingRuns:
+class QueuedSequences:
     """Ends of what waits, by sender, its incarnation and recipient. A sender numbers its messages without gaps."""
 
     def __init__(self) -> None:
         self._ends: dict[tuple[str, int, str], int] = {}
 
-    def place(self, parcel: pb.Parcel) -> Place:
+    def position(self, parcel: pb.Parcel) -> Position:
         """Look at a parcel; `add` it where it is next and finds room."""
         end = self._ends.get(_key(parcel))
         if end is None:
-            return Place.NEXT if len(self._ends) < MOST_PAIRS else Place.EARLY
+            return Position.NEXT if len(self._ends) < MAX_PAIRS else Position.EARLY
         if parcel.first + parcel.count <= end:
-            return Place.KNOWN
+            return Position.DUPLICATE
         # Below the floor nothing comes any more: those were sent once, and refused.
-        return Place.NEXT if min(parcel.floor, parcel.first) >= end or parcel.first == end else Place.EARLY
+        return Position.NEXT if min(parcel.floor, parcel.first) >= end or parcel.first == end else Position.EARLY
 
     def add(self, parcel: pb.Parcel) -> None:
         """A parcel waits from now on."""
@@ -70,7 +70,7 @@ def _key(parcel: pb.Parcel) -> tuple[str, int, str]:
     return parcel.sender, parcel.incarnation, parcel.recipient
 
 
-class Overflow:
+class OverflowQueue:
     """Takes nothing while Redis cannot be used: then senders keep what they send, and send it again."""
 
     def __init__(self, outlet: Outlet, spool: Spool, wake: "Callable[[], None]") -> None:
@@ -83,35 +83,35 @@ class Overflow:
         self.wake = wake
         self._spool = spool
         self._loaded = self._begun = False
-        self._runs = WaitingRuns()
-        self._put: deque[pb.Parcel] = deque()
-        self._put_octets = 0
+        self._sequences = QueuedSequences()
+        self._unwritten: deque[pb.Parcel] = deque()
+        self._unwritten_bytes = 0
         self._stored = 0
         """Parcels in Redis that were not read, as of its last answer."""
         self._read: deque[pb.Parcel] = deque()
         self._done: list[bytes] = []
 
     @property
-    def octets(self) -> int:
+    def nbytes(self) -> int:
         """Octets that wait here, in memory or in Redis."""
         state = self._spool.state
-        return self._put_octets + state.backlog.bytes + state.resend.bytes
+        return self._unwritten_bytes + state.backlog.bytes + state.resend.bytes
 
     @property
     def is_empty(self) -> bool:
         """Whether nothing waits."""
-        return not (self._put or self._stored or self._read)
+        return not (self._unwritten or self._stored or self._read)
 
     def put(self, parcel: pb.Parcel) -> bool:
         """Have a parcel wait; False: it is refused."""
-        place = self._runs.place(parcel)
-        if place is Place.KNOWN:
+        position = self._sequences.position(parcel)
+        if position is Position.DUPLICATE:
             return True
-        if place is Place.EARLY or not self.usable or self.closed or self._put_octets >= MOST_PUT:
+        if position is Position.EARLY or not self.usable or self.closed or self._unwritten_bytes >= MAX_UNWRITTEN_BYTES:
             return False
-        self._runs.add(parcel)
-        self._put.append(parcel)
-        self._put_octets += len(parcel.messages)
+        self._sequences.add(parcel)
+        self._unwritten.append(parcel)
+        self._unwritten_bytes += len(parcel.messages)
         self.outlet.spilling = True
         self.wake()
         return True
@@ -119,24 +119,24 @@ class Overflow:
     def close(self) -> None:
         """The outlet is gone."""
         self.closed = True
-        self._put.clear()
-        self._put_octets = 0
+        self._unwritten.clear()
+        self._unwritten_bytes = 0
         self.wake()
 
-    async def round(self) -> None:
+    async def transfer(self) -> None:
         """Bring back what finds room, and write what was put. Raises `SpillError`."""
-        self._bring_back()
+        self._refill()
         if not self._loaded:
             await self._load()
         await self._acknowledge()
-        self._bring_back()
-        while self._stored and not self._read and self._room > 0:
+        self._refill()
+        while self._stored and not self._read and self._capacity > 0:
             await self._fetch()
-            self._bring_back()
+            self._refill()
             await self._acknowledge()
-        while self._put:
+        while self._unwritten:
             await self._store()
-        self._settle()
+        self._finish_if_empty()
 
     async def purge(self) -> int:
         """Delete all that lies in Redis, and return the number of undelivered parcels. Raises `SpillError`."""
@@ -166,7 +166,7 @@ class Overflow:
         await self._spool.load()
         # What had been read is read again, and what is lost comes again: who has it already drops the repeat.
         if self._begun:
-            self._runs.clear()
+            self._sequences.clear()
         self._begun = True
         self._read.clear()
         self._done.clear()
@@ -174,20 +174,20 @@ class Overflow:
         self._loaded = True
 
     @property
-    def _room(self) -> int:
-        return self.outlet.limits.high - self.outlet.octets
+    def _capacity(self) -> int:
+        return self.outlet.limits.high - self.outlet.nbytes
 
-    def _bring_back(self) -> None:
+    def _refill(self) -> None:
         """What was read, and, when nothing lies before it in Redis, what was put."""
         outlet = self.outlet
-        while self._read and self._room > 0:
+        while self._read and self._capacity > 0:
             outlet.parcel(self._read.popleft())
-        while not self._read and not self._stored and self._put and self._room > 0:
+        while not self._read and not self._stored and self._unwritten and self._capacity > 0:
             outlet.parcel(self._pop())
 
     def _pop(self) -> pb.Parcel:
-        parcel = self._put.popleft()
-        self._put_octets -= len(parcel.messages)
+        parcel = self._unwritten.popleft()
+        self._unwritten_bytes -= len(parcel.messages)
         return parcel
 
     async def _acknowledge(self) -> None:
@@ -203,7 +203,7 @@ class Overflow:
         state = self._spool.state
         waiting = state.backlog.entries + state.resend.entries
         mean = max(1, (state.backlog.bytes + state.resend.bytes) // max(1, waiting))
-        count = max(1, min(BATCH, self._room // mean))
+        count = max(1, min(BATCH_PARCELS, self._capacity // mean))
         entries = await self._spool.read(count)
         if not entries and (await self._spool.promote(0)).done:
             entries = await self._spool.read(count)
@@ -221,11 +221,11 @@ class Overflow:
     async def _store(self) -> None:
         """Write some of those that were put."""
         batch: list[bytes] = []
-        octets = 0
-        for parcel in islice(self._put, BATCH):
-            if batch and octets + len(parcel.messages) > BATCH_OCTETS:
+        nbytes = 0
+        for parcel in islice(self._unwritten, BATCH_PARCELS):
+            if batch and nbytes + len(parcel.messages) > BATCH_BYTES:
                 break
-            octets += len(parcel.messages)
+            nbytes += len(parcel.messages)
             batch.append(parcel.SerializeToString())
         try:
             await self._spool.append(Kind.BACKLOG, batch)
@@ -236,15 +236,15 @@ class Overflow:
 
     def _written(self, number: int) -> None:
         # The outlet may be gone meanwhile, and with it what was put.
-        for _ in range(min(number, len(self._put))):
+        for _ in range(min(number, len(self._unwritten))):
             self._pop()
         self._count()
 
     def _count(self) -> None:
         self._stored = max(0, self._spool.unread)
 
-    def _settle(self) -> None:
+    def _finish_if_empty(self) -> None:
         """From now on parcels go straight to the outlet, if none waits before them."""
         if self.is_empty:
-            self._runs.clear()
-            self.outlet.settle()
+            self._sequences.clear()
+            self.outlet.end_spilling()

@@ -11,14 +11,14 @@ from itertools import chain
 from types import TracebackType
 
 from forebay.spill.compaction.plan import Batch, Commit, Input, Output, Plan
-from forebay.spill.compaction.staging import DroppedStaging, Staging, abandon, refresh
+from forebay.spill.compaction.staging import DroppedEntryStager, EntryStager, abandon, refresh
 from forebay.spill.keys import Kind, OwnerKeys, Reason, owner_of, registry_key
 from forebay.spill.redis import scripts
-from forebay.spill.redis.blocking import BlockingClient, Question
-from forebay.spill.redis.replies import Entry, entries_of
+from forebay.spill.redis.blocking import BlockingClient, PendingReply
+from forebay.spill.redis.replies import Entry, parse_entries
 from forebay.spill.settings import TlsFiles
-from forebay.spill.spool.context import STALLS, stalled
-from forebay.spill.spool.metadata import Ledger, Segment
+from forebay.spill.spool.context import MAX_RELOADS, too_many_reloads
+from forebay.spill.spool.metadata import Segment, SpoolMetadata
 
 KINDS = (Kind.BACKLOG, Kind.DEFERRED)
 
@@ -59,10 +59,10 @@ class Compactor:
         """The closed segments of an owner: neither R nor what is appended to."""
         keys = self._keys(owner)
         fields: Mapping[bytes, bytes] = self._client.run("HGETALL", keys.meta)
-        ledger = Ledger.parse(list(chain.from_iterable(fields.items())))
-        closed = [segment for kind in KINDS for segment in ledger.queues[kind] if segment.closed]
+        metadata = SpoolMetadata.parse(list(chain.from_iterable(fields.items())))
+        closed = [segment for kind in KINDS for segment in metadata.queues[kind] if segment.closed]
         inputs = tuple(self._input(keys, segment) for segment in closed)
-        return Plan(owner, ledger.generation, ledger.last, inputs)
+        return Plan(owner, metadata.generation, metadata.last, inputs)
 
     def _input(self, keys: OwnerKeys, segment: Segment) -> Input:
         stream = keys.stream(segment.kind, segment.id)
@@ -73,20 +73,20 @@ class Compactor:
 
     def read(self, stream: str, after: bytes | None, count: int, until: bytes | None = None) -> list[Entry]:
         """At most `count` entries (id, data) of a stream behind an id, in order, up to and with the id `until`."""
-        return entries_of(self._range(stream, after, count, until).answer())
+        return parse_entries(self._range(stream, after, count, until).result())
 
     def batches(
         self, stream: str, count: int, after: bytes | None = None, until: bytes | None = None
     ) -> Iterator[Batch]:
         """All entries that `read` would find, in parts: the next is asked for while the caller works at one."""
-        question = self._range(stream, after, count, until)
-        while entries := question.answer():
-            question = self._range(stream, entries[-1][0], count, until)
+        pending = self._range(stream, after, count, until)
+        while entries := pending.result():
+            pending = self._range(stream, entries[-1][0], count, until)
             yield Batch([entry_id for entry_id, _ in entries], [fields[1] for _, fields in entries])
 
-    def _range(self, stream: str, after: bytes | None, count: int, until: bytes | None) -> Question:
+    def _range(self, stream: str, after: bytes | None, count: int, until: bytes | None) -> PendingReply:
         start = b"(" + after if after else b"-"
-        return self._client.ask(stream, "XRANGE", stream, start, until or b"+", "COUNT", count)
+        return self._client.submit(stream, "XRANGE", stream, start, until or b"+", "COUNT", count)
 
     def stage(self, plan: Plan, kind: Kind, rows: Iterable[tuple[int, bytes]], rotate_bytes: int) -> list[Output]:
         """Write what stays of one kind, in the order in which it shall be sent, to temporary streams.
@@ -95,7 +95,7 @@ class Compactor:
         data. Parts may be staged one by one, or by several processes; the order of the outputs is that of the commit.
         Raises `SpillFullError`; what was written is deleted then.
         """
-        return Staging(self._client, self._keys(plan.owner), kind, rotate_bytes).write(rows)
+        return EntryStager(self._client, self._keys(plan.owner), kind, rotate_bytes).write(rows)
 
     def stage_dropped(self, plan: Plan, kind: Kind, reason: Reason, entries: Iterable[bytes]) -> list[Output]:
         """Write what is dropped to a temporary stream, so that the owner's service releases what it stands for.
@@ -103,7 +103,7 @@ class Compactor:
         Leave out repeats of the very thing that stays: what it stands for is needed still.
         Raises `SpillFullError`; what was written is deleted then.
         """
-        return DroppedStaging(self._client, self._keys(plan.owner), kind, reason).write(entries)
+        return DroppedEntryStager(self._client, self._keys(plan.owner), kind, reason).write(entries)
 
     def refresh(self, outputs: Iterable[Output]) -> None:
         """Have temporary streams stay for ten more minutes."""
@@ -120,18 +120,18 @@ class Compactor:
         abandon the outputs then, and make a new plan. When this raises, either may have happened.
         """
         keys, staged = self._keys(plan.owner), [*outputs, *dropped]
-        change = _change(plan, staged)
+        change = _describe_change(plan, staged)
         last = plan.last
         if not plan.inputs:
             return Commit(True, "", plan.generation)
-        for _ in range(STALLS):
+        for _ in range(MAX_RELOADS):
             text = json.dumps({**change, "last": str(last)})
             command = scripts.COMPACT.call([keys.meta, *_streams(keys, plan, staged, last)], [text])
-            outcome, said, *_ = self._client.run_script(command)
+            outcome, detail, *_ = self._client.run_script(command)
             if outcome != b"LAST":
-                return Commit(True, "", int(said)) if outcome == b"OK" else Commit(False, said.decode())
-            last = int(said)
-        raise stalled(keys)
+                return Commit(True, "", int(detail)) if outcome == b"OK" else Commit(False, detail.decode())
+            last = int(detail)
+        raise too_many_reloads(keys)
 
     def _keys(self, owner: str) -> OwnerKeys:
         return OwnerKeys(self._service, self._uid, owner)
@@ -141,12 +141,12 @@ def _streams(keys: OwnerKeys, plan: Plan, staged: Sequence[Output], last: int) -
     """Streams of the inputs, then of each output the temporary name and the one it gets."""
     streams = [item.stream for item in plan.inputs]
     for number, output in enumerate(staged, last + 1):
-        lasting = keys.castoff(number) if output.reason else keys.stream(output.kind, number)
-        streams += [output.stream, lasting]
+        final = keys.dropped_stream(number) if output.reason else keys.stream(output.kind, number)
+        streams += [output.stream, final]
     return streams
 
 
-def _change(plan: Plan, staged: Sequence[Output]) -> dict[str, object]:
+def _describe_change(plan: Plan, staged: Sequence[Output]) -> dict[str, object]:
     inputs = [
         {
             "kind": item.kind,
@@ -158,10 +158,14 @@ def _change(plan: Plan, staged: Sequence[Output]) -> dict[str, object]:
         }
         for item in plan.inputs
     ]
-    return {"id": secrets.token_hex(8), "inputs": inputs, "outputs": [_lasting(plan, output) for output in staged]}
+    return {
+        "id": secrets.token_hex(8),
+        "inputs": inputs,
+        "outputs": [_describe_output(plan, output) for output in staged],
+    }
 
 
-def _lasting(plan: Plan, output: Output) -> dict[str, str]:
+def _describe_output(plan: Plan, output: Output) -> dict[str, str]:
     opened = [item.opened for item in plan.of(output.kind)]
     if not opened:
         raise ValueError(f"{output.stream}: the plan has no input of its kind {output.kind}")

@@ -12,31 +12,31 @@ from forebay.spill.compaction.plan import Output
 from forebay.spill.errors import SpillError, SpillUnavailableError
 from forebay.spill.keys import Kind, OwnerKeys, Reason
 from forebay.spill.redis import scripts
-from forebay.spill.redis.blocking import BlockingClient, Question
+from forebay.spill.redis.blocking import BlockingClient, PendingReply
 from forebay.spill.redis.scripts import BATCH_BYTES, BATCH_ENTRIES, batches
 
 if TYPE_CHECKING:
     from forebay.spill.redis.scripts import Argument, Script
 
-STAY = 600.0
+TEMPORARY_TTL = 600.0
 """Seconds a temporary stream stays after it was written to, or refreshed, last."""
 FIELD = b"e"
-LUMP = 100
+DROPPED_PER_ENTRY = 100
 """Entries that are dropped, in one entry of the stream that tells of them: Redis has less to do than for one each."""
-AHEAD = 8
+MAX_IN_FLIGHT = 8
 """Batches that may be under way to Redis."""
 
 
-class Sent(NamedTuple):
+class InFlightBatch(NamedTuple):
     """A batch that is under way."""
 
-    question: Question
+    pending: PendingReply
     stream: str
     entries: int
     """That the stream is to have with it."""
 
 
-class Writer:
+class StagingWriter:
     """Writes streams of one kind, the next batch while those before it are under way."""
 
     def __init__(self, client: BlockingClient, keys: OwnerKeys, kind: Kind, reason: Reason | None) -> None:
@@ -47,7 +47,7 @@ class Writer:
         self._reason = reason
         self._run = secrets.token_hex(8)
         self._refreshed = time.monotonic()
-        self._sent: deque[Sent] = deque()
+        self._sent: deque[InFlightBatch] = deque()
 
     @contextmanager
     def deleted_on_failure(self) -> Iterator[None]:
@@ -68,28 +68,28 @@ class Writer:
     def send(self, script: "Script", args: Sequence["Argument"], added: Output) -> None:
         """Add a batch to the last stream. added: what becomes of it."""
         before = self.outputs[-1]
-        command = script.call([before.stream], [round(STAY * 1000), before.entries, FIELD, *args])
-        question = self._client.ask(before.stream, *scripts.with_text(command))
-        self._sent.append(Sent(question, added.stream, added.entries))
+        command = script.call([before.stream], [round(TEMPORARY_TTL * 1000), before.entries, FIELD, *args])
+        pending = self._client.submit(before.stream, *scripts.with_text(command))
+        self._sent.append(InFlightBatch(pending, added.stream, added.entries))
         self.outputs[-1] = added
-        self._confirm(AHEAD)
-        if time.monotonic() - self._refreshed > STAY / 4:
+        self._confirm(MAX_IN_FLIGHT)
+        if time.monotonic() - self._refreshed > TEMPORARY_TTL / 4:
             refresh(self._client, self.outputs)
             self._refreshed = time.monotonic()
 
-    def _confirm(self, left: int) -> None:
+    def _confirm(self, limit: int) -> None:
         """Wait until no more than so many batches are under way."""
-        while len(self._sent) > left:
-            question, stream, entries = self._sent.popleft()
-            if question.answer() != entries:
+        while len(self._sent) > limit:
+            pending, stream, entries = self._sent.popleft()
+            if pending.result() != entries:
                 raise SpillUnavailableError(f"{stream} has expired while it was written: begin anew")
 
 
-class Staging:
+class EntryStager:
     """One run of temporary streams of entries that stay, each begun when the one before it is full."""
 
     def __init__(self, client: BlockingClient, keys: OwnerKeys, kind: Kind, rotate_bytes: float) -> None:
-        self._writer = Writer(client, keys, kind, None)
+        self._writer = StagingWriter(client, keys, kind, None)
         self._rotate_bytes = rotate_bytes
 
     def write(self, rows: Iterable[tuple[int, bytes]]) -> list[Output]:
@@ -102,46 +102,46 @@ class Staging:
         return self._writer.outputs
 
     def _write(self, rows: Iterable[tuple[int, bytes]]) -> None:
-        newest, number, octets = 0, 0, 0
-        limit = self._room()
+        newest, number, nbytes = 0, 0, 0
+        limit = self._batch_capacity()
         batch: list[bytes] = []
         for appended, data in rows:
             newest, number = (appended, 0) if appended > newest else (newest, number + 1)
             batch += (b"%d-%d" % (newest, number), data)
-            octets += len(data)
-            if octets >= limit or len(batch) == 2 * BATCH_ENTRIES:
-                self._flush(batch, octets)
-                batch, octets, limit = [], 0, self._room()
+            nbytes += len(data)
+            if nbytes >= limit or len(batch) == 2 * BATCH_ENTRIES:
+                self._flush(batch, nbytes)
+                batch, nbytes, limit = [], 0, self._batch_capacity()
         if batch:
-            self._flush(batch, octets)
+            self._flush(batch, nbytes)
 
-    def _room(self) -> float:
+    def _batch_capacity(self) -> float:
         """Octets that the next batch may have."""
         outputs = self._writer.outputs
         used = outputs[-1].bytes if outputs else 0
         return min(BATCH_BYTES, self._rotate_bytes - used if used < self._rotate_bytes else self._rotate_bytes)
 
-    def _flush(self, batch: Sequence[bytes], octets: int) -> None:
+    def _flush(self, batch: Sequence[bytes], nbytes: int) -> None:
         outputs = self._writer.outputs
         if not outputs or outputs[-1].bytes >= self._rotate_bytes:
             self._writer.begin()
         _, _, entries, size, *_ = output = outputs[-1]
-        added = output._replace(entries=entries + len(batch) // 2, bytes=size + octets, last=batch[-2])
+        added = output._replace(entries=entries + len(batch) // 2, bytes=size + nbytes, last=batch[-2])
         self._writer.send(scripts.STAGE, batch, added)
 
 
-class DroppedStaging:
+class DroppedEntryStager:
     """A temporary stream of entries that are dropped, many of them in one entry of it."""
 
     def __init__(self, client: BlockingClient, keys: OwnerKeys, kind: Kind, reason: Reason) -> None:
-        self._writer = Writer(client, keys, kind, reason)
+        self._writer = StagingWriter(client, keys, kind, reason)
 
     def write(self, entries: Iterable[bytes]) -> list[Output]:
         """Write them in their order; what was written is deleted when it fails."""
         rest = iter(entries)
         with self._writer.deleted_on_failure():
-            while some := list(islice(rest, BATCH_ENTRIES)):
-                for batch in batches(some):
+            while chunk := list(islice(rest, BATCH_ENTRIES)):
+                for batch in batches(chunk):
                     self._flush(batch)
         return self._writer.outputs
 
@@ -149,22 +149,22 @@ class DroppedStaging:
         if not self._writer.outputs:
             self._writer.begin()
         _, _, entries, size, *_ = output = self._writer.outputs[-1]
-        entries += -(-len(batch) // LUMP)
+        entries += -(-len(batch) // DROPPED_PER_ENTRY)
         size += sum(map(len, batch))
         added = output._replace(entries=entries, bytes=size, last=b"0-%d" % entries)
-        self._writer.send(scripts.STAGE_DROPPED, [LUMP, *batch], added)
+        self._writer.send(scripts.STAGE_DROPPED, [DROPPED_PER_ENTRY, *batch], added)
 
 
 def refresh(client: BlockingClient, outputs: Iterable[Output]) -> None:
     """Have temporary streams stay for the full time again."""
-    _tell(client, outputs, "PEXPIRE", round(STAY * 1000))
+    _run_on_each(client, outputs, "PEXPIRE", round(TEMPORARY_TTL * 1000))
 
 
 def abandon(client: BlockingClient, outputs: Iterable[Output]) -> None:
     """Delete temporary streams, behind whatever is under way to them."""
-    _tell(client, outputs, "UNLINK")
+    _run_on_each(client, outputs, "UNLINK")
 
 
-def _tell(client: BlockingClient, outputs: Iterable[Output], command: str, *args: int) -> None:
-    for question in [client.ask(output.stream, command, output.stream, *args) for output in outputs]:
-        question.answer()
+def _run_on_each(client: BlockingClient, outputs: Iterable[Output], command: str, *args: int) -> None:
+    for pending in [client.submit(output.stream, command, output.stream, *args) for output in outputs]:
+        pending.result()

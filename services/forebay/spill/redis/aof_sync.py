@@ -6,24 +6,24 @@ from collections.abc import Awaitable, Callable
 from redis.exceptions import ResponseError
 
 from forebay.runtime import Supervisor
-from forebay.spill.durable import Durable, Round
+from forebay.spill.durable import Durable, SyncRound
 from forebay.spill.errors import SpillUnavailableError
 from forebay.spill.redis import scripts
-from forebay.spill.redis.session import Session
+from forebay.spill.redis.session import RedisSession
 from forebay.spill.settings import RESTART
 
 INTERVAL = 1.0
 """Seconds between two fences of one server."""
 
 
-class Fences:
+class AofSyncBarrier:
     """The fences of one server."""
 
-    def __init__(self, server: str, connected: Callable[[], Awaitable[Session]]) -> None:
+    def __init__(self, server: str, connected: Callable[[], Awaitable[RedisSession]]) -> None:
         self._connected = connected
-        self._next: Round | None = None
-        self._current: Round | None = None
-        self._wanted = asyncio.Event()
+        self._next: SyncRound | None = None
+        self._current: SyncRound | None = None
+        self._requested = asyncio.Event()
         self._supervisor = Supervisor()
         self._supervisor.spawn(f"spill fences of {server}", self._work, RESTART)
 
@@ -31,8 +31,8 @@ class Fences:
         """A handle on what was just appended, in this run of Redis, by the owner whose marker this is."""
         if self._next is None or self._next.run_id != run_id:
             self._drop_next()
-            self._next = Round(run_id)
-            self._wanted.set()
+            self._next = SyncRound(run_id)
+            self._requested.set()
         self._next.markers.add(marker)
         return Durable(self._next, marker)
 
@@ -51,8 +51,8 @@ class Fences:
     async def _work(self) -> None:
         loop = asyncio.get_running_loop()
         while True:
-            await self._wanted.wait()
-            self._wanted.clear()
+            await self._requested.wait()
+            self._requested.clear()
             began = loop.time()
             self._current, self._next = self._next, None
             if self._current:
@@ -60,7 +60,7 @@ class Fences:
                 self._current = None
             await asyncio.sleep(max(0.0, began + INTERVAL - loop.time()))
 
-    async def _finish(self, current: Round) -> None:
+    async def _finish(self, current: SyncRound) -> None:
         while not current.over.is_set():
             session = await self._connected()
             if session.run_id != current.run_id:
@@ -72,7 +72,7 @@ class Fences:
                 # The session is ending, or the disk is slow: ask again once it is known which.
                 await asyncio.sleep(INTERVAL / 10)
 
-    async def _fence(self, session: Session, current: Round) -> None:
+    async def _fence(self, session: RedisSession, current: SyncRound) -> None:
         markers = sorted(current.markers)
         replies = await session.run_fence([scripts.with_text(scripts.FENCE.call([marker])) for marker in markers])
         refused = [number for number, reply in enumerate(replies) if isinstance(reply, ResponseError)]

@@ -15,10 +15,10 @@ from redis.exceptions import RedisError, ResponseError
 from redis.retry import Retry
 from redis.sentinel import Sentinel
 
-from forebay.spill.address import Address, Form, parse_url
+from forebay.spill.address import Address, Deployment, parse_url
 from forebay.spill.errors import SpillError, SpillUnavailableError
 from forebay.spill.redis.connection import sentinel_arguments, tls_arguments
-from forebay.spill.redis.replies import Reply, meaning_of
+from forebay.spill.redis.replies import Reply, translate_error
 from forebay.spill.redis.scripts import Command, with_text
 from forebay.spill.settings import TlsFiles
 
@@ -31,38 +31,38 @@ Run = Callable[..., Reply]
 """Runs one command and makes up for what goes wrong on the way. Raises `SpillError`."""
 
 
-class Question:
+class PendingReply:
     """A command, and its answer once somebody wants it."""
 
-    def __init__(self, command: tuple[Any, ...], dialogue: "Dialogue | None" = None) -> None:
+    def __init__(self, command: tuple[Any, ...], pipeline: "Pipeline | None" = None) -> None:
         self.command = command
-        self._dialogue = dialogue
-        self._answer: Reply = None
+        self._pipeline = pipeline
+        self._reply: Reply = None
         self._error: SpillError | None = None
 
-    def answer(self) -> Reply:
+    def result(self) -> Reply:
         """Wait for it. Raises `SpillError`."""
-        if self._dialogue is not None:
-            self._dialogue.settle(self)
+        if self._pipeline is not None:
+            self._pipeline.wait_for(self)
         if self._error is not None:
             raise self._error
-        return self._answer
+        return self._reply
 
     @property
-    def is_settled(self) -> bool:
+    def done(self) -> bool:
         """Whether there is an answer, or never will be one."""
-        return self._dialogue is None
+        return self._pipeline is None
 
-    def settle(self, answer: Reply) -> None:
+    def set_result(self, reply: Reply) -> None:
         """Here is the answer."""
-        self._answer, self._dialogue = answer, None
+        self._reply, self._pipeline = reply, None
 
     def fail(self, error: SpillError) -> None:
         """There will be none."""
-        self._error, self._dialogue = error, None
+        self._error, self._pipeline = error, None
 
 
-class Dialogue:
+class Pipeline:
     """A connection of its own, whose answers come in the order of the questions.
 
     Whatever goes wrong, an error that Redis answers with included, ends it. Each command that was not answered by then
@@ -71,59 +71,59 @@ class Dialogue:
 
     def __init__(self, pool: ConnectionPool, run: Run) -> None:
         """Connects with the first question."""
-        self.is_sound = True
+        self.is_usable = True
         self._pool = pool
         self._run = run
-        self._open: deque[Question] = deque()
-        self._held: Connection | None = None
+        self._pending: deque[PendingReply] = deque()
+        self._acquired: Connection | None = None
 
-    def ask(self, command: tuple[Any, ...]) -> Question:
+    def submit(self, command: tuple[Any, ...]) -> PendingReply:
         """Send a command."""
-        question = Question(command, self)
-        self._open.append(question)
+        pending = PendingReply(command, self)
+        self._pending.append(pending)
         try:
             self._connection.send_packed_command([pack_command(command)])  # type: ignore[no-untyped-call]
         except (RedisError, OSError):
-            self._end()
-        return question
+            self._fall_back()
+        return pending
 
-    def settle(self, question: Question) -> None:
+    def wait_for(self, pending: PendingReply) -> None:
         """Wait for the answer to a question, and so for all ahead of it."""
-        while not question.is_settled:
+        while not pending.done:
             try:
-                answer = self._connection.read_response(disable_decoding=True)
+                reply = self._connection.read_response(disable_decoding=True)
             except (RedisError, OSError):
-                self._end()
+                self._fall_back()
             else:
-                self._open.popleft().settle(answer)
+                self._pending.popleft().set_result(reply)
 
     @property
     def _connection(self) -> Connection:
-        if self._held is None:
-            self._held = self._pool.get_connection()
-        return self._held
+        if self._acquired is None:
+            self._acquired = self._pool.get_connection()
+        return self._acquired
 
-    def _end(self) -> None:
-        self.is_sound = False
-        if self._held is not None:
-            self._held.disconnect()  # type: ignore[no-untyped-call]
-            self._pool.release(self._held)
-            self._held = None
+    def _fall_back(self) -> None:
+        self.is_usable = False
+        if self._acquired is not None:
+            self._acquired.disconnect()  # type: ignore[no-untyped-call]
+            self._pool.release(self._acquired)
+            self._acquired = None
         error: SpillError | None = None
-        while self._open:
-            error = asked_alone(self._open[0], self._run, error)
-            self._open.popleft()
+        while self._pending:
+            error = run_unpipelined(self._pending[0], self._run, error)
+            self._pending.popleft()
 
 
-def asked_alone(question: Question, run: Run, error: SpillError | None = None) -> SpillError | None:
+def run_unpipelined(pending: PendingReply, run: Run, error: SpillError | None = None) -> SpillError | None:
     """Run the command of a question, unless an error keeps it from being run; what became of it is returned."""
     if error is None:
         try:
-            question.settle(run(*question.command))
+            pending.set_result(run(*pending.command))
         except SpillError as failure:
             error = failure
     if error is not None:
-        question.fail(error)
+        pending.fail(error)
     return error
 
 
@@ -134,7 +134,7 @@ class BlockingClient:
         """Raises `SpillSettingsError` when the URL cannot be used."""
         self._address = parse_url(url)
         self._tls = tls
-        self._dialogues: dict[ConnectionPool, Dialogue] = {}
+        self._pipelines: dict[ConnectionPool, Pipeline] = {}
 
     def run(self, *command: Any) -> Reply:
         """The answer to a command. It may be carried out twice, when the first answer was lost.
@@ -144,7 +144,7 @@ class BlockingClient:
         try:
             return self._client.execute_command(*command)  # type: ignore[no-untyped-call]
         except ResponseError as error:
-            raise meaning_of(error, self._address) from error
+            raise translate_error(error, self._address) from error
         except (RedisError, OSError) as error:
             raise SpillUnavailableError(f"{self._address}: {error}") from error
 
@@ -152,34 +152,34 @@ class BlockingClient:
         """The answer to a call of a script; raises what `run` does."""
         return self.run(*with_text(command))
 
-    def ask(self, key: str, *command: Any) -> Question:
+    def submit(self, key: str, *command: Any) -> PendingReply:
         """Send a command that is about a key, and go on without its answer.
 
         It is carried out behind all that were asked before about keys of the same owner. It may be carried out twice.
         """
-        dialogue = self._dialogue(key)
-        if dialogue is not None:
-            return dialogue.ask(command)
-        question = Question(command)
-        asked_alone(question, self.run)
-        return question
+        pipeline = self._pipeline(key)
+        if pipeline is not None:
+            return pipeline.submit(command)
+        pending = PendingReply(command)
+        run_unpipelined(pending, self.run)
+        return pending
 
     def close(self) -> None:
         """End all connections; the next command makes new ones."""
-        self._dialogues.clear()
+        self._pipelines.clear()
         if client := self.__dict__.pop("_client", None):
             client.close()
 
-    def _dialogue(self, key: str) -> Dialogue | None:
+    def _pipeline(self, key: str) -> Pipeline | None:
         """The one with the server that has a key; None when nobody knows which that is."""
         try:
             pool = self._pool(key)
         except (RedisError, OSError):
             return None
-        dialogue = self._dialogues.get(pool)
-        if dialogue is None or not dialogue.is_sound:
-            self._dialogues[pool] = dialogue = Dialogue(pool, self.run)
-        return dialogue
+        pipeline = self._pipelines.get(pool)
+        if pipeline is None or not pipeline.is_usable:
+            self._pipelines[pool] = pipeline = Pipeline(pool, self.run)
+        return pipeline
 
     def _pool(self, key: str) -> ConnectionPool:
         client = self._client
@@ -206,12 +206,12 @@ def _new_client(address: Address, tls: TlsFiles) -> "Redis | RedisCluster":
     if address.tls:
         common |= {"ssl": True, **tls_arguments(address, tls)}
     endpoints = address.endpoints
-    if address.form is Form.CLUSTER:
+    if address.deployment is Deployment.CLUSTER:
         nodes = [ClusterNode(host, port) for host, port in endpoints]  # type: ignore[no-untyped-call]
         return RedisCluster(startup_nodes=nodes, **common)
-    if address.form is Form.UNIX:
+    if address.deployment is Deployment.UNIX:
         return Redis(unix_socket_path=address.path, db=address.db, **common)
-    if address.form is Form.SENTINEL:
+    if address.deployment is Deployment.SENTINEL:
         return _master(address, tls, common)
     return Redis(endpoints[0].host, endpoints[0].port, db=address.db, **common)
 

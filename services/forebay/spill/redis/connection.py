@@ -14,7 +14,7 @@ from redis.asyncio.connection import AbstractConnection, Connection, SSLConnecti
 from redis.exceptions import ConnectionError as RedisConnectionError
 from redis.exceptions import RedisError, ResponseError
 
-from forebay.spill.address import Address, Endpoint, Form
+from forebay.spill.address import Address, Deployment, Endpoint
 from forebay.spill.errors import SpillUnavailableError
 from forebay.spill.redis.replies import Reply
 from forebay.spill.redis.scripts import Command
@@ -33,7 +33,7 @@ def new_connection(address: Address, endpoint: Endpoint | None, settings: SpillS
         "socket_connect_timeout": settings.connect_timeout,
         "protocol": 2,
     }
-    if address.form is Form.UNIX or endpoint is None:
+    if address.deployment is Deployment.UNIX or endpoint is None:
         return UnixDomainSocketConnection(path=address.path, **common)
     common |= {"host": endpoint.host, "port": endpoint.port}
     if not address.tls:
@@ -41,12 +41,12 @@ def new_connection(address: Address, endpoint: Endpoint | None, settings: SpillS
     return SSLConnection(**tls_arguments(address, settings.tls), **common)
 
 
-class Link:
+class PipelinedConnection:
     """Batches of any number of callers; the first failure breaks it for good, and all that wait are told."""
 
-    def __init__(self, connection: AbstractConnection, broken: Callable[[SpillUnavailableError], None]) -> None:
+    def __init__(self, connection: AbstractConnection, on_broken: Callable[[SpillUnavailableError], None]) -> None:
         self._connection = connection
-        self._broken = broken
+        self._on_broken = on_broken
         self._to_send: asyncio.Queue[Sequence[Command]] = asyncio.Queue()
         self._pending: deque[tuple[int, asyncio.Future[list[Reply]]]] = deque()
         self._error: SpillUnavailableError | None = None
@@ -84,7 +84,7 @@ class Link:
         if self._error:
             return
         self._error = error
-        self._broken(error)
+        self._on_broken(error)
         for _, future in self._pending:
             if not future.done():
                 future.set_exception(error)
@@ -141,8 +141,8 @@ def tls_arguments(address: Address, files: TlsFiles) -> dict[str, Any]:
         certificate, key = _as_file(f"{options.ssl_cert_data}\n{options.ssl_key_data}"), None
     elif options.ssl_certfile:
         certificate, key = options.ssl_certfile, options.ssl_keyfile or None
-    authorities = _as_file(options.ssl_ca_data) if options.ssl_ca_data else options.ssl_ca_certs or files.ca_file
-    return {"ssl_ca_certs": authorities, "ssl_certfile": certificate, "ssl_keyfile": key}
+    ca_file = _as_file(options.ssl_ca_data) if options.ssl_ca_data else options.ssl_ca_certs or files.ca_file
+    return {"ssl_ca_certs": ca_file, "ssl_certfile": certificate, "ssl_keyfile": key}
 
 
 def sentinel_arguments(address: Address, files: TlsFiles, timeout: float) -> list[dict[str, Any]]:
@@ -162,7 +162,7 @@ def sentinel_arguments(address: Address, files: TlsFiles, timeout: float) -> lis
     return [{"host": host, "port": port, **common, **login} for login in logins for host, port in address.endpoints]
 
 
-def check_authorities(pem: str) -> None:
+def check_ca_bundle(pem: str) -> None:
     """Raise `ssl.SSLError` unless the text holds certificates."""
     ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(_as_file(pem))
 

@@ -11,12 +11,12 @@ from redis.exceptions import OutOfMemoryError, ResponseError
 from forebay.runtime import Supervisor
 from forebay.spill.errors import SpillCheckError, SpillError, SpillFullError, SpillUnavailableError
 from forebay.spill.redis import scripts
-from forebay.spill.redis.server import Server
+from forebay.spill.redis.server import RedisServer
 from forebay.spill.redis.session import Channel
 from forebay.spill.redis.topology import Topology
 from forebay.spill.settings import RESTART
 
-PROBE_PAUSE = 1.0
+PROBE_INTERVAL = 1.0
 """Seconds between two looks whether a full Redis has room again."""
 
 
@@ -48,11 +48,11 @@ class StateEvent:
 Listener = Callable[[StateEvent], None]
 
 
-class Health:
+class HealthMonitor:
     """Turns what connections and writers notice into events."""
 
     def __init__(self) -> None:
-        self.unfit: SpillCheckError | None = None
+        self.check_error: SpillCheckError | None = None
         """Why Redis cannot be used, when that is for its settings."""
         self.is_full = False
         self._listeners: list[Listener] = []
@@ -74,30 +74,30 @@ class Health:
         self._changed.clear()
         await self._changed.wait()
 
-    def up(self, server: Server) -> None:
+    def up(self, server: RedisServer) -> None:
         """A server was connected."""
-        self.unfit = None
+        self.check_error = None
         self._down.pop(str(server), None)
-        self._tell(StateEvent(Change.AVAILABLE, str(server)))
+        self._emit(StateEvent(Change.AVAILABLE, str(server)))
 
-    def down(self, server: Server | None, error: SpillError) -> None:
+    def down(self, server: RedisServer | None, error: SpillError) -> None:
         """A server was lost, or could not be reached, or is unfit."""
         if isinstance(error, SpillCheckError):
-            self.unfit = error
+            self.check_error = error
         if self._down.get(str(server)) != str(error):
             self._down[str(server)] = str(error)
-            self._tell(StateEvent(Change.UNAVAILABLE, str(server or ""), str(error)))
+            self._emit(StateEvent(Change.UNAVAILABLE, str(server or ""), str(error)))
 
-    def restarted(self, server: Server, *, empty: bool) -> None:
+    def restarted(self, server: RedisServer, *, empty: bool) -> None:
         """Another process serves spools that were loaded."""
-        self._tell(StateEvent(Change.RESTARTED, str(server), empty=empty))
+        self._emit(StateEvent(Change.RESTARTED, str(server), empty=empty))
 
     def full(self, error: SpillFullError, topology: Topology) -> None:
         """An append was refused for want of room."""
         if self.is_full:
             return
         self.is_full = True
-        self._tell(StateEvent(Change.FULL, "", str(error)))
+        self._emit(StateEvent(Change.FULL, "", str(error)))
         self._supervisor.spawn("spill room", partial(self._probe, topology), RESTART)
 
     async def close(self) -> None:
@@ -106,18 +106,18 @@ class Health:
 
     async def _probe(self, topology: Topology) -> None:
         while self.is_full:
-            await asyncio.sleep(PROBE_PAUSE)
+            await asyncio.sleep(PROBE_INTERVAL)
             refusals = [await _refuses(server) for server in topology.servers()]
             self.is_full = any(refusals)
-        self._tell(StateEvent(Change.AVAILABLE, "", "there is room again"))
+        self._emit(StateEvent(Change.AVAILABLE, "", "there is room again"))
 
-    def _tell(self, event: StateEvent) -> None:
+    def _emit(self, event: StateEvent) -> None:
         self._changed.set()
         for listener in self._listeners:
             listener(event)
 
 
-async def _refuses(server: Server) -> bool:
+async def _refuses(server: RedisServer) -> bool:
     """Whether a server refuses to write, or cannot be asked."""
     try:
         session = server.session()

@@ -17,7 +17,7 @@ def hash_fields(flat: Sequence[bytes]) -> dict[bytes, bytes]:
     return dict(zip(flat[::2], flat[1::2], strict=True))
 
 
-def meaning_of(error: ResponseError, server: object) -> SpillError:
+def translate_error(error: ResponseError, server: object) -> SpillError:
     """The error of this package that an answer of a server stands for."""
     text = f"{server}: {error}"
     if isinstance(error, OutOfMemoryError) or _starts(error, "MISCONF"):
@@ -46,6 +46,6 @@ _entry: Callable[[Iterable[bytes]], Entry] = partial(tuple.__new__, Entry)
 """An entry of its fields; the constructor of a named tuple is Python code, which takes three times as long."""
 
 
-def entries_of(reply: Iterable[tuple[bytes, Sequence[bytes]]]) -> list[Entry]:
+def parse_entries(reply: Iterable[tuple[bytes, Sequence[bytes]]]) -> list[Entry]:
     """What Redis answered to XRANGE, each entry with its one field."""
     return [_entry((entry_id, fields[1])) for entry_id, fields in reply]

@@ -6,9 +6,9 @@ from enum import Enum
 
 from redis.exceptions import AuthenticationError, RedisError, ResponseError
 
-from forebay.spill.address import Address, Endpoint, Form
+from forebay.spill.address import Address, Deployment, Endpoint
 from forebay.spill.errors import SpillCheckError, SpillUnavailableError
-from forebay.spill.redis.connection import Link, new_connection
+from forebay.spill.redis.connection import PipelinedConnection, new_connection
 from forebay.spill.redis.replies import Reply
 from forebay.spill.redis.scripts import Command
 from forebay.spill.settings import SpillSettings
@@ -29,23 +29,27 @@ class Channel(Enum):
     WORK = "work"
 
 
-class Session:
+class RedisSession:
     """Three links: WAITAOF blocks the one it is sent on, which nothing else may have to wait for."""
 
     def __init__(
-        self, address: Address, endpoint: Endpoint | None, settings: SpillSettings, ended: Callable[[], None]
+        self, address: Address, endpoint: Endpoint | None, settings: SpillSettings, on_ended: Callable[[], None]
     ) -> None:
-        """`ended` is called when the session ends, before anybody who waits for an answer is woken."""
+        """`on_ended` is called when the session ends, before anybody who waits for an answer is woken."""
         self.run_id = ""
         """Names the server's process: another one after each restart."""
         self.lost: asyncio.Future[SpillUnavailableError] = asyncio.get_running_loop().create_future()
         """Done when the session has ended, with the reason."""
-        self._ended = ended
+        self._on_ended = on_ended
         self._settings = settings
         self._address = address
-        self._links = [Link(new_connection(address, endpoint, settings), self.fail) for _ in range(3)]
-        self._append, self._work, self._fence = self._links
-        self._appender = Appender(self._append) if settings.durability == "always" and address.persistent else None
+        self._connections = [
+            PipelinedConnection(new_connection(address, endpoint, settings), self.fail) for _ in range(3)
+        ]
+        self._append, self._work, self._fence = self._connections
+        self._committer = (
+            GroupCommitter(self._append) if settings.durability == "always" and address.persistent else None
+        )
 
     async def open(self) -> None:
         """Connect all links and check the server.
@@ -62,8 +66,8 @@ class Session:
         """Run commands in order. Raises `SpillUnavailableError`."""
         if channel is Channel.WORK:
             return await self._work.run(commands, self._settings.answer_timeout)
-        if self._appender:
-            return await self._appender.run(commands)
+        if self._committer:
+            return await self._committer.run(commands)
         return await self._append.run(commands, self._settings.answer_timeout)
 
     async def run_fence(self, commands: Sequence[Command]) -> list[Reply]:
@@ -76,20 +80,20 @@ class Session:
         """End the session: a link broke, or the server turned out to be no master any more."""
         if not self.lost.done():
             self.lost.set_result(error)
-            self._ended()
+            self._on_ended()
 
     async def close(self) -> None:
         """Close all links."""
-        await asyncio.gather(*(link.close() for link in self._links), return_exceptions=True)
+        await asyncio.gather(*(connection.close() for connection in self._connections), return_exceptions=True)
 
     async def _connect(self) -> str:
         """Connect and check all links; which run of Redis they have reached."""
         seconds = self._settings.connect_timeout
         try:
-            for link in self._links:
+            for connection in self._connections:
                 async with asyncio.timeout(seconds):
-                    await link.open()
-            runs = {await self._check(link) for link in self._links}
+                    await connection.open()
+            run_ids = {await self._check(connection) for connection in self._connections}
         except AuthenticationError as error:
             user = self._address.username or "default"
             raise SpillCheckError("user", user, "Redis refuses it or its password, correct them in the URL") from error
@@ -97,21 +101,21 @@ class Session:
             raise SpillUnavailableError(f"cannot connect to Redis: {error}") from error
         except TimeoutError as error:
             raise SpillUnavailableError(f"cannot connect to Redis: no answer within {seconds:g} s") from error
-        if len(runs) > 1:
+        if len(run_ids) > 1:
             raise SpillUnavailableError("Redis was restarted while connecting")
-        return runs.pop()
+        return run_ids.pop()
 
-    async def _check(self, link: Link) -> str:
-        (reply,) = await link.run([("INFO",)], self._settings.connect_timeout)
+    async def _check(self, connection: PipelinedConnection) -> str:
+        (reply,) = await connection.run([("INFO",)], self._settings.connect_timeout)
         if isinstance(reply, ResponseError):
             raise SpillCheckError("acl", str(reply), ACL_REMEDY)
         info = parse_info(reply)
-        check_server(info, self._address.form, persistent=self._address.persistent)
+        check_server(info, self._address.deployment, persistent=self._address.persistent)
         if not self._address.persistent:
             # A hosted server may hide its run id. Verification finds a loss without it.
             return info.get("run_id") or "0"
-        questions: list[Command] = [("CONFIG", "GET", "appendfsync"), ("WAITAOF", 0, 0, 0)]
-        appendfsync, waited = await link.run(questions, self._settings.connect_timeout)
+        commands: list[Command] = [("CONFIG", "GET", "appendfsync"), ("WAITAOF", 0, 0, 0)]
+        appendfsync, waited = await connection.run(commands, self._settings.connect_timeout)
         if isinstance(waited, ResponseError):
             raise SpillCheckError("acl", str(waited), ACL_REMEDY)
         # Many a hosted Redis forbids CONFIG or tells nothing; then its operator is trusted.
@@ -120,11 +124,11 @@ class Session:
         return info["run_id"]
 
 
-class Appender:
+class GroupCommitter:
     """Group commit: what is submitted while one WAITAOF is awaited goes out together, with the next one behind it."""
 
-    def __init__(self, link: Link) -> None:
-        self._link = link
+    def __init__(self, connection: PipelinedConnection) -> None:
+        self._connection = connection
         self._waiting: list[tuple[Sequence[Command], asyncio.Future[list[Reply]]]] = []
         self._flushing: asyncio.Task[None] | None = None
 
@@ -140,21 +144,23 @@ class Appender:
         while self._waiting:
             batch, self._waiting = self._waiting, []
             try:
-                replies = await run_durably(self._link, [command for commands, _ in batch for command in commands])
+                replies = await run_durably(
+                    self._connection, [command for commands, _ in batch for command in commands]
+                )
             except SpillUnavailableError as error:
                 _fail(batch, error)
             else:
                 _resolve(batch, replies)
 
 
-async def run_durably(link: Link, commands: Sequence[Command]) -> list[Reply]:
+async def run_durably(connection: PipelinedConnection, commands: Sequence[Command]) -> list[Reply]:
     """Run commands with a WAITAOF behind them, on the same connection. Raises `SpillUnavailableError`."""
     wait: Command = ("WAITAOF", 1, 0, int(WAITAOF_TIMEOUT * 1000))
-    *replies, synced = await link.run([*commands, wait], WAITAOF_TIMEOUT * 1.5)
+    *replies, synced = await connection.run([*commands, wait], WAITAOF_TIMEOUT * 1.5)
     if isinstance(synced, ResponseError):
         error = SpillUnavailableError(f"Redis does not wait for its log: {synced}")
         # It did when it was checked: the next session finds out, and tells, which setting has been changed.
-        link.fail(error)
+        connection.fail(error)
         raise error
     if synced[0] < 1:
         raise SpillUnavailableError(f"Redis did not write its log to disk within {WAITAOF_TIMEOUT:g} s")
@@ -171,9 +177,9 @@ def _fail(batch: Batch, error: SpillUnavailableError) -> None:
 
 
 def _resolve(batch: Batch, replies: list[Reply]) -> None:
-    answers = iter(replies)
+    remaining = iter(replies)
     for commands, future in batch:
-        own = [next(answers) for _ in commands]
+        own = [next(remaining) for _ in commands]
         if not future.done():
             future.set_result(own)
 
@@ -184,7 +190,7 @@ def parse_info(reply: bytes) -> dict[str, str]:
     return dict(line.split(":", 1) for line in lines if ":" in line and not line.startswith("#"))
 
 
-def check_server(info: dict[str, str], form: Form, *, persistent: bool = True) -> None:
+def check_server(info: dict[str, str], deployment: Deployment, *, persistent: bool = True) -> None:
     """See that the server keeps what it is given; across its restarts too, if `persistent`.
 
     Raises `SpillCheckError` when somebody must change its settings, `SpillUnavailableError` when waiting helps.
@@ -203,7 +209,7 @@ def check_server(info: dict[str, str], form: Form, *, persistent: bool = True) -
     policy = info.get("maxmemory_policy", "")
     if policy != "noeviction":
         raise SpillCheckError("maxmemory-policy", policy, "set it to noeviction, else a full Redis drops the backlog")
-    _check_form(info, form)
+    _check_deployment(info, deployment)
 
 
 def check_sync(appendfsync: str) -> None:
@@ -212,11 +218,11 @@ def check_sync(appendfsync: str) -> None:
         raise SpillCheckError("appendfsync", "no", "set it to everysec or always, else nothing is known to be on disk")
 
 
-def _check_form(info: dict[str, str], form: Form) -> None:
+def _check_deployment(info: dict[str, str], deployment: Deployment) -> None:
     is_cluster = info.get("cluster_enabled") == "1"
-    if is_cluster and form is not Form.CLUSTER:
+    if is_cluster and deployment is not Deployment.CLUSTER:
         raise SpillCheckError("cluster-enabled", "yes", "give a URL of the form redis+cluster://")
-    if form is Form.CLUSTER and not is_cluster:
+    if deployment is Deployment.CLUSTER and not is_cluster:
         raise SpillCheckError("cluster-enabled", "no", "give a URL of the form redis://")
 
 

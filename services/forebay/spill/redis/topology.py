@@ -11,30 +11,30 @@ from redis.backoff import NoBackoff
 from redis.exceptions import RedisError, ResponseError
 
 from forebay.runtime import Supervisor
-from forebay.spill.address import Address, Endpoint, Form
+from forebay.spill.address import Address, Deployment, Endpoint
 from forebay.spill.errors import SpillCheckError, SpillUnavailableError
 from forebay.spill.redis.connection import new_connection, sentinel_arguments
-from forebay.spill.redis.server import Server, Watcher
+from forebay.spill.redis.server import RedisServer, SessionListener
 from forebay.spill.settings import RESTART, SpillSettings
 
 SLOTS = 16384
-REFRESH_PAUSE = 0.5
+REFRESH_INTERVAL = 0.5
 """Seconds between two looks at a cluster that is not whole."""
 
 
 class Topology(Protocol):
     """Finds servers."""
 
-    def server(self, slot: int) -> Server:
+    def server(self, slot: int) -> RedisServer:
         """The server of a slot. Raises `SpillUnavailableError` when none is known."""
 
-    def servers(self) -> Collection[Server]:
+    def servers(self) -> Collection[RedisServer]:
         """All servers that hold slots."""
 
-    def at(self, endpoint: Endpoint) -> Server:
+    def at(self, endpoint: Endpoint) -> RedisServer:
         """The server a redirection names. Raises `SpillUnavailableError`."""
 
-    def moved(self, slot: int, server: Server) -> None:
+    def moved(self, slot: int, server: RedisServer) -> None:
         """A slot was said to be at this server."""
 
     def authenticate(self, address: Address) -> None:
@@ -44,34 +44,34 @@ class Topology(Protocol):
         """Close all servers."""
 
 
-def new_topology(address: Address, settings: SpillSettings, watcher: Watcher) -> Topology:
+def new_topology(address: Address, settings: SpillSettings, listener: SessionListener) -> Topology:
     """The topology an address asks for; it connects in the background."""
-    if address.form is Form.CLUSTER:
-        return ClusterTopology(address, settings, watcher)
-    return SingleTopology(address, settings, watcher)
+    if address.deployment is Deployment.CLUSTER:
+        return ClusterTopology(address, settings, listener)
+    return SingleTopology(address, settings, listener)
 
 
 class SingleTopology:
     """One server, or one master and the Sentinels that know which it is."""
 
-    def __init__(self, address: Address, settings: SpillSettings, watcher: Watcher) -> None:
+    def __init__(self, address: Address, settings: SpillSettings, listener: SessionListener) -> None:
         self._address = address
         self._settings = settings
-        self._server = Server(address, self._locate, settings, watcher)
+        self._server = RedisServer(address, self._locate, settings, listener)
 
-    def server(self, slot: int) -> Server:
+    def server(self, slot: int) -> RedisServer:
         """The one server."""
         return self._server
 
-    def servers(self) -> Collection[Server]:
+    def servers(self) -> Collection[RedisServer]:
         """The one server."""
         return (self._server,)
 
-    def at(self, endpoint: Endpoint) -> Server:
+    def at(self, endpoint: Endpoint) -> RedisServer:
         """No server redirects here."""
         raise SpillUnavailableError(f"{self._server} sends its clients to {endpoint}")
 
-    def moved(self, slot: int, server: Server) -> None:
+    def moved(self, slot: int, server: RedisServer) -> None:
         """Not in one server."""
 
     def authenticate(self, address: Address) -> None:
@@ -84,7 +84,7 @@ class SingleTopology:
         await self._server.close()
 
     async def _locate(self) -> Endpoint | None:
-        if self._address.form is Form.SENTINEL:
+        if self._address.deployment is Deployment.SENTINEL:
             return await _find_master(self._address, self._settings)
         return self._address.endpoints[0] if self._address.endpoints else None
 
@@ -92,36 +92,36 @@ class SingleTopology:
 class ClusterTopology:
     """The masters of a cluster. Its map of slots is read again whenever it proves wrong."""
 
-    def __init__(self, address: Address, settings: SpillSettings, watcher: Watcher) -> None:
+    def __init__(self, address: Address, settings: SpillSettings, listener: SessionListener) -> None:
         self._address = address
         self._settings = settings
-        self._watcher = watcher
-        self._slots: list[Server | None] = [None] * SLOTS
-        self._servers: dict[Endpoint, Server] = {}
+        self._listener = listener
+        self._slots: list[RedisServer | None] = [None] * SLOTS
+        self._servers: dict[Endpoint, RedisServer] = {}
         self._error: SpillUnavailableError | SpillCheckError = SpillUnavailableError("not connected to the cluster yet")
         self._stale = asyncio.Event()
         self._stale.set()
         self._supervisor = Supervisor()
-        self._supervisor.spawn("spill map of the cluster", self._keep, RESTART)
+        self._supervisor.spawn("spill map of the cluster", self._refresh_loop, RESTART)
 
-    def server(self, slot: int) -> Server:
+    def server(self, slot: int) -> RedisServer:
         """The master of a slot."""
         server = self._slots[slot]
         if server is None:
             raise self._error
         return server
 
-    def servers(self) -> Collection[Server]:
+    def servers(self) -> Collection[RedisServer]:
         """All masters."""
         return self._servers.values()
 
-    def at(self, endpoint: Endpoint) -> Server:
+    def at(self, endpoint: Endpoint) -> RedisServer:
         """A master by its place, also one that the map does not name yet."""
         if endpoint not in self._servers:
             self._servers[endpoint] = self._new_server(endpoint)
         return self._servers[endpoint]
 
-    def moved(self, slot: int, server: Server) -> None:
+    def moved(self, slot: int, server: RedisServer) -> None:
         """Follow one redirection at once; the rest of the map comes with the next look."""
         self._slots[slot] = server
         self._stale.set()
@@ -137,52 +137,52 @@ class ClusterTopology:
         await self._supervisor.close()
         await asyncio.gather(*(server.close() for server in self._servers.values()))
 
-    def _new_server(self, endpoint: Endpoint) -> Server:
+    def _new_server(self, endpoint: Endpoint) -> RedisServer:
         async def locate() -> Endpoint:
             return endpoint
 
-        return Server(self._address, locate, self._settings, self._watcher)
+        return RedisServer(self._address, locate, self._settings, self._listener)
 
-    async def _keep(self) -> None:
+    async def _refresh_loop(self) -> None:
         while True:
             with suppress(TimeoutError):
-                async with asyncio.timeout(REFRESH_PAUSE):
+                async with asyncio.timeout(REFRESH_INTERVAL):
                     await self._stale.wait()
             if not self._stale.is_set() and all(server.available for server in self._servers.values()):
                 continue
             self._stale.clear()
             try:
-                await self._apply(await self._look())
+                await self._apply(await self._fetch_slots())
             except (SpillUnavailableError, SpillCheckError) as error:
                 self._error = error
                 self._stale.set()
-                self._tell(error)
-                await asyncio.sleep(REFRESH_PAUSE)
+                self._report(error)
+                await asyncio.sleep(REFRESH_INTERVAL)
 
-    def _tell(self, error: SpillUnavailableError | SpillCheckError) -> None:
+    def _report(self, error: SpillUnavailableError | SpillCheckError) -> None:
         if not self._servers:
-            self._watcher.left(None, error)
+            self._listener.left(None, error)
 
     async def _apply(self, slots: dict[range, Endpoint]) -> None:
         wanted = set(slots.values())
-        gone = [self._servers.pop(endpoint) for endpoint in set(self._servers) - wanted]
-        fresh: list[Server | None] = [None] * SLOTS
+        removed = [self._servers.pop(endpoint) for endpoint in set(self._servers) - wanted]
+        fresh: list[RedisServer | None] = [None] * SLOTS
         for covered, endpoint in slots.items():
             fresh[covered.start : covered.stop] = [self.at(endpoint)] * len(covered)
         self._slots = fresh
         self._error = SpillUnavailableError("the cluster has no master for a slot")
-        await asyncio.gather(*(server.close() for server in gone))
+        await asyncio.gather(*(server.close() for server in removed))
 
-    async def _look(self) -> dict[range, Endpoint]:
+    async def _fetch_slots(self) -> dict[range, Endpoint]:
         error = self._error
         for endpoint in dict.fromkeys((*self._servers, *self._address.endpoints)):
             try:
-                return await self._ask(endpoint)
+                return await self._query_slots(endpoint)
             except SpillUnavailableError as failure:
                 error = failure
         raise error
 
-    async def _ask(self, endpoint: Endpoint) -> dict[range, Endpoint]:
+    async def _query_slots(self, endpoint: Endpoint) -> dict[range, Endpoint]:
         connection = new_connection(self._address, endpoint, self._settings)
         try:
             async with asyncio.timeout(self._settings.connect_timeout):

@@ -9,19 +9,19 @@ from forebay.spill.errors import SpillAnswerError, SpillFullError
 from forebay.spill.keys import Kind, OwnerKeys
 from forebay.spill.losses import Losses
 from forebay.spill.metrics import SpillMetrics
-from forebay.spill.redis.replies import Entry, Reply, entries_of
+from forebay.spill.redis.replies import Entry, Reply, parse_entries
 from forebay.spill.redis.scripts import Argument, Command
 from forebay.spill.redis.session import Channel
-from forebay.spill.redis.slot_router import Answered, checked, meaning
+from forebay.spill.redis.slot_router import BatchResult, check_replies, translate_reply
 from forebay.spill.settings import SpoolSettings
-from forebay.spill.spool.metadata import Ledger, ResendWindow, Segment
+from forebay.spill.spool.metadata import ResendWindow, Segment, SpoolMetadata
 from forebay.spill.tenure import Tenure
 
-STALLS = 5
+MAX_RELOADS = 5
 """Calls in a row that may find the ledger out of date."""
 
 
-class Host(Protocol):
+class SpoolHost(Protocol):
     """What a desk needs of the client it belongs to."""
 
     metrics: SpillMetrics
@@ -38,34 +38,34 @@ class Host(Protocol):
         """Redis refused an append for want of room."""
 
 
-class Desk:
+class SpoolContext:
     """Shared by those that write, resend and bound one owner's streams; one command of theirs runs at a time."""
 
-    def __init__(self, keys: OwnerKeys, settings: SpoolSettings, tenure: Tenure, host: Host) -> None:
+    def __init__(self, keys: OwnerKeys, settings: SpoolSettings, lease_holder: Tenure, host: SpoolHost) -> None:
         self.keys = keys
         self.settings = settings
-        self.tenure = tenure
+        self.lease_holder = lease_holder
         self.host = host
         self.metrics = host.metrics
-        self.ledger = Ledger()
+        self.metadata = SpoolMetadata()
         self.window = ResendWindow()
 
     async def run(self, *commands: Command, channel: Channel = Channel.WORK) -> list[Reply]:
         """Run commands. Raises what an error among the answers means."""
-        return checked(await self.tenure.run(commands, channel))
+        return check_replies(await self.lease_holder.run(commands, channel))
 
-    def written(self, channel: Channel = Channel.WORK) -> Durable:
+    def durable(self, channel: Channel = Channel.WORK) -> Durable:
         """A handle on all that was written so far, the last of it over this channel."""
-        answered = self.tenure.answered
-        if answered is None or (channel is Channel.APPEND and self.host.always_durable):
+        result = self.lease_holder.result
+        if result is None or (channel is Channel.APPEND and self.host.always_durable):
             return Durable()
-        return answered.server.fences.cover(answered.session.run_id, self.keys.fence)
+        return result.server.aof_sync.cover(result.session.run_id, self.keys.fence)
 
-    def refused(self, error: ResponseError, answered: Answered, appended: int) -> Exception:
+    def append_error(self, error: ResponseError, result: BatchResult, appended: int) -> Exception:
         """What to raise when an append was refused after so many entries."""
-        failure = meaning(error, answered)
+        failure = translate_reply(error, result)
         if isinstance(failure, SpillFullError):
-            failure = SpillFullError(str(failure), appended, self.written(Channel.APPEND))
+            failure = SpillFullError(str(failure), appended, self.durable(Channel.APPEND))
             self.host.refused(failure)
         return failure
 
@@ -75,45 +75,45 @@ class Desk:
             return []
         start = b"(" + after if after else b"-"
         (reply,) = await self.run(("XRANGE", stream, start, "+", "COUNT", count))
-        return entries_of(reply)
+        return parse_entries(reply)
 
     def stream(self, segment: Segment) -> str:
         """Where a segment's entries are."""
-        if segment is self.ledger.resend:
+        if segment is self.metadata.resend:
             return self.keys.resend
         return self.keys.stream(segment.kind, segment.id)
 
-    def places(self, kind: Kind) -> tuple[list[str], list[Argument]]:
+    def target_segment(self, kind: Kind) -> tuple[list[str], list[Argument]]:
         """Keys and arguments by which a script finds, or opens, the segment that takes entries of a kind."""
         if kind is Kind.DEAD:
             return [self.keys.meta, self.keys.dead, self.keys.dead], [kind, "X", "X", 0, 0]
-        fresh = self.ledger.last + 1
-        current = self.ledger.open_segment(kind)
-        streams = [self.keys.stream(kind, current.id if current else fresh), self.keys.stream(kind, fresh)]
+        next_id = self.metadata.last + 1
+        current = self.metadata.open_segment(kind)
+        streams = [self.keys.stream(kind, current.id if current else next_id), self.keys.stream(kind, next_id)]
         rotation = [self.settings.rotate_bytes, round(self.settings.rotate_age * 1000)]
-        return [self.keys.meta, *streams], [kind, current.id if current else "", fresh, *rotation]
+        return [self.keys.meta, *streams], [kind, current.id if current else "", next_id, *rotation]
 
     @property
     def outdated(self) -> bool:
         """Whether somebody else, a compaction, has changed the list of segments."""
-        return self.tenure.generation > self.ledger.generation
+        return self.lease_holder.generation > self.metadata.generation
 
     async def reload(self) -> None:
         """Read the ledger again: an answer was lost, or somebody else (a compaction) has changed the list."""
         (flat,) = await self.run(("HGETALL", self.keys.meta))
-        self.tenure.confirm(flat)
-        before, self.ledger = self.ledger.resend, Ledger.parse(flat)
-        now = self.ledger.resend
+        self.lease_holder.confirm(flat)
+        before, self.metadata = self.metadata.resend, SpoolMetadata.parse(flat)
+        now = self.metadata.resend
         if before and now and before.id == now.id:
             await self._align()
         else:
-            self.window = ResendWindow(self.ledger.checkpoint)
+            self.window = ResendWindow(self.metadata.checkpoint)
 
     async def _align(self) -> None:
-        entries = await self.entries(self.keys.resend, self.ledger.checkpoint, self.window.span)
-        self.window.align(self.ledger.checkpoint, (entry.id for entry in entries))
+        entries = await self.entries(self.keys.resend, self.metadata.checkpoint, self.window.span)
+        self.window.align(self.metadata.checkpoint, (entry.id for entry in entries))
 
 
-def stalled(keys: OwnerKeys) -> SpillAnswerError:
+def too_many_reloads(keys: OwnerKeys) -> SpillAnswerError:
     """What to raise when reading the ledger again does not help."""
     return SpillAnswerError(f"{keys.meta}: the list of segments changes faster than it can be read")

@@ -7,8 +7,8 @@ from dataclasses import replace
 from forebay.spill.keys import Kind
 from forebay.spill.redis import scripts
 from forebay.spill.redis.replies import hash_fields
-from forebay.spill.spool.context import STALLS, Desk, stalled
-from forebay.spill.spool.metadata import Depth, Ledger, Segment
+from forebay.spill.spool.context import MAX_RELOADS, SpoolContext, too_many_reloads
+from forebay.spill.spool.metadata import Depth, Segment, SpoolMetadata
 
 RECOUNT_BATCH = 256
 """Entries read at once to measure a damaged stream."""
@@ -19,83 +19,87 @@ MISSING = b"missing"
 class SpoolIntegrity:
     """Used under the spool's lock. A check costs one XLEN per stream; only damaged streams are read."""
 
-    def __init__(self, owner: str, desk: Desk) -> None:
+    def __init__(self, owner: str, context: SpoolContext) -> None:
         self._owner = owner
-        self._desk = desk
+        self._context = context
 
     async def verify(self) -> None:
         """Void the lease if Redis does not hold what the ledger in memory lists."""
-        desk = self._desk
-        expected = self._lengths(desk.ledger)
-        lengths, meta = await self._survey(list(expected))
-        stored = Ledger.parse(meta)
-        if stored.generation > desk.ledger.generation:
+        context = self._context
+        expected = self._lengths(context.metadata)
+        lengths, meta = await self._read_lengths(list(expected))
+        stored = SpoolMetadata.parse(meta)
+        if stored.generation > context.metadata.generation:
             # A compaction has replaced streams; the next verification checks the new ones.
-            await desk.reload()
+            await context.reload()
         elif not expected == lengths == self._lengths(stored) or MISSING in hash_fields(meta):
-            desk.tenure.invalidate()
+            context.lease_holder.invalidate()
 
-    async def reconcile(self, stored: Ledger, remembered: Ledger) -> Ledger:
+    async def reconcile(self, stored: SpoolMetadata, previous: SpoolMetadata) -> SpoolMetadata:
         """Make the metadata match the streams, report any loss, and return the resulting ledger.
 
-        `remembered` is the ledger of the previous lease. It names streams that outlived their metadata.
+        `previous` is the ledger of the previous lease. It names streams that outlived their metadata.
         """
-        rolled_back = stored.turn < remembered.turn and remembered.entries > 0
+        rolled_back = stored.turn < previous.turn and previous.entries > 0
         missing = 0
-        for _ in range(STALLS):
-            expected = dict.fromkeys(self._lengths(remembered), 0) | self._lengths(stored)
-            lengths, meta = await self._survey(list(expected))
-            generation, stored = stored.generation, Ledger.parse(meta)
+        for _ in range(MAX_RELOADS):
+            expected = dict.fromkeys(self._lengths(previous), 0) | self._lengths(stored)
+            lengths, meta = await self._read_lengths(list(expected))
+            generation, stored = stored.generation, SpoolMetadata.parse(meta)
             if stored.generation != generation:
                 continue
             written_off = hash_fields(meta).get(MISSING)
             if lengths == expected and written_off is None:
                 break
-            self._desk.tenure.epoch += 1
-            actual = await self._recount(self._with_unlisted(stored, remembered, lengths), lengths)
+            self._context.lease_holder.epoch += 1
+            actual = await self._recount(self._with_unlisted(stored, previous, lengths), lengths)
             if await self._replace(stored, actual):
                 missing = int(written_off or 0) + max(0, stored.entries - actual.entries)
                 stored = replace(actual, generation=generation + 1)
                 break
         else:
-            raise stalled(self._desk.keys)
+            raise too_many_reloads(self._context.keys)
         if rolled_back:
-            missing = max(missing, remembered.entries - stored.entries)
+            missing = max(missing, previous.entries - stored.entries)
         if rolled_back or missing:
-            self._desk.host.losses.record(self._owner, missing)
+            self._context.host.losses.record(self._owner, missing)
         return stored
 
     def _stream(self, segment: Segment) -> str:
-        return self._desk.keys.stream(segment.kind, segment.id)
+        return self._context.keys.stream(segment.kind, segment.id)
 
-    def _lengths(self, ledger: Ledger) -> dict[str, int]:
+    def _lengths(self, metadata: SpoolMetadata) -> dict[str, int]:
         """Return the length that each stream should have."""
-        keys = self._desk.keys
-        queued = {self._stream(each): each.entries for queue in ledger.queues.values() for each in queue}
-        return {keys.resend: ledger.resend.entries if ledger.resend else 0, keys.dead: ledger.dead.entries, **queued}
+        keys = self._context.keys
+        queued = {self._stream(each): each.entries for queue in metadata.queues.values() for each in queue}
+        return {
+            keys.resend: metadata.resend.entries if metadata.resend else 0,
+            keys.dead: metadata.dead.entries,
+            **queued,
+        }
 
-    async def _survey(self, streams: list[str]) -> tuple[dict[str, int], Sequence[bytes]]:
+    async def _read_lengths(self, streams: list[str]) -> tuple[dict[str, int], Sequence[bytes]]:
         """Return the stream lengths and `meta`, which is read last so that it reveals a concurrent compaction."""
-        desk = self._desk
-        *lengths, meta = await desk.run(*[("XLEN", stream) for stream in streams], ("HGETALL", desk.keys.meta))
-        desk.tenure.confirm(meta)
+        context = self._context
+        *lengths, meta = await context.run(*[("XLEN", stream) for stream in streams], ("HGETALL", context.keys.meta))
+        context.lease_holder.confirm(meta)
         return dict(zip(streams, lengths, strict=True)), meta
 
-    def _with_unlisted(self, stored: Ledger, remembered: Ledger, lengths: dict[str, int]) -> Ledger:
+    def _with_unlisted(self, stored: SpoolMetadata, previous: SpoolMetadata, lengths: dict[str, int]) -> SpoolMetadata:
         """Add the streams that exist although the metadata does not list them."""
-        ledger = replace(stored, queues={}, last=max(stored.last, remembered.last))
+        metadata = replace(stored, queues={}, last=max(stored.last, previous.last))
         listed = {each.id for each in stored.segments()}
         for kind, queue in stored.queues.items():
-            unlisted = [each for each in remembered.queues[kind] if each.id not in listed]
-            ledger.queues[kind] = queue + unlisted
-        if stored.resend is None and lengths[self._desk.keys.resend]:
-            ledger.last += 1
-            ledger.resend = Segment(ledger.last, Kind.BACKLOG, opened=0, entries=0, bytes=0, closed=True)
-        return ledger
+            unlisted = [each for each in previous.queues[kind] if each.id not in listed]
+            metadata.queues[kind] = queue + unlisted
+        if stored.resend is None and lengths[self._context.keys.resend]:
+            metadata.last += 1
+            metadata.resend = Segment(metadata.last, Kind.BACKLOG, opened=0, entries=0, bytes=0, closed=True)
+        return metadata
 
-    async def _recount(self, ledger: Ledger, lengths: dict[str, int]) -> Ledger:
+    async def _recount(self, metadata: SpoolMetadata, lengths: dict[str, int]) -> SpoolMetadata:
         """Return a ledger with the true counts and without empty segments."""
-        keys = self._desk.keys
+        keys = self._context.keys
 
         async def counted(segment: Segment, stream: str, after: bytes | None = None) -> Segment | None:
             if lengths[stream] != segment.entries:
@@ -103,32 +107,34 @@ class SpoolIntegrity:
                 segment = replace(segment, entries=depth.entries, bytes=depth.bytes, opened=segment.opened or oldest)
             return segment if segment.entries else None
 
-        actual = replace(ledger, queues={})
-        for kind, queue in ledger.queues.items():
+        actual = replace(metadata, queues={})
+        for kind, queue in metadata.queues.items():
             kept = [found for each in queue if (found := await counted(each, self._stream(each)))]
             actual.queues[kind] = [replace(each, closed=True) for each in kept[:-1]] + kept[-1:]
-        if ledger.resend:
-            actual.resend = await counted(ledger.resend, keys.resend, ledger.checkpoint)
-            actual.checkpoint = ledger.checkpoint if actual.resend else None
-        if lengths[keys.dead] != ledger.dead.entries:
+        if metadata.resend:
+            actual.resend = await counted(metadata.resend, keys.resend, metadata.checkpoint)
+            actual.checkpoint = metadata.checkpoint if actual.resend else None
+        if lengths[keys.dead] != metadata.dead.entries:
             actual.dead, _ = await self._measure(keys.dead, None)
         return actual
 
     async def _measure(self, stream: str, after: bytes | None) -> tuple[Depth, int]:
         """Return the size of a stream after an id, and the time of its first entry in milliseconds."""
         depth, oldest = Depth(), 0
-        while entries := await self._desk.entries(stream, after, RECOUNT_BATCH):
+        while entries := await self._context.entries(stream, after, RECOUNT_BATCH):
             depth += Depth(len(entries), sum(len(entry.data) for entry in entries))
             oldest = oldest or int(entries[0].id.partition(b"-")[0])
             after = entries[-1].id
         return depth, oldest
 
-    async def _replace(self, stored: Ledger, actual: Ledger) -> bool:
+    async def _replace(self, stored: SpoolMetadata, actual: SpoolMetadata) -> bool:
         """Write the corrected metadata. Returns False if a compaction came first."""
-        desk = self._desk
+        context = self._context
         lengths = self._lengths(actual)
         empty = [stream for stream in self._lengths(stored) if not lengths.get(stream)]
-        fields = [json.dumps(ledger.segment_fields()) for ledger in (stored, actual)]
-        keys = [desk.keys.meta, desk.keys.resend, *empty]
-        (reply,) = await desk.run(scripts.REPAIR.call(keys, [desk.tenure.token, stored.generation, *fields]))
+        fields = [json.dumps(metadata.segment_fields()) for metadata in (stored, actual)]
+        keys = [context.keys.meta, context.keys.resend, *empty]
+        (reply,) = await context.run(
+            scripts.REPAIR.call(keys, [context.lease_holder.token, stored.generation, *fields])
+        )
         return bool(reply[0] == b"OK")

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from forebay.spill.keys import Kind, Reason
 from forebay.spill.redis import scripts
 from forebay.spill.redis.replies import Reply
-from forebay.spill.spool.context import Desk
+from forebay.spill.spool.context import SpoolContext
 
 if TYPE_CHECKING:
     from forebay.spill.redis.scripts import Argument
@@ -20,7 +20,7 @@ class Dropped(NamedTuple):
     """Where they were: BACKLOG, DEFERRED or RESEND."""
 
 
-class Place(NamedTuple):
+class OldestEntry(NamedTuple):
     """Where the oldest entry is that may go."""
 
     since: int
@@ -31,78 +31,80 @@ class Place(NamedTuple):
     start: bytes
 
 
-class Limits:
+class LimitEnforcer:
     """Entries read from R and not settled yet are left alone: they are on their way to somebody."""
 
-    def __init__(self, desk: Desk) -> None:
-        self._desk = desk
+    def __init__(self, context: SpoolContext) -> None:
+        self._context = context
 
     async def enforce(self, count: int) -> Dropped | None:
         """Remove at most `count` entries for one of the limits; None when none is exceeded."""
-        settings = self._desk.settings
+        settings = self._context.settings
         if settings.limit_bytes is not None and (dropped := await self._over_bytes(settings.limit_bytes, count)):
-            self._desk.metrics.dropped_bytes += len(dropped.entries)
+            self._context.metrics.dropped_bytes += len(dropped.entries)
             return dropped
         if settings.limit_age is not None and (dropped := await self._over_age(settings.limit_age, count)):
-            self._desk.metrics.dropped_age += len(dropped.entries)
+            self._context.metrics.dropped_age += len(dropped.entries)
             return dropped
         return None
 
     async def _over_bytes(self, limit: int, count: int) -> Dropped | None:
-        state = self._desk.ledger.state()
+        state = self._context.metadata.state()
         total = state.backlog + state.deferred + state.resend
         excess = total.bytes - limit
         # The newest entry stays, however large.
-        most = min(count, total.entries - len(self._desk.window) - 1)
-        if excess <= 0 or most <= 0:
+        max_entries = min(count, total.entries - len(self._context.window) - 1)
+        if excess <= 0 or max_entries <= 0:
             return None
-        place, _ = await self._oldest()
-        return await self._drop("limit-bytes", place, b"+", most, excess) if place else None
+        oldest, _ = await self._oldest()
+        return await self._drop("limit-bytes", oldest, b"+", max_entries, excess) if oldest else None
 
     async def _over_age(self, limit: float, count: int) -> Dropped | None:
-        if not self._desk.ledger.segments():
+        if not self._context.metadata.segments():
             return None
-        place, now = await self._oldest()
+        oldest, now = await self._oldest()
         before = now - round(limit * 1000)
-        if place is None or place.since >= before:
+        if oldest is None or oldest.since >= before:
             return None
-        return await self._drop("limit-age", place, b"%d" % (before - 1), count, "")
+        return await self._drop("limit-age", oldest, b"%d" % (before - 1), count, "")
 
-    async def _oldest(self) -> tuple[Place | None, int]:
+    async def _oldest(self) -> tuple[OldestEntry | None, int]:
         """The place of the oldest entry, and Redis' time."""
-        desk = self._desk
-        queues = [desk.ledger.oldest(Kind.BACKLOG), desk.ledger.oldest(Kind.DEFERRED)]
+        context = self._context
+        queues = [context.metadata.oldest(Kind.BACKLOG), context.metadata.oldest(Kind.DEFERRED)]
         candidates = [(segment.kind, segment, b"-") for segment in queues if segment]
-        if desk.ledger.resend:
-            start = b"(" + desk.window.cursor if desk.window.cursor else b"-"
-            candidates.append((Kind.RESEND, desk.ledger.resend, start))
-        streams = [desk.stream(segment) for _, segment, _ in candidates]
+        if context.metadata.resend:
+            start = b"(" + context.window.cursor if context.window.cursor else b"-"
+            candidates.append((Kind.RESEND, context.metadata.resend, start))
+        streams = [context.stream(segment) for _, segment, _ in candidates]
         heads = [
             ("XRANGE", stream, start, "+", "COUNT", 1)
             for stream, (_, _, start) in zip(streams, candidates, strict=True)
         ]
-        clock, *replies = await desk.run(("TIME",), *heads)
-        places = [
-            Place(_appended(reply), kind, segment.id, stream, start)
+        clock, *replies = await context.run(("TIME",), *heads)
+        found = [
+            OldestEntry(_append_time(reply), kind, segment.id, stream, start)
             for reply, stream, (kind, segment, start) in zip(replies, streams, candidates, strict=True)
             if reply
         ]
-        return min(places, default=None), int(clock[0]) * 1000 + int(clock[1]) // 1000
+        return min(found, default=None), int(clock[0]) * 1000 + int(clock[1]) // 1000
 
-    async def _drop(self, reason: Reason, place: Place, end: bytes, most: int, enough: int | str) -> Dropped | None:
-        desk = self._desk
-        args: list[Argument] = [desk.tenure.token, desk.ledger.generation]
-        args += [place.kind, place.segment, place.start, end, most, enough]
-        (reply,) = await desk.run(scripts.LIMIT.call([desk.keys.meta, place.stream], args))
+    async def _drop(
+        self, reason: Reason, oldest: OldestEntry, end: bytes, max_entries: int, min_bytes: int | str
+    ) -> Dropped | None:
+        context = self._context
+        args: list[Argument] = [context.lease_holder.token, context.metadata.generation]
+        args += [oldest.kind, oldest.segment, oldest.start, end, max_entries, min_bytes]
+        (reply,) = await context.run(scripts.LIMIT.call([context.keys.meta, oldest.stream], args))
         if reply[0] == b"STALE":
-            await desk.reload()
+            await context.reload()
             return None
         gone, size = reply[1:3]
         entries: list[bytes] = reply[3:]
-        desk.ledger.removed(place.kind, len(entries), size, gone=bool(gone))
-        return Dropped(reason, entries, place.kind) if entries else None
+        context.metadata.removed(oldest.kind, len(entries), size, gone=bool(gone))
+        return Dropped(reason, entries, oldest.kind) if entries else None
 
 
-def _appended(reply: Reply) -> int:
+def _append_time(reply: Reply) -> int:
     """When the first entry of a range was appended: the first part of its id."""
     return int(reply[0][0].split(b"-")[0])

@@ -24,7 +24,7 @@ class Segment:
     closed: bool
 
 
-class Castoff(NamedTuple):
+class DroppedStream(NamedTuple):
     """A stream of entries that a compaction has dropped."""
 
     id: int
@@ -66,7 +66,7 @@ class SpoolState:
 
 
 @dataclass(slots=True)
-class Ledger:
+class SpoolMetadata:
     """The list of segments, R, its checkpoint and the dead letters, kept in step with the answers of the scripts."""
 
     generation: int = 0
@@ -79,31 +79,33 @@ class Ledger:
     checkpoint: bytes | None = None
     """The entry of R up to which all is settled."""
     dead: Depth = Depth()
-    castoffs: list[Castoff] = field(default_factory=list)
+    dropped_streams: list[DroppedStream] = field(default_factory=list)
     """Oldest first."""
 
     @classmethod
-    def parse(cls, flat: Sequence[bytes]) -> "Ledger":
+    def parse(cls, flat: Sequence[bytes]) -> "SpoolMetadata":
         """Read the reply to HGETALL. Raises `SpillAnswerError` when it is no ledger."""
         fields = hash_fields(flat)
         try:
-            return cls._of(fields)
+            return cls._from_fields(fields)
         except (KeyError, ValueError) as error:
             raise SpillAnswerError(f"meta: the record of segments is damaged: {error!r}") from error
 
     @classmethod
-    def _of(cls, fields: dict[bytes, bytes]) -> "Ledger":
-        ledger = cls(int(fields.get(b"generation", 0)), int(fields.get(b"last", 0)), int(fields.get(b"turn", 0)))
-        for kind, queue in ledger.queues.items():
+    def _from_fields(cls, fields: dict[bytes, bytes]) -> "SpoolMetadata":
+        metadata = cls(int(fields.get(b"generation", 0)), int(fields.get(b"last", 0)), int(fields.get(b"turn", 0)))
+        for kind, queue in metadata.queues.items():
             is_open = fields.get(b"open:" + kind.encode())
             for number in fields.get(kind.encode(), b"").split():
                 queue.append(_segment(fields, number, kind, closed=number != is_open))
         if b"R" in fields:
-            ledger.resend = _segment(fields, fields[b"R"], Kind(fields[b"R:kind"].decode()), closed=True)
-            ledger.checkpoint = fields.get(b"checkpoint")
-        ledger.dead = Depth(int(fields.get(b"X:entries", 0)), int(fields.get(b"X:bytes", 0)))
-        ledger.castoffs = [_castoff(fields, number) for number in fields.get(b"dropped", b"").split()]
-        return ledger
+            metadata.resend = _segment(fields, fields[b"R"], Kind(fields[b"R:kind"].decode()), closed=True)
+            metadata.checkpoint = fields.get(b"checkpoint")
+        metadata.dead = Depth(int(fields.get(b"X:entries", 0)), int(fields.get(b"X:bytes", 0)))
+        metadata.dropped_streams = [
+            _parse_dropped_stream(fields, number) for number in fields.get(b"dropped", b"").split()
+        ]
+        return metadata
 
     def segment_fields(self) -> dict[str, str]:
         """Return the fields of `meta` that describe the segments and the dead letters."""
@@ -153,7 +155,7 @@ class Ledger:
             oldest_resend=self._oldest_resend(),
             generation=self.generation,
             segments=len(self.segments()),
-            castoffs=len(self.castoffs),
+            castoffs=len(self.dropped_streams),
         )
 
     def _oldest_resend(self) -> int | None:
@@ -211,9 +213,9 @@ def _segment(fields: dict[bytes, bytes], number: bytes, kind: Kind, *, closed: b
     return Segment(int(number), kind, opened, entries, size, closed)
 
 
-def _castoff(fields: dict[bytes, bytes], number: bytes) -> Castoff:
+def _parse_dropped_stream(fields: dict[bytes, bytes], number: bytes) -> DroppedStream:
     kind, reason = (fields[number + name].decode() for name in (b":kind", b":reason"))
-    return Castoff(int(number), Kind(kind), cast("Reason", reason))
+    return DroppedStream(int(number), Kind(kind), cast("Reason", reason))
 
 
 def _grown(segment: Segment, entries: int, size: int) -> Segment:
@@ -228,7 +230,7 @@ def _depth(segments: Iterable[Segment]) -> Depth:
     return sum((Depth(segment.entries, segment.bytes) for segment in segments), Depth())
 
 
-class Passed(NamedTuple):
+class CheckpointAdvance(NamedTuple):
     """What the checkpoint may pass."""
 
     checkpoint: bytes
@@ -265,7 +267,7 @@ class ResendWindow:
         return len(self._order)
 
     @property
-    def unpassed(self) -> int:
+    def uncheckpointed(self) -> int:
         """How many entries were read, are still in R, and were not passed by the checkpoint."""
         return len(self._waiting) + len(self._settled)
 
@@ -277,22 +279,22 @@ class ResendWindow:
             if size is not None:
                 settled[entry_id] = size
 
-    def take_out(self, entry_ids: Iterable[bytes]) -> None:
+    def remove(self, entry_ids: Iterable[bytes]) -> None:
         """Entries left R for another stream."""
         for entry_id in entry_ids:
             self._waiting.pop(entry_id, None)
 
-    def passed(self) -> Passed | None:
+    def next_checkpoint(self) -> CheckpointAdvance | None:
         """How far the checkpoint may go, and what it passes; None when it cannot move."""
-        entries = octets = 0
+        entries = nbytes = 0
         last = None
         for entry_id in self._order:
             if (size := self._settled.get(entry_id)) is not None:
-                entries, octets = entries + 1, octets + size
+                entries, nbytes = entries + 1, nbytes + size
             elif entry_id in self._waiting:
                 break
             last = entry_id
-        return None if last is None else Passed(last, entries, octets)
+        return None if last is None else CheckpointAdvance(last, entries, nbytes)
 
     def move(self, checkpoint: bytes) -> None:
         """The checkpoint was written: forget what it passed."""
@@ -306,7 +308,7 @@ class ResendWindow:
         """Redis was asked: forget what its checkpoint has passed, and what is not in R any more."""
         if checkpoint is not None and checkpoint in self._order:
             self.move(checkpoint)
-        there = set(present)
-        for gone in [entry_id for entry_id in self._order if entry_id not in there]:
-            self._waiting.pop(gone, None)
-            self._settled.pop(gone, None)
+        remaining = set(present)
+        for removed_id in [entry_id for entry_id in self._order if entry_id not in remaining]:
+            self._waiting.pop(removed_id, None)
+            self._settled.pop(removed_id, None)

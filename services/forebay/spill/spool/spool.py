@@ -13,17 +13,17 @@ from forebay.spill.redis import scripts
 from forebay.spill.redis.replies import Entry, hash_fields
 from forebay.spill.redis.scripts import BATCH_ENTRIES
 from forebay.spill.settings import SpoolSettings
-from forebay.spill.spool.context import STALLS, Desk, stalled
-from forebay.spill.spool.dropped_entries import Castoffs
+from forebay.spill.spool.context import MAX_RELOADS, SpoolContext, too_many_reloads
+from forebay.spill.spool.dropped_entries import DroppedEntryReader
 from forebay.spill.spool.integrity import SpoolIntegrity
-from forebay.spill.spool.limits import Dropped, Limits
-from forebay.spill.spool.metadata import Ledger, ResendWindow, SpoolState
+from forebay.spill.spool.limits import Dropped, LimitEnforcer
+from forebay.spill.spool.metadata import ResendWindow, SpoolMetadata, SpoolState
 from forebay.spill.spool.resend import Promotion, Resender
-from forebay.spill.spool.writer import Writer
+from forebay.spill.spool.writer import SpoolWriter
 from forebay.spill.tenure import Tenure
 
 
-class Loaded(NamedTuple):
+class LoadResult(NamedTuple):
     """What was found when the owner was taken over."""
 
     state: SpoolState
@@ -33,11 +33,15 @@ class Loaded(NamedTuple):
     """The run of Redis. Another than the last time means that entries not known as durable may be gone: audit."""
 
 
-class Held(NamedTuple):
+class EntryBatch(NamedTuple):
     """Entries of one stream, as an audit sees them."""
 
     kind: Kind
     entries: list[Entry]
+
+
+Held = EntryBatch
+Loaded = LoadResult
 
 
 class Spool:
@@ -47,83 +51,85 @@ class Spool:
     unfit) or `LeaseLostError` (load again); what else, its docstring says.
     """
 
-    def __init__(self, owner: str, desk: Desk) -> None:
+    def __init__(self, owner: str, desk: SpoolContext) -> None:
         self.owner = owner
-        self._desk = desk
-        self._writer = Writer(desk)
-        self._resender = Resender(desk)
-        self._limits = Limits(desk)
-        self._castoffs = Castoffs(desk)
-        self._integrity = SpoolIntegrity(owner, desk)
+        self._context = context = desk
+        self._writer = SpoolWriter(context)
+        self._resender = Resender(context)
+        self._limits = LimitEnforcer(context)
+        self._dropped = DroppedEntryReader(context)
+        self._integrity = SpoolIntegrity(owner, context)
         self._lock = asyncio.Lock()
-        self._doubt = False
+        self._needs_reload = False
 
     @property
     def state(self) -> SpoolState:
         """What there is, from memory: in step with Redis while the lease is held."""
-        return self._desk.ledger.state()
+        return self._context.metadata.state()
 
     @property
     def unread(self) -> int:
         """Entries of backlog and R that are still to be read."""
         state = self.state
-        return state.backlog.entries + state.resend.entries - self._desk.window.unpassed
+        return state.backlog.entries + state.resend.entries - self._context.window.uncheckpointed
 
     @property
     def settings(self) -> SpoolSettings:
         """May be replaced at any time; holds from the next command on."""
-        return self._desk.settings
+        return self._context.settings
 
     @settings.setter
     def settings(self, settings: SpoolSettings) -> None:
-        self._desk.settings = settings
+        self._context.settings = settings
 
     @property
-    def tenure(self) -> Tenure:
+    def lease_holder(self) -> Tenure:
         """The owner's lease."""
-        return self._desk.tenure
+        return self._context.lease_holder
+
+    tenure = lease_holder
 
     @property
     def epoch(self) -> int:
         """Changes when the spool may differ from what this process wrote. Compare it after each `load`."""
-        return self._desk.tenure.epoch
+        return self._context.lease_holder.epoch
 
     @property
     def held(self) -> bool:
         """Whether the lease is valid. If not, `load` comes next."""
-        return not self._desk.tenure.expired
+        return not self._context.lease_holder.expired
 
-    async def load(self) -> Loaded:
+    async def load(self) -> LoadResult:
         """Take the owner over, waiting for another holder's lease to run out, and read what it has.
 
         Reading starts again behind the checkpoint. Metadata that does not match the streams is repaired.
         """
-        desk = self._desk
+        context = self._context
         async with self._lock:
-            await desk.host.register(self.owner)
-            remembered = desk.ledger if desk.tenure.unreleased else Ledger()
-            meta = await desk.tenure.take()
+            await context.host.register(self.owner)
+            previous = context.metadata if context.lease_holder.unreleased else SpoolMetadata()
+            meta = await context.lease_holder.acquire()
             try:
-                desk.ledger = await self._integrity.reconcile(Ledger.parse(meta), remembered)
+                context.metadata = await self._integrity.reconcile(SpoolMetadata.parse(meta), previous)
             except BaseException:
-                desk.tenure.void()
+                context.lease_holder.void()
                 raise
-            desk.window = ResendWindow(desk.ledger.checkpoint)
-            self._castoffs = Castoffs(desk)
-            self._doubt = False
+            context.window = ResendWindow(context.metadata.checkpoint)
+            self._dropped = DroppedEntryReader(context)
+            self._needs_reload = False
             leases = hash_fields(meta)[b"leases"]
-            return Loaded(self.state, fresh=leases == b"1", run_id=desk.tenure.run_id or "")
+            return LoadResult(self.state, fresh=leases == b"1", run_id=context.lease_holder.run_id or "")
 
     async def verify(self) -> None:
         """Void the lease if Redis has lost any of the spool. The client calls this periodically."""
-        async with self._in_order():
+        async with self._exclusive():
             await self._integrity.verify()
 
     async def release(self) -> None:
         """Write the checkpoint and give the lease back, so that the next holder need not wait."""
-        async with self._in_order():
+        async with self._exclusive():
             await self._resender.checkpoint()
-            await self._desk.tenure.release()
+            await self._context.lease_holder.release()
 
     async def append(self, kind: Kind, entries: Sequence[bytes]) -> Durable:
         """Append entries to the backlog or to what is deferred.
@@ -132,7 +138,7 @@ class Spool:
         """
         if kind not in (Kind.BACKLOG, Kind.DEFERRED):
             raise ValueError(f"kind is {kind!r}: entries are appended to BACKLOG or DEFERRED only")
-        async with self._in_order():
+        async with self._exclusive():
             return await self._writer.append(kind, entries)
 
     async def promote(self, min_deferred_age: float) -> Promotion:
@@ -140,12 +146,12 @@ class Spool:
 
         Nothing happens while there is an R.
         """
-        async with self._in_order():
+        async with self._exclusive():
             return await self._resender.promote(min_deferred_age)
 
     async def read(self, count: int) -> list[Entry]:
         """The next entries of R, at most `count`, in order; empty when there is no R, or all of it was read."""
-        async with self._in_order():
+        async with self._exclusive():
             return await self._resender.read(count)
 
     def ack(self, entry_ids: Iterable[bytes]) -> None:
@@ -154,26 +160,26 @@ class Spool:
         The checkpoint moves up to the first that is not, with the next `read`, `promote` or `checkpoint`. Ids that
         are not awaited, say of before a take-over, are ignored.
         """
-        self._desk.window.settle(entry_ids)
+        self._context.window.settle(entry_ids)
 
     async def checkpoint(self) -> Durable:
         """Write how far R is settled; R is deleted when that is its end.
 
         The handle covers all that was written before as well.
         """
-        async with self._in_order():
+        async with self._exclusive():
             await self._resender.checkpoint()
-            return self._desk.written()
+            return self._context.durable()
 
     async def defer(self, entries: Sequence[tuple[bytes, bytes]]) -> Durable:
         """Move entries of R, given as id and new form, to what is deferred; ids that are not awaited are ignored.
 
         Entries that never were in R are appended with `append`.
         """
-        async with self._in_order():
-            known = [(entry_id, data) for entry_id, data in entries if entry_id in self._desk.window]
+        async with self._exclusive():
+            known = [(entry_id, data) for entry_id, data in entries if entry_id in self._context.window]
             moved, handle = await self._writer.move(Kind.RESEND, Kind.DEFERRED, known)
-            self._desk.metrics.deferred += moved
+            self._context.metrics.deferred += moved
             return handle
 
     async def dead_letter(self, letters: Sequence[DeadLetter]) -> Durable:
@@ -181,10 +187,10 @@ class Spool:
 
         Raises `SpillFullError` for the latter.
         """
-        async with self._in_order():
-            given_up = [(letter.id, letter.encode()) for letter in letters if letter.id in self._desk.window]
-            moved, handle = await self._writer.move(Kind.RESEND, Kind.DEAD, given_up)
-            self._desk.metrics.dead_lettered += moved
+        async with self._exclusive():
+            from_resend = [(letter.id, letter.encode()) for letter in letters if letter.id in self._context.window]
+            moved, handle = await self._writer.move(Kind.RESEND, Kind.DEAD, from_resend)
+            self._context.metrics.dead_lettered += moved
             if fresh := [letter.encode() for letter in letters if not letter.id]:
                 handle = await self._writer.append(Kind.DEAD, fresh)
             return handle
@@ -194,15 +200,15 @@ class Spool:
 
         Raises `SpillAnswerError` when one is damaged.
         """
-        async with self._in_order():
-            entries = await self._desk.entries(self._desk.keys.dead, after, count)
+        async with self._exclusive():
+            entries = await self._context.entries(self._context.keys.dead, after, count)
         return [deadletter.decode(entry.id, entry.data) for entry in entries]
 
     async def replay(self, letters: Sequence[tuple[bytes, bytes]]) -> int:
         """Move dead letters, given as id and the entry to send, into the backlog. Returns how many were there."""
-        async with self._in_order():
+        async with self._exclusive():
             moved, _ = await self._writer.move(Kind.DEAD, Kind.BACKLOG, letters)
-            self._desk.metrics.replayed += moved
+            self._context.metrics.replayed += moved
             return moved
 
     async def enforce(self, count: int = BATCH_ENTRIES) -> Dropped | None:
@@ -210,7 +216,7 @@ class Spool:
 
         Entries read from R and not settled yet stay, and so does the newest one where octets are limited.
         """
-        async with self._in_order():
+        async with self._exclusive():
             return await self._limits.enforce(count)
 
     async def dropped(self, count: int = BATCH_ENTRIES) -> Dropped | None:
@@ -219,17 +225,17 @@ class Spool:
         A compaction is noticed within a third of the lease's time to live. What was told is told again after `load`
         unless it was forgotten.
         """
-        async with self._in_order():
-            if self._desk.outdated:
-                await self._desk.reload()
-            return await self._castoffs.read(count)
+        async with self._exclusive():
+            if self._context.outdated:
+                await self._context.reload()
+            return await self._dropped.read(count)
 
     async def forget_dropped(self) -> None:
         """Delete what `dropped` has told: all that it stood for was released, for good."""
-        async with self._in_order():
-            await self._castoffs.forget()
+        async with self._exclusive():
+            await self._dropped.forget()
 
-    async def iterate(self, count: int = BATCH_ENTRIES) -> AsyncIterator[Held]:
+    async def iterate(self, count: int = BATCH_ENTRIES) -> AsyncIterator[EntryBatch]:
         """All entries in batches: R behind the checkpoint, backlog, deferred, dead letters. Moves nothing.
 
         For an audit right after `load`: what is moved meanwhile may be seen twice or not at all. When a compaction
@@ -238,58 +244,62 @@ class Spool:
         generation = -1
         while generation != self.state.generation:
             generation = self.state.generation
-            async for held in self._iterate(count):
-                yield held
-            async with self._in_order():
-                await self._desk.reload()
+            async for batch in self._iterate(count):
+                yield batch
+            async with self._exclusive():
+                await self._context.reload()
 
-    async def _iterate(self, count: int) -> AsyncIterator[Held]:
-        desk = self._desk
-        streams = [(segment.kind, desk.stream(segment)) for segment in desk.ledger.segments()]
-        for kind, stream in [*streams, (Kind.DEAD, desk.keys.dead)]:
-            is_resend = stream == desk.keys.resend
-            place = desk.ledger.checkpoint if is_resend else None
-            while entries := await desk.entries(stream, place, count):
-                yield Held(Kind.RESEND if is_resend else kind, entries)
-                place = entries[-1].id
+    async def _iterate(self, count: int) -> AsyncIterator[EntryBatch]:
+        context = self._context
+        streams = [(segment.kind, context.stream(segment)) for segment in context.metadata.segments()]
+        for kind, stream in [*streams, (Kind.DEAD, context.keys.dead)]:
+            is_resend = stream == context.keys.resend
+            after = context.metadata.checkpoint if is_resend else None
+            while entries := await context.entries(stream, after, count):
+                yield EntryBatch(Kind.RESEND if is_resend else kind, entries)
+                after = entries[-1].id
 
     async def purge(self) -> None:
         """Delete all that the owner has, then its name in the registry; the lease goes with it."""
-        async with self._in_order():
+        async with self._exclusive():
             await self._purge()
-            await self._desk.host.unregister(self.owner)
+            await self._context.host.unregister(self.owner)
 
     async def clear(self) -> None:
         """Delete all that the owner has, including the lease, but keep the spool for another `load`."""
-        async with self._in_order():
+        async with self._exclusive():
             await self._purge()
 
     async def _purge(self) -> None:
-        desk = self._desk
-        for _ in range(STALLS):
-            keys = [desk.keys.meta, desk.keys.resend, desk.keys.dead, desk.keys.fence]
+        context = self._context
+        for _ in range(MAX_RELOADS):
+            keys = [context.keys.meta, context.keys.resend, context.keys.dead, context.keys.fence]
             # An owner of this name may have had a timetable: whoever purges knows but names.
-            keys += [desk.keys.times, desk.keys.values]
-            keys += [desk.stream(segment) for segment in desk.ledger.segments()]
-            keys += [desk.keys.castoff(castoff.id) for castoff in desk.ledger.castoffs]
-            (reply,) = await desk.run(scripts.PURGE.call(keys, [desk.tenure.token, desk.ledger.generation]))
+            keys += [context.keys.times, context.keys.values]
+            keys += [context.stream(segment) for segment in context.metadata.segments()]
+            keys += [
+                context.keys.dropped_stream(dropped_stream.id) for dropped_stream in context.metadata.dropped_streams
+            ]
+            (reply,) = await context.run(
+                scripts.PURGE.call(keys, [context.lease_holder.token, context.metadata.generation])
+            )
             if reply[0] == b"OK":
-                desk.ledger, desk.window = Ledger(), ResendWindow()
-                desk.tenure.end()
+                context.metadata, context.window = SpoolMetadata(), ResendWindow()
+                context.lease_holder.end()
                 return
-            await desk.reload()
-        raise stalled(desk.keys)
+            await context.reload()
+        raise too_many_reloads(context.keys)
 
     @asynccontextmanager
-    async def _in_order(self) -> AsyncIterator[None]:
+    async def _exclusive(self) -> AsyncIterator[None]:
         """One command at a time; after one that failed half-way, the ledger is read again first."""
         async with self._lock:
-            self._desk.tenure.require()
-            if self._doubt:
-                await self._desk.reload()
-                self._doubt = False
+            self._context.lease_holder.require()
+            if self._needs_reload:
+                await self._context.reload()
+                self._needs_reload = False
             try:
                 yield
             except BaseException:
-                self._doubt = True
+                self._needs_reload = True
                 raise

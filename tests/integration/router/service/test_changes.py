@@ -93,11 +93,11 @@ async def test_a_change_of_one_link_leaves_the_others_up(pair, make_router):
     east.link("to-north", "north", north.address)
     await east.applied()
     await eventually(lambda: reaches(east, "north", "west"))
-    before = {each.settings.name: each for each in east.service.node.linkings}
+    before = {each.settings.name: each for each in east.service.node.dialers}
     east.links["to-north"]["cost"] = 7
     await east.applied()
     await eventually(lambda: costs(east, north=7, west=1))
-    after = {each.settings.name: each for each in east.service.node.linkings}
+    after = {each.settings.name: each for each in east.service.node.dialers}
     assert after["to-west"] is before["to-west"]
 
 

@@ -4,7 +4,7 @@ import pytest
 
 from forebay.cli.errors import InputError
 from forebay.cli.options import Output
-from forebay.cli.router.send import Letter
+from forebay.cli.router.send import SendOptions
 from forebay.cli.router.views import alarm_row, link_row, print_traced, router_rows
 from forebay.pb.router.v1 import router_pb2 as pb
 
@@ -14,17 +14,17 @@ def letter(**values):
         "recipient": "b", "name": "m", "body": "", "fields": [], "group": False, "urgent": False, "ttl": 4,
         "reply": None, "sender": "",
     }  # fmt: skip
-    return Letter(**defaults | values)
+    return SendOptions(**defaults | values)
 
 
 def test_fields_are_texts_by_name():
-    assert letter(fields=["a=1", "b=x=y"]).pairs() == {"a": "1", "b": "x=y"}
+    assert letter(fields=["a=1", "b=x=y"]).parsed_fields() == {"a": "1", "b": "x=y"}
     with pytest.raises(InputError, match="--field a: give NAME=VALUE"):
-        letter(fields=["a"]).pairs()
+        letter(fields=["a"]).parsed_fields()
 
 
 def test_a_body_is_utf_8():
-    assert letter(body="é").octets() == "é".encode()
+    assert letter(body="é").body_bytes() == "é".encode()
 
 
 @pytest.mark.parametrize(

@@ -1,11 +1,11 @@
 import pytest
 
 from forebay.router.core.errors import BadNameError
-from forebay.router.core.groups import Filters, Groups
+from forebay.router.core.groups import GroupFilters, GroupMembership
 
 
 def test_the_first_to_join_and_the_last_to_leave_are_told_apart():
-    groups = Groups()
+    groups = GroupMembership()
     assert groups.join("news", "a")
     assert not groups.join("news", "b")
     assert not groups.join("news", "a")
@@ -19,7 +19,7 @@ def test_the_first_to_join_and_the_last_to_leave_are_told_apart():
 
 
 def test_a_member_that_ends_leaves_all_its_groups():
-    groups = Groups()
+    groups = GroupMembership()
     groups.join("news", "a")
     groups.join("sport", "a")
     groups.join("sport", "b")
@@ -31,18 +31,18 @@ def test_a_member_that_ends_leaves_all_its_groups():
 
 
 def test_a_thread_takes_what_any_of_its_filters_matches_as_a_whole():
-    filters = Filters()
+    filters = GroupFilters()
     assert filters.join("news", "a", r"sport\..*")
     assert not filters.join("news", "a", "weather")
     assert filters.join("news", "b", "")
-    assert filters.takers("news", "sport.rowing") == ["a", "b"]
-    assert filters.takers("news", "weather") == ["a", "b"]
-    assert filters.takers("news", "weather report") == ["b"]
-    assert filters.takers("other", "weather") == []
+    assert filters.matching_threads("news", "sport.rowing") == ["a", "b"]
+    assert filters.matching_threads("news", "weather") == ["a", "b"]
+    assert filters.matching_threads("news", "weather report") == ["b"]
+    assert filters.matching_threads("other", "weather") == []
 
 
 def test_leaving_and_ending():
-    filters = Filters()
+    filters = GroupFilters()
     filters.join("news", "a", "")
     filters.join("sport", "a", "")
     filters.join("sport", "b", "")
@@ -55,7 +55,7 @@ def test_leaving_and_ending():
 
 @pytest.mark.parametrize(("pattern", "problem"), [("(", "no regular expression"), ("x" * 501, "501 characters")])
 def test_a_filter_that_cannot_be_used(pattern, problem):
-    filters = Filters()
+    filters = GroupFilters()
     with pytest.raises(BadNameError, match=problem):
         filters.join("news", "a", pattern)
     assert filters.memberships() == []

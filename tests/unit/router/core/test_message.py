@@ -4,7 +4,16 @@ from google.protobuf.message import DecodeError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.errors import FieldTypeError
 from forebay.router.core.flags import Flag
-from forebay.router.core.message import Head, Marker, Message, check_fields, decode, encode, plain, plain_opening
+from forebay.router.core.message import (
+    Header,
+    Marker,
+    Message,
+    check_fields,
+    decode,
+    encode,
+    encode_correlated,
+    plain_prefix,
+)
 
 
 def parcel(*contents, **head):
@@ -13,20 +22,22 @@ def parcel(*contents, **head):
 
 
 def test_plain_messages_are_what_protobuf_makes_of_them():
-    octets = plain_opening("hello", 3) + b"abc" + plain_opening("", 0) + plain_opening("x" * 300, 200) + b"y" * 200
-    read = pb.Messages.FromString(octets).messages
+    nbytes = plain_prefix("hello", 3) + b"abc" + plain_prefix("", 0) + plain_prefix("x" * 300, 200) + b"y" * 200
+    read = pb.Messages.FromString(nbytes).messages
     assert [(each.name, each.body) for each in read] == [("hello", b"abc"), ("", b""), ("x" * 300, b"y" * 200)]
 
 
 @pytest.mark.parametrize("correlation", [1, 127, 128, 2**64 - 1])
 def test_requests_and_replies_are_what_protobuf_makes_of_them(correlation):
-    octets = b"".join(plain("hello", b"abc", correlation) + plain("x" * 300, b"y" * 200, correlation))
-    read = pb.Messages.FromString(octets).messages
+    nbytes = b"".join(
+        encode_correlated("hello", b"abc", correlation) + encode_correlated("x" * 300, b"y" * 200, correlation)
+    )
+    read = pb.Messages.FromString(nbytes).messages
     assert [(each.name, each.body, each.correlation) for each in read] == [
         ("hello", b"abc", correlation),
         ("x" * 300, b"y" * 200, correlation),
     ]
-    assert octets == encode("hello", b"abc", {}, correlation) + encode("x" * 300, b"y" * 200, {}, correlation)
+    assert nbytes == encode("hello", b"abc", {}, correlation) + encode("x" * 300, b"y" * 200, {}, correlation)
 
 
 def test_fields_keep_their_types():
@@ -37,7 +48,7 @@ def test_fields_keep_their_types():
 
 
 def test_a_decoded_message_knows_where_it_comes_from():
-    first, second = decode(parcel(plain_opening("hello", 2) + b"hi", encode("again", b"x", {}, 9), flags=12))
+    first, second = decode(parcel(plain_prefix("hello", 2) + b"hi", encode("again", b"x", {}, 9), flags=12))
     assert (first.name, first.body, first.fields, first.correlation) == ("hello", b"hi", {}, 0)
     assert first.marker == Marker("a@x", 7, 5)
     assert str(second.marker) == "a@x#7.6"
@@ -48,7 +59,7 @@ def test_a_decoded_message_knows_where_it_comes_from():
 
 
 def test_the_first_few_are_passed_over():
-    contents = [plain_opening("m", 1) + str(number).encode() for number in range(4)]
+    contents = [plain_prefix("m", 1) + str(number).encode() for number in range(4)]
     assert [(each.sequence, each.body) for each in decode(parcel(*contents), 2)] == [(7, b"2"), (8, b"3")]
 
 
@@ -64,7 +75,7 @@ def test_a_value_that_does_not_travel_is_refused(value):
 
 
 def test_fields_given_directly_are_shown_as_they_are():
-    message = Message(Head("a@x", "b@x", 1, 4, 0), 1, "hello", b"", {"n": 1})
+    message = Message(Header("a@x", "b@x", 1, 4, 0), 1, "hello", b"", {"n": 1})
     assert message.fields == {"n": 1}
 
 

@@ -6,7 +6,7 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.flags import Flag
 from forebay.router.core.message import decode
 from forebay.router.core.outbox import PARCEL_MESSAGES, Outbox, OutboxSettings
-from forebay.router.core.sequencing import Intake, Verdict
+from forebay.router.core.sequencing import Disposition, SequenceTracker
 
 SETTINGS = OutboxSettings(window_messages=40, window_octets=10_000, repeat=3.0, longest_repeat=10.0)
 DROP_OK = int(Flag.DROP_OK)
@@ -63,7 +63,7 @@ def test_a_receipt_lets_go(outbox):
     outbox.take(0.0)
     assert [chunk.first for chunk in outbox.resolve(1, 3)] == [1, 3]
     assert outbox.empty
-    assert (outbox.messages, outbox.octets) == (0, 0)
+    assert (outbox.messages, outbox.nbytes) == (0, 0)
     assert outbox.resolve(1, 3) == []
 
 
@@ -177,9 +177,9 @@ def test_when_the_recipient_has_gone_all_is_given_up_in_order(outbox):
     outbox.take(0.0)
     put(outbox, flags=DROP_OK)
     put(outbox, flags=8)
-    assert [(chunk.first, chunk.flags) for chunk in outbox.give_up()] == [(1, 0), (2, DROP_OK), (3, 8)]
+    assert [(chunk.first, chunk.flags) for chunk in outbox.abandon()] == [(1, 0), (2, DROP_OK), (3, 8)]
     assert outbox.empty
-    assert (outbox.messages, outbox.octets, outbox.full) == (0, 0, False)
+    assert (outbox.messages, outbox.nbytes, outbox.full) == (0, 0, False)
     assert put(outbox) == [4]
     assert taken(outbox) == [(4, 1, 4)]
 
@@ -187,7 +187,7 @@ def test_when_the_recipient_has_gone_all_is_given_up_in_order(outbox):
 @pytest.mark.parametrize("seed", range(20))
 def test_over_a_network_that_loses_repeats_and_reorders_each_message_arrives_once_and_in_order(seed):
     random = Random(seed)
-    outbox, intake = Outbox("a@x", "b@x", 7, OutboxSettings(repeat=1.0, longest_repeat=2.0)), Intake()
+    outbox, intake = Outbox("a@x", "b@x", 7, OutboxSettings(repeat=1.0, longest_repeat=2.0)), SequenceTracker()
     parcels, receipts, received, loose, now = [], [], [], [], 0.0
     kinds = [0, 0, DROP_OK, int(Flag.OUT_OF_ORDER_OK)] if seed % 2 else [0]
     sent = {kind: [] for kind in kinds}
@@ -201,11 +201,11 @@ def test_over_a_network_that_loses_repeats_and_reorders_each_message_arrives_onc
         outbox.overdue(now)
         if parcels:
             parcel = parcels.pop(0 if random.random() < 0.7 else random.randrange(len(parcels)))
-            judged = intake.judge(parcel)
-            if judged.verdict is Verdict.TAKE:
+            judged = intake.check(parcel)
+            if judged.disposition is Disposition.TAKE:
                 got = [message.sequence for message in decode(parcel, judged.skip)]
                 (loose if parcel.flags else received).extend(got)
-            if judged.verdict is Verdict.GAP:
+            if judged.disposition is Disposition.GAP:
                 receipts.append((pb.OUTCOME_GAP, judged.expected, 1))
             else:
                 receipts.append((pb.OUTCOME_RECEIVED, parcel.first, parcel.count))

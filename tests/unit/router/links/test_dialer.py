@@ -3,8 +3,8 @@
 import pytest
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.links.dialer import Linking, Linkings
-from forebay.router.links.neighbours import State
+from forebay.router.links.dialer import DialerSet, LinkDialer
+from forebay.router.links.neighbours import LinkState
 from forebay.router.links.settings import LinkSettings, LinksSettings
 from forebay.runtime import BackoffSettings, Supervisor
 from support.common.fakeclock import FakeClock, settle
@@ -22,22 +22,22 @@ class World:
         self.neighbours = self.router.neighbours
         self.neighbours.settings = LinksSettings(backoff=BackoffSettings(0.1, LONGEST))
         self.tasks = Supervisor(self.clock)
-        self.linkings = Linkings(self.neighbours, self.clock, self.tasks)
+        self.dialers = DialerSet(self.neighbours, self.clock, self.tasks)
         self.astray: list[str] = []
         """Which would be found so."""
         self.looked: list[str] = []
         self.again: list[str] = []
-        monkeypatch.setattr(Linking, "run", idle)
-        monkeypatch.setattr(Linking, "is_astray", lambda linking: self.look(linking))
-        monkeypatch.setattr(Linking, "call_again", lambda linking: self.call_again(linking))
+        monkeypatch.setattr(LinkDialer, "run", idle)
+        monkeypatch.setattr(LinkDialer, "is_misdirected", lambda dialer: self.look(dialer))
+        monkeypatch.setattr(LinkDialer, "redial", lambda dialer: self.redial(dialer))
 
-    async def look(self, linking):
-        self.looked.append(linking.settings.name)
-        return linking.settings.name in self.astray
+    async def look(self, dialer):
+        self.looked.append(dialer.settings.name)
+        return dialer.settings.name in self.astray
 
-    def call_again(self, linking):
-        self.again.append(linking.settings.name)
-        linking.neighbour, linking.itself = None, False
+    def redial(self, dialer):
+        self.again.append(dialer.settings.name)
+        dialer.neighbour, dialer.is_self = None, False
 
     def known(self, router, domain="x"):
         """A router that is linked."""
@@ -45,11 +45,11 @@ class World:
 
     async def make(self, *names, peer=True, **settings):
         wanted = [LinkSettings(name, [f"{name}:1"], peer=peer, **settings) for name in names]
-        await self.linkings.configure(wanted, None)
-        return list(self.linkings)
+        await self.dialers.configure(wanted, None)
+        return list(self.dialers)
 
 
-async def idle(linking):
+async def idle(dialer):
     """Call nobody."""
 
 
@@ -57,18 +57,18 @@ async def idle(linking):
 async def world(monkeypatch):
     world = World(monkeypatch)
     yield world
-    await world.linkings.close()
+    await world.dialers.close()
     await world.tasks.close()
 
 
 async def looking(world, seconds=0.21):
-    world.tasks.spawn("looks", world.linkings.look)
+    world.tasks.spawn("looks", world.dialers.probe_loop)
     await world.clock.run(seconds)
 
 
 async def test_a_link_that_leads_to_the_router_itself_is_looked_at_again_and_again(world):
-    itself, other = await world.make("a", "b")
-    itself.itself = True
+    is_self, other = await world.make("a", "b")
+    is_self.is_self = True
     other.neighbour = world.known("r1")
     await looking(world, 60.0)
     # At once, then less and less often.
@@ -114,14 +114,14 @@ async def test_links_to_another_domain_may_lead_to_one_router(world):
 
 
 async def test_a_link_that_is_removed_while_it_looks_does_not_call_again(world, monkeypatch):
-    [itself] = await world.make("a")
-    itself.itself = True
+    [is_self] = await world.make("a")
+    is_self.is_self = True
 
-    async def removed(linking):
-        await world.linkings.configure([], None)
+    async def removed(dialer):
+        await world.dialers.configure([], None)
         return True
 
-    monkeypatch.setattr(Linking, "is_astray", removed)
+    monkeypatch.setattr(LinkDialer, "is_misdirected", removed)
     await looking(world)
     assert world.again == []
 
@@ -129,11 +129,11 @@ async def test_a_link_that_is_removed_while_it_looks_does_not_call_again(world, 
 @pytest.mark.parametrize(
     ("state", "other", "left", "kept"),
     [
-        pytest.param(State.SUSPECT, None, [], False, id="nobody wants it"),
-        pytest.param(State.UP, None, [], True, id="it has called"),
-        pytest.param(State.SUSPECT, "r1", ["b"], True, id="another link leads to it"),
-        pytest.param(State.SUSPECT, "r2", ["b"], False, id="another link leads to another"),
-        pytest.param(State.SUSPECT, "r1", [], False, id="another link is removed with it"),
+        pytest.param(LinkState.SUSPECT, None, [], False, id="nobody wants it"),
+        pytest.param(LinkState.UP, None, [], True, id="it has called"),
+        pytest.param(LinkState.SUSPECT, "r1", ["b"], True, id="another link leads to it"),
+        pytest.param(LinkState.SUSPECT, "r2", ["b"], False, id="another link leads to another"),
+        pytest.param(LinkState.SUSPECT, "r1", [], False, id="another link is removed with it"),
     ],
 )
 async def test_who_is_given_up_when_a_link_is_removed(world, state, other, left, kept):
@@ -157,9 +157,9 @@ async def test_who_is_given_up_when_a_link_is_removed(world, state, other, left,
 async def test_a_link_that_is_made_anew_keeps_what_waits(world, name, addresses):
     [one] = await world.make("a")
     one.neighbour = neighbour = world.known("r1")
-    neighbour.state = State.SUSPECT
-    await world.linkings.configure([LinkSettings(name, addresses, peer=True)], None)
-    assert list(world.linkings) != [one]
+    neighbour.state = LinkState.SUSPECT
+    await world.dialers.configure([LinkSettings(name, addresses, peer=True)], None)
+    assert list(world.dialers) != [one]
     assert world.neighbours.find("x", "r1") is neighbour
 
 
@@ -184,7 +184,7 @@ NOBODY, RIGHT, LINKED, UNLINKED = "nobody", "right", "linked", "unlinked"
 )
 async def test_when_a_link_has_gone_astray(monkeypatch, link, found, astray):
     world = World(monkeypatch)
-    linking = Linking(world.neighbours, LinkSettings("a", ["a:1"], peer=True), world.clock)
+    dialer = LinkDialer(world.neighbours, LinkSettings("a", ["a:1"], peer=True), world.clock)
     monkeypatch.undo()
     answers = {
         NOBODY: None,
@@ -195,24 +195,24 @@ async def test_when_a_link_has_gone_astray(monkeypatch, link, found, astray):
     }
     right = world.known("r1")
     world.known("r2")
-    linking.itself = link == "itself"
-    linking.neighbour = None if linking.itself else right
-    linking._stream = object() if link == "carrying" else None
+    dialer.is_self = link == "itself"
+    dialer.neighbour = None if dialer.is_self else right
+    dialer._stream = object() if link == "carrying" else None
 
     async def look():
         return answers[found]
 
-    linking._look = look
-    assert await linking.is_astray() is astray
-    await linking.close()
+    dialer._probe = look
+    assert await dialer.is_misdirected() is astray
+    await dialer.close()
 
 
 async def test_a_router_that_has_begun_anew_is_not_linked_yet(monkeypatch):
     world = World(monkeypatch)
-    [linking] = await world.make("a")
+    [dialer] = await world.make("a")
     world.known("r1")
-    assert linking._known(pb.LinkHello(router="r1", domain="x")) is not None
-    assert linking._known(pb.LinkHello(router="r1", domain="x", incarnation=7)) is None
+    assert dialer._known(pb.LinkHello(router="r1", domain="x")) is not None
+    assert dialer._known(pb.LinkHello(router="r1", domain="x", incarnation=7)) is None
     await settle()
-    await world.linkings.close()
+    await world.dialers.close()
     await world.tasks.close()

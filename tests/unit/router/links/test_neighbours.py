@@ -5,10 +5,10 @@ from itertools import count
 import pytest
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.links.neighbours import Neighbours, State
+from forebay.router.links.neighbours import LinkState, NeighbourTable
 from forebay.router.links.settings import LinksSettings
 from forebay.router.links.window import RetrySettings
-from forebay.router.registry import Entry
+from forebay.router.registry import ThreadRecord
 from forebay.router.settings import OutletLimits, RouterSettings
 from forebay.router.switch import Switch
 from forebay.runtime import AlreadyExistsError, InvalidArgumentError
@@ -28,7 +28,7 @@ class Router:
         limits = OutletLimits(high=1000, low=500, response=20)
         self.switch = Switch(RouterSettings(router=name, domain=domain, grace=0.0, outlets=limits), clock)
         settings = LinksSettings(retry=RetrySettings(attempts=3, interval=1.0))
-        self.neighbours = Neighbours(self.switch, settings, self, next(INCARNATIONS))
+        self.neighbours = NeighbourTable(self.switch, settings, self, next(INCARNATIONS))
 
     def evict(self, entry, problem):
         self.switch.remove_thread(entry.name, entry.outlet)
@@ -47,16 +47,16 @@ class Link:
         self.ends = ((caller, self.here), (called, self.there))
         self.number = number
 
-    def pump(self, lose=lambda told: False):
+    def pump(self, lose=lambda request: False):
         """Carry what there is to tell, until nothing is left."""
         moved = True
         while moved:
             moved = False
             for sender, receiver in ((self.here, self.there), (self.there, self.here)):
-                while (told := sender.take(self.clock.monotonic())) is not None:
+                while (request := sender.take(self.clock.monotonic())) is not None:
                     moved = True
-                    if not lose(told):
-                        receiver.handle(pb.LinkRequest.FromString(told.SerializeToString()), self.clock.monotonic())
+                    if not lose(request):
+                        receiver.handle(pb.LinkRequest.FromString(request.SerializeToString()), self.clock.monotonic())
 
     def cut(self):
         for router, neighbour in self.ends:
@@ -177,7 +177,7 @@ def test_what_is_lost_on_the_way_is_repeated_and_comes_once(make):
     got = []
     for first in range(1, 20):
         one.switch.parcels([parcel("b@y", first=first)], None)
-        link.pump(lose=lambda told: told.number and next(lost, False))
+        link.pump(lose=lambda request: request.number and next(lost, False))
         one.clock.advance(1.0)
         one.neighbours.tick()
     link.pump()
@@ -208,7 +208,7 @@ def test_a_lost_link_is_waited_for_and_then_what_waits_is_dropped(make):
     link = Link(one, two)
     link.pump()
     link.cut()
-    assert link.here.state is State.SUSPECT
+    assert link.here.state is LinkState.SUSPECT
     one.switch.parcels([parcel("b@y")], here)
     one.clock.advance(2.9)
     one.neighbours.tick()
@@ -274,7 +274,7 @@ def test_of_two_links_the_later_counts(make):
     with pytest.raises(AlreadyExistsError, match="a later link to r1@x is in use"):
         two.neighbours.open(one.neighbours.hello(earlier, 1), ())
     two.neighbours.lost(second.there, first.number)
-    assert second.there.state is State.UP
+    assert second.there.state is LinkState.UP
 
 
 def test_a_router_that_has_begun_anew_is_another(make):
@@ -292,9 +292,9 @@ def test_a_router_does_not_link_to_itself_nor_to_what_is_none(make):
     one, namesake = make("r1", "x"), make("r1", "x")
     with pytest.raises(AlreadyExistsError, match="r1@x is the name of two routers: rename one"):
         one.neighbours.open(namesake.neighbours.hello(1, 1), ())
-    itself = one.neighbours.hello(1, 1)
+    is_self = one.neighbours.hello(1, 1)
     with pytest.raises(AlreadyExistsError, match="r1@x is this router itself"):
-        one.neighbours.open(itself, ())
+        one.neighbours.open(is_self, ())
     with pytest.raises(InvalidArgumentError, match="no name of a domain"):
         one.neighbours.open(pb.LinkHello(router="r", domain="X"), ())
 
@@ -304,7 +304,7 @@ def test_the_older_of_two_threads_with_a_name_stays(make):
     for router, since in ((one, 5), (two, 9)):
         outlet = router.switch.outlet("p")
         router.switch.outlets.add(outlet)
-        router.switch.add_thread(Entry("b", since, outlet, "p", router.switch.settings.router, since))
+        router.switch.add_thread(ThreadRecord("b", since, outlet, "p", router.switch.settings.router, since))
     Link(one, two).pump()
     assert one.evicted == []
     assert two.evicted == [("b", True)]

@@ -1,5 +1,5 @@
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.links.routes import LONGEST_PATH, RouteTable, offered
+from forebay.router.links.routes import MAX_PATH_LENGTH, RouteTable, advertised_routes
 
 
 def route(*path, cost=1):
@@ -34,7 +34,7 @@ def test_a_way_over_a_link_that_is_up_is_better_than_any_over_one_that_is_not():
 
 def test_ways_that_come_back_are_not_taken():
     table = RouteTable("us")
-    long = [str(number) for number in range(LONGEST_PATH)]
+    long = [str(number) for number in range(MAX_PATH_LENGTH)]
     table.outside("l1", "a", 1, [route("us", "z"), route("z", "a", "z"), route("a", "y"), route(*long), pb.Route()])
     assert list(table.best(["l1"])) == ["a"]
 
@@ -51,9 +51,9 @@ def test_what_is_offered_leads_not_through_whom_it_is_offered_to():
     table.inside("peer", [route("y")])
     table.outside("l1", "a", 1, [route("z")])
     best = table.best(["peer", "l1"])
-    assert [each.domain for each in offered(best, "b", inside=False)] == ["a", "y", "z"]
-    assert [each.domain for each in offered(best, "a", inside=False)] == ["y"]
-    assert [(each.domain, list(each.path), each.cost) for each in offered(best, "us", inside=True)] == [
+    assert [each.domain for each in advertised_routes(best, "b", inside=False)] == ["a", "y", "z"]
+    assert [each.domain for each in advertised_routes(best, "a", inside=False)] == ["y"]
+    assert [(each.domain, list(each.path), each.cost) for each in advertised_routes(best, "us", inside=True)] == [
         ("a", ["a"], 1),
         ("z", ["a", "z"], 2),
     ]

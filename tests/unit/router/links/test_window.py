@@ -1,7 +1,7 @@
 import pytest
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.links.window import MOST_FRAMES, LinkWindow, RetrySettings
+from forebay.router.links.window import MAX_FRAMES, LinkWindow, RetrySettings
 
 
 @pytest.fixture
@@ -9,30 +9,30 @@ def window():
     return LinkWindow(RetrySettings(attempts=3, interval=1.0), epoch=7)
 
 
-def told(name):
+def request(name):
     return pb.LinkRequest(freight=pb.Freight(parcels=[pb.Parcel(sender=name)]))
 
 
 def numbers(frames):
-    return [frame.told.number for frame in frames]
+    return [frame.request.number for frame in frames]
 
 
 def test_frames_are_numbered_and_kept_until_they_are_acknowledged(window):
     assert window.base == 1
     for name in "abc":
-        window.send(told(name), 0.0)
+        window.send(request(name), 0.0)
     window.send(pb.LinkRequest(routes=pb.RouteChanges()), 0.0)
     window.acknowledge(2)
     window.acknowledge(1)
     assert window.base == 3
-    assert [each.parcels[0].sender for each in window.give_up()] == ["c"]
-    assert window.send(told("d"), 0.0).told.number == 5
+    assert [each.parcels[0].sender for each in window.abandon()] == ["c"]
+    assert window.send(request("d"), 0.0).request.number == 5
     assert window.base == 5
 
 
 def test_without_an_acknowledgement_all_is_sent_again_after_an_interval(window):
-    window.send(told("a"), 0.0)
-    window.send(told("b"), 0.9)
+    window.send(request("a"), 0.0)
+    window.send(request("b"), 0.9)
     assert window.overdue(0.99) == []
     assert numbers(window.overdue(1.0)) == [1, 2]
     assert window.overdue(1.5) == []
@@ -42,7 +42,7 @@ def test_without_an_acknowledgement_all_is_sent_again_after_an_interval(window):
 
 def test_after_all_attempts_it_is_exhausted(window):
     assert not window.exhausted
-    window.send(told("a"), 0.0)
+    window.send(request("a"), 0.0)
     for now in (1.0, 2.0):
         window.overdue(now)
         assert not window.exhausted
@@ -74,9 +74,9 @@ def test_numbers_that_begin_anew_are_accepted(window):
 
 
 def test_only_so_many_frames_are_on_their_way(window):
-    for _ in range(MOST_FRAMES):
+    for _ in range(MAX_FRAMES):
         assert not window.full
-        window.send(told("a"), 0.0)
+        window.send(request("a"), 0.0)
     assert window.full
     window.acknowledge(1)
     assert not window.full

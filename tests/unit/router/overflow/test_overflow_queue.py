@@ -3,11 +3,11 @@
 from types import SimpleNamespace
 
 from forebay.router.outlet import Outlet
-from forebay.router.overflow.overflow_queue import Overflow
+from forebay.router.overflow.overflow_queue import OverflowQueue
 from forebay.router.settings import OutletLimits
 from unit.router.switches import parcel
 
-FULL = OutletLimits(high=1, low=1, most=1, response=100)
+FULL = OutletLimits(high=1, low=1, limit=1, response=100)
 NOTHING = SimpleNamespace(bytes=0, entries=0)
 
 
@@ -35,7 +35,7 @@ class SlowSpool:
 
 async def test_an_outlet_may_go_while_what_was_put_is_written():
     spool, outlet = SlowSpool(), Outlet("p", FULL)
-    outlet.overflow = overflow = Overflow(outlet, spool, lambda: None)
+    outlet.overflow = overflow = OverflowQueue(outlet, spool, lambda: None)
     outlet.parcel(parcel())
     for first in (1, 2):
         assert overflow.put(parcel(first=first))
@@ -45,4 +45,4 @@ async def test_an_outlet_may_go_while_what_was_put_is_written():
     assert spool.unread == 2
     await overflow.purge()
     assert spool.purged
-    assert not overflow.octets
+    assert not overflow.nbytes

@@ -12,26 +12,26 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 
-MOST_RECEIVED = 1024
+MAX_UNACKNOWLEDGED = 1024
 """Messages whose receipts wait, at most: their senders may soon have to wait for them."""
-GATHERING_SECONDS = 0.005
+RECEIPT_BATCH_SECONDS = 0.005
 """How long receipts let requests go without them, so that one is for many messages: whoever asks and is answered
 thousands of times a second does not wait for receipts, and each costs everybody on the way as much as a message.
 """
 
 
-class Outgoing:
+class RequestBuffer:
     """Gathers until somebody takes."""
 
-    def __init__(self, request_octets: int) -> None:
-        """`request_octets` is of the messages in one request."""
+    def __init__(self, max_bytes: int) -> None:
+        """`max_bytes` is of the messages in one request."""
         self.wake: Callable[[], None] = lambda: None
         """Called when there is something to take."""
         self.wake_later: Callable[[], None] = lambda: None
         """Called when there is something that may wait a little: a receipt goes with what is sent later, or is for more
-        messages by then. Afterwards `hasten` has to be called.
+        messages by then. Afterwards `flush_receipts` has to be called.
         """
-        self._request_octets = request_octets
+        self._max_bytes = max_bytes
         self._ready: deque[Outbox] = deque()
         self._births: list[pb.Birth] = []
         self._memberships: list[pb.Membership] = []
@@ -41,15 +41,15 @@ class Outgoing:
         """The last receipt of each incarnation that says that messages were received."""
         self._received = 0
         """Messages that the receipts say were received."""
-        self._pressing = False
+        self._flush_requested = False
         """The receipts are to go now."""
-        self._passed: float | None = None
+        self._deferred_since: float | None = None
         """When a request went without the receipts for the first time."""
         self._alarms: list[pb.Alarm] = []
         self._deaths: list[str] = []
 
     @property
-    def withholding(self) -> bool:
+    def has_receipts(self) -> bool:
         """There are receipts that wait."""
         return bool(self._receipts)
 
@@ -91,15 +91,15 @@ class Outgoing:
             run = self._runs[incarnation] = self._receipt(parcel, first, count, pb.OUTCOME_RECEIVED)
             self._receipts.append(run)
             self.wake_later()
-        if self._received > MOST_RECEIVED:
-            self.hasten()
+        if self._received > MAX_UNACKNOWLEDGED:
+            self.flush_receipts()
 
     def receipt(self, parcel: pb.Parcel, first: int, count: int, outcome: pb.Outcome, extra: str = "") -> None:
         """What else became of messages of a parcel."""
         receipt = self._receipt(parcel, first, count, outcome)
         receipt.flags, receipt.extra = parcel.flags, extra
         self._receipts.append(receipt)
-        self.hasten()
+        self.flush_receipts()
 
     @staticmethod
     def _receipt(parcel: pb.Parcel, first: int, count: int, outcome: pb.Outcome) -> pb.Receipt:
@@ -113,10 +113,10 @@ class Outgoing:
             ttl=CONTROL_TTL,
         )
 
-    def hasten(self) -> None:
+    def flush_receipts(self) -> None:
         """The receipts are to wait no longer, if there are any."""
         if self._receipts:
-            self._pressing = True
+            self._flush_requested = True
             self.wake()
 
     def drop(self, message: Message, extra: str) -> None:
@@ -135,7 +135,7 @@ class Outgoing:
                 ttl=CONTROL_TTL,
             )
         )
-        self.hasten()
+        self.flush_receipts()
 
     def alarm(self, alarm: pb.Alarm) -> None:
         """An alarm has changed."""
@@ -146,29 +146,29 @@ class Outgoing:
         """The next request; None when there is nothing."""
         request = pb.AttachRequest()
         if self._births or self._memberships or self._alarms or self._deaths:
-            self._tell(request)
-        elif not (self._ready or self._signals or self._pressing):
+            self._add_control(request)
+        elif not (self._ready or self._signals or self._flush_requested):
             return None
         # What is empty is not touched: most requests are small, and each look at a part costs as much as its content.
         freight = request.freight
         if self._ready:
-            self._load(freight, now)
+            self._add_parcels(freight, now)
         if self._signals:
             freight.signals.extend(self._signals)
             self._signals = []
         if self._receipts and self._due(now):
             freight.receipts.extend(self._receipts)
             self._receipts, self._runs, self._received = [], {}, 0
-            self._pressing, self._passed = False, None
+            self._flush_requested, self._deferred_since = False, None
         return request
 
     def _due(self, now: float) -> bool:
         """Whether the receipts go with the request of this moment."""
-        if self._passed is None:
-            self._passed = now
-        return self._pressing or now - self._passed >= GATHERING_SECONDS
+        if self._deferred_since is None:
+            self._deferred_since = now
+        return self._flush_requested or now - self._deferred_since >= RECEIPT_BATCH_SECONDS
 
-    def _tell(self, request: pb.AttachRequest) -> None:
+    def _add_control(self, request: pb.AttachRequest) -> None:
         """What becomes of threads, and alarms."""
         # A name whose former thread has ended is given up before it is taken anew.
         if not (self._deaths and {birth.name for birth in self._births}.intersection(self._deaths)):
@@ -179,15 +179,15 @@ class Outgoing:
         request.deaths.extend(self._deaths)
         self._alarms, self._deaths = [], []
 
-    def _load(self, freight: pb.Freight, now: float) -> None:
+    def _add_parcels(self, freight: pb.Freight, now: float) -> None:
         """Parcels of all outboxes in turn."""
         parcels = freight.parcels
-        octets, ready = 0, self._ready
-        while ready and octets < self._request_octets:
+        nbytes, ready = 0, self._ready
+        while ready and nbytes < self._max_bytes:
             outbox = ready.popleft()
             if parcel := outbox.take(now):
                 parcels.append(parcel)
-                octets += len(parcel.messages)
+                nbytes += len(parcel.messages)
             if outbox.waiting:
                 ready.append(outbox)
             else:
