@@ -3,7 +3,7 @@
 Usage: generate.py [--check]
 
 The modules move from `forebay.<package>` to `forebay.pb.<package>`, imports included; names on the wire stay.
-With --check nothing is written: the exit status is 1, with a list of the files, when what is there is not current.
+With --check nothing is written: the exit status is 1, with a list of the files, if they are out of date.
 """
 
 import argparse
@@ -46,37 +46,37 @@ def main() -> None:
 
 
 def generated() -> dict[str, str]:
-    """Text of each file that belongs below the target, by its path there."""
-    with TemporaryDirectory() as folder:
-        out = Path(folder)
+    """Return the content of each generated file, by its path below the target."""
+    with TemporaryDirectory() as directory:
+        out = Path(directory)
         compile_protos(out)
         files = {
             path.relative_to(out / PACKAGE).as_posix(): moved(path.read_text())
             for path in (out / PACKAGE).rglob("*_pb2*.py*")
         }
         files |= service_stubs(FileDescriptorSet.FromString((out / "descriptors").read_bytes()))
-    return files | {f"{folder}__init__.py": INIT for folder in folders(files)}
+    return files | {f"{directory}__init__.py": INIT for directory in directories(files)}
 
 
 def compile_protos(out: Path) -> None:
-    """Run protoc over all protos; leave its modules and a file `descriptors` in the folder `out`."""
+    """Run protoc over all protos; write its modules and a file `descriptors` to `out`."""
     command = [sys.executable, "-m", "grpc_tools.protoc", f"-I{PROTOS}", f"--descriptor_set_out={out}/descriptors"]
     outputs = [f"--{name}_out={out}" for name in ("python", "pyi", "grpc_python")]
     subprocess.run([*command, *outputs, *sorted(map(str, PROTOS.rglob("*.proto")))], check=True)
 
 
 def moved(text: str) -> str:
-    """A generated module's text with the names of generated modules as they are below the target."""
+    """Rewrite the imports of a generated module for the target package."""
     return MODULE.sub(lambda match: f"{PACKAGE}.pb{match[1] or match[2]}", text)
 
 
-def folders(files: dict[str, str]) -> set[str]:
-    """Every folder that holds one of the files, directly or not, each with a slash at its end; the top one is empty."""
+def directories(files: dict[str, str]) -> set[str]:
+    """Return all ancestor directories of the files, each with a trailing slash. The root is the empty string."""
     return {"".join(f"{part}/" for part in parent.parts) for path in files for parent in Path(path).parents}
 
 
 def service_stubs(descriptors: FileDescriptorSet) -> dict[str, str]:
-    """Type stubs of the modules with services, for grpc.aio: protoc makes none."""
+    """Return grpc.aio type stubs for the service modules, which protoc does not generate."""
     return {
         f"{file.name.removeprefix(f'{PACKAGE}/').removesuffix('.proto')}_pb2_grpc.pyi": service_stub(file)
         for file in descriptors.file
@@ -85,7 +85,7 @@ def service_stubs(descriptors: FileDescriptorSet) -> dict[str, str]:
 
 
 def service_stub(file: FileDescriptorProto) -> str:
-    """Type stub of one module with services: typed callables for clients, base classes for servers."""
+    """Return the type stub of one service module: typed callables for clients, base classes for servers."""
     module = Path(file.name).stem + "_pb2"
     lines = [
         "from collections.abc import AsyncIterator, Coroutine",
@@ -106,19 +106,19 @@ def service_stub(file: FileDescriptorProto) -> str:
 
 
 def types(method: MethodDescriptorProto, module: str) -> tuple[str, str]:
-    """The Python names of a method's request and response."""
+    """Return the Python names of a method's request and response."""
     request, response = (name.rpartition(".")[2] for name in (method.input_type, method.output_type))
     return f"{module}.{request}", f"{module}.{response}"
 
 
 def client_attribute(method: MethodDescriptorProto, module: str) -> str:
-    """A method as an attribute of the client's stub."""
+    """Return a method's attribute in the client stub."""
     shape, _, _ = SHAPES[method.client_streaming, method.server_streaming]
     return f"    {method.name}: aio.{shape}MultiCallable[{', '.join(types(method, module))}]"
 
 
 def server_method(method: MethodDescriptorProto, module: str) -> str:
-    """A method as servers override it."""
+    """Return a method's definition in the server base class."""
     _, argument, answer = SHAPES[method.client_streaming, method.server_streaming]
     request, response = types(method, module)
     context = f"context: aio.ServicerContext[{request}, {response}]"
@@ -127,13 +127,13 @@ def server_method(method: MethodDescriptorProto, module: str) -> str:
 
 
 def committed() -> dict[str, str]:
-    """Text of each file that is below the target now, by its path there."""
+    """Return the content of each existing file, by its path below the target."""
     paths = [path for suffix in ("py", "pyi") for path in TARGET.rglob(f"*.{suffix}")]
     return {path.relative_to(TARGET).as_posix(): path.read_text() for path in paths}
 
 
 def compare(wanted: dict[str, str], present: dict[str, str]) -> list[str]:
-    """One line for each file that is missing, stale or left over."""
+    """Return one line for each missing, stale or obsolete file."""
     names = dict.fromkeys(wanted.keys() - present.keys(), "missing")
     names |= dict.fromkeys(present.keys() - wanted.keys(), "left over")
     names |= {name: "stale" for name in wanted.keys() & present.keys() if wanted[name] != present[name]}
@@ -141,7 +141,7 @@ def compare(wanted: dict[str, str], present: dict[str, str]) -> list[str]:
 
 
 def write(wanted: dict[str, str], present: dict[str, str]) -> None:
-    """Make the files below the target the wanted ones."""
+    """Write the generated files and delete obsolete ones."""
     for name in present.keys() - wanted.keys():
         (TARGET / name).unlink()
     for name, text in wanted.items():

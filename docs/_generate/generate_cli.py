@@ -18,34 +18,33 @@ from forebay.cli.main import app
 
 PAGE = Path(__file__).parents[1] / "reference/cli.md"
 INTRODUCTION = """\
-# The `forebay` command, and `kubectl forebay`
+# Command line
 
-<!-- Made by docs/_generate/generate_cli.py from services/forebay/cli; change the commands, then run it. -->
+<!-- Generated from services/forebay/cli by `make docs`. Do not edit. -->
 
-Every command tells about itself with `--help`. Those that print results do so for people, or with `--output json` for
-programs: numbers are numbers, durations are seconds, times are UTC. Errors go to standard error with what to do about
-them.
+This page lists every `forebay` and `kubectl forebay` command, as `--help` does. Results are printed as tables, or with
+`--output json` for programs: durations are then in seconds and times in UTC. Errors go to standard error.
 
-| exit status | means |
+| Exit status | Meaning |
 |---|---|
-| 0 | done |
-| 1 | not done, or not all of it: an article was rejected, a resource not applied, a file has a fault |
-| 2 | the command line is wrong |
-| 3 | the service can't be reached now |
-| 130 | ended by Ctrl-C |
+| 0 | Success |
+| 1 | Complete or partial failure, such as a rejected article or an invalid manifest |
+| 2 | Invalid command line |
+| 3 | The service is unavailable |
+| 130 | Interrupted by Ctrl-C |
 
-`forebay --install-completion` teaches the shell (bash, zsh, fish) to complete commands, options and paths.
+`forebay --install-completion` installs shell completion for bash, zsh or fish.
 """
 
 
 def page() -> str:
-    """The whole page."""
+    """Return the page."""
     every = chain(commands("forebay", get_command(app)), commands("kubectl forebay", get_command(plugin)))
     return "\n".join([INTRODUCTION, *(section(name, command) for name, command in every)])
 
 
 def commands(name: str, command: Any) -> Iterator[tuple[str, Any]]:
-    """All commands below one, by their full names."""
+    """Yield every subcommand with its full name."""
     for word, inner in getattr(command, "commands", {}).items():
         if hasattr(inner, "commands"):
             yield from commands(f"{name} {word}", inner)
@@ -54,24 +53,24 @@ def commands(name: str, command: Any) -> Iterator[tuple[str, Any]]:
 
 
 def section(name: str, command: Any) -> str:
-    """What there is to know about a command."""
+    """Return the section of one command."""
     rows = [row(parameter) for parameter in command.params if parameter.name != "help"]
-    table = ["| | meaning | default |", "|---|---|---|", *(f"| {' | '.join(cells)} |" for cells in rows)]
+    table = ["| Parameter | Description | Default |", "|---|---|---|", *(f"| {' | '.join(cells)} |" for cells in rows)]
     return "\n".join([f"## {name}\n", f"{paragraphs(command.help)}\n", f"{command.epilog}\n", *table, ""])
 
 
 def paragraphs(text: str) -> str:
-    """A text whose paragraphs are a line each."""
+    """Put each paragraph on one line."""
     return "\n\n".join(" ".join(paragraph.split()) for paragraph in text.split("\n\n"))
 
 
 def row(parameter: Any) -> tuple[str, str, str]:
-    """A parameter: how it is written, what it means, what counts without it."""
+    """Return the table row of a parameter."""
     return spelling(parameter), meaning(parameter), default(parameter)
 
 
 def spelling(parameter: Any) -> str:
-    """A parameter as it is written."""
+    """Return a parameter's command-line form."""
     if parameter.param_type_name == "argument":
         return f"`{parameter.metavar}`"
     value = f" {parameter.metavar}" if parameter.metavar else ""
@@ -79,13 +78,13 @@ def spelling(parameter: Any) -> str:
 
 
 def meaning(parameter: Any) -> str:
-    """What a parameter means, and where else it can be given."""
+    """Return a parameter's help text and environment variable."""
     variable = f" Also: environment variable `{parameter.envvar}`." if parameter.envvar else ""
     return parameter.help + variable
 
 
 def default(parameter: Any) -> str:
-    """What counts when a parameter is left out."""
+    """Return a parameter's default value."""
     if parameter.required:
         return "required"
     given = parameter.default

@@ -1,4 +1,4 @@
-"""What the generators of pages share: to write a page, or to tell that it is not current."""
+"""Command line shared by the page generators: write a page, or check that it is current."""
 
 import argparse
 import sys

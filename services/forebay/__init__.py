@@ -1,1 +1,1 @@
-"""Forebay: everything comes in once, is kept once, and goes out to everyone at each one's own pace."""
+"""Forebay: message distribution services for Kubernetes."""

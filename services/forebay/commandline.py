@@ -1,4 +1,4 @@
-"""What the `forebay`, `kubectl forebay` and `forebay-operator` commands have in common."""
+"""Options shared by the `forebay`, `kubectl forebay` and `forebay-operator` commands."""
 
 from importlib.metadata import version
 from typing import Annotated

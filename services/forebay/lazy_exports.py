@@ -1,18 +1,18 @@
-"""Packages whose names are imported when they are first asked for: a program that wants few of them starts sooner."""
+"""Lazy package exports, which keep the start-up of a program that uses few of them short."""
 
 import sys
 from collections.abc import Callable, Mapping
 from importlib import import_module
 
 
-def late_names(package: str, homes: Mapping[str, str]) -> Callable[[str], object]:
-    """The `__getattr__` of a package; `homes`: the module of each name, with a dot before those of the package."""
+def late_names(package: str, modules: Mapping[str, str]) -> Callable[[str], object]:
+    """Return a package `__getattr__` that imports each name from its module, which may be relative."""
 
     def load(name: str) -> object:
-        home = homes.get(name)
-        if home is None:
+        module = modules.get(name)
+        if module is None:
             raise AttributeError(f"module {package!r} has no attribute {name!r}")
-        value = getattr(import_module(home, package), name)
+        value = getattr(import_module(module, package), name)
         setattr(sys.modules[package], name, value)
         return value
 

@@ -1,4 +1,4 @@
-"""A client of BackupService, which Stores and Outfeeds have."""
+"""Client for BackupService, which Stores and Outfeeds provide."""
 
 from collections.abc import Awaitable, Callable
 

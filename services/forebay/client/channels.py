@@ -1,4 +1,4 @@
-"""Channels of the clients."""
+"""gRPC channel setup and error translation for the clients."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -14,39 +14,38 @@ from forebay.runtime.grpcserver import MESSAGE_LIMIT
 
 @dataclass(frozen=True)
 class PromptSettings(ChannelSettings):
-    """A channel that notices soon when a service is back."""
+    """Channel settings that reconnect soon after a service returns."""
 
     longest_backoff: float = 3.0
-    """Seconds between two tries to connect to a server that is away, at most."""
+    """Maximum seconds between connection attempts."""
 
     def options(self) -> list[tuple[str, int | str]]:
-        """As grpc names them."""
+        """Return the gRPC channel options."""
         return [
             *super().options(),
             ("grpc.initial_reconnect_backoff_ms", 200),
-            # Also how long a connection may take to be made: TLS with a busy service needs more than a moment.
+            # This is also the connect timeout, and a TLS handshake with a busy service can be slow.
             ("grpc.min_reconnect_backoff_ms", 5000),
         ]
 
 
 def open_channel(address: str, tls: Path | None = None, limit: int = MESSAGE_LIMIT) -> ClientChannel:
-    """A channel to `host:port` or `unix:/path`, over TLS with the certificates of a folder if one is given.
+    """Open a channel to `host:port` or `unix:/path`.
 
-    `limit` is what a gRPC message may have, in octets, either way.
-
-    `name@host:port` is for the way through a tunnel: the certificate of the service has to have this name, whatever the
-    host. Raises `AddressError` or `CertificateError`.
+    `name@host:port` verifies the server certificate against `name` instead of the host, as a tunnel requires. `tls` is
+    a certificate directory, and `limit` the maximum gRPC message size in bytes. Raises `AddressError` or
+    `CertificateError`.
     """
-    name, _, place = ("", "", address) if address.startswith("unix:") else address.rpartition("@")
-    where = parse_address(place)
-    target = str(where) if where.is_unix else f"dns:///{where}"
+    name, _, location = ("", "", address) if address.startswith("unix:") else address.rpartition("@")
+    parsed = parse_address(location)
+    target = str(parsed) if parsed.is_unix else f"dns:///{parsed}"
     settings = PromptSettings(server_name=name, receive_limit=limit, send_limit=limit)
     return ClientChannel(target, CertificateFolder(tls) if tls else None, settings)
 
 
 @contextmanager
 def service_errors() -> Iterator[None]:
-    """Turns what gRPC raises into the `ServiceError` that it stands for; who is cancelled stays so."""
+    """Translate gRPC errors into `ServiceError`, preserving task cancellation."""
     try:
         with cancellable():
             yield

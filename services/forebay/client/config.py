@@ -1,4 +1,4 @@
-"""A client of ConfigService, which every service has."""
+"""Client for ConfigService, which every service provides."""
 
 from forebay.client.channels import service_errors
 from forebay.client.serviceclient import ServiceClient
@@ -8,28 +8,48 @@ from forebay.runtime import ConfigDocument
 from forebay.runtime.document import encode
 
 TIMEOUT = 60.0
-"""Seconds that a call may take."""
+"""Call timeout in seconds."""
 
 
 class ConfigClient(ServiceClient):
     """Applies configuration to a running service. All methods raise `ServiceError`."""
 
     async def status(self) -> pb.GetStatusResponse:
-        """Which configuration is in force, and how the service fares."""
+        """Return the applied configuration revision and the service's health.
+
+        Raises:
+            ServiceError: the call failed.
+        """
         with service_errors():
             return await self._stub().GetStatus(pb.GetStatusRequest(), timeout=TIMEOUT)
 
     async def apply(self, document: ConfigDocument, *, merge: bool = False) -> pb.ApplyResponse:
-        """Apply a document; `ignored` in the answer tells that it was not newer than what is in force.
+        """Apply a configuration document.
 
-        `merge` keeps the resources that the document omits.
+        Args:
+            document: the manifests and their revision.
+            merge: keep the resources that the document omits.
+
+        Returns:
+            The result for each resource. `ignored` is set if the revision is not newer than the applied one.
+
+        Raises:
+            ServiceError: the call failed, or the document was refused.
         """
         request = pb.ApplyRequest(revision=document.revision, document=encode(document), merge=merge)
         with service_errors():
             return await self._stub().Apply(request, timeout=TIMEOUT)
 
     async def plan(self, document: ConfigDocument, *, merge: bool = False) -> pb.PlanResponse:
-        """Return what `apply` would do, without changing anything."""
+        """Return the changes that `apply` would make, without making them.
+
+        Args:
+            document: the manifests.
+            merge: keep the resources that the document omits.
+
+        Raises:
+            ServiceError: the call failed, or the document was refused.
+        """
         with service_errors():
             return await self._stub().Plan(pb.PlanRequest(document=encode(document), merge=merge), timeout=TIMEOUT)
 

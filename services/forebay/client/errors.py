@@ -1,45 +1,33 @@
-"""What can go wrong in a client, beside what a service answers (`forebay.runtime.ServiceError`).
-
-ForebayError
-└── ClientError
-    ├── ArticleTooLargeError    an article that no message to the service can hold
-    ├── NotKeptError            messages that were published and are not, or not everywhere, kept
-    │   └── OversizedError      a message above the maximum size; also an `InvalidArgumentError`
-    ├── ClosedError             a publisher or a consumption that has ended was used
-    ├── SettledError            a delivery was settled twice
-    └── ProtocolError           the service answered what it may not answer
-"""
+"""Errors that the clients raise themselves. Errors returned by a service are `ServiceError`s."""
 
 from forebay.pb.store.v1 import store_pb2
 from forebay.runtime import FieldViolation, ForebayError, InvalidArgumentError
 
 
 class ClientError(ForebayError):
-    """Base of the errors of this package."""
+    """Base class of client-side errors."""
 
 
 class ArticleTooLargeError(ClientError):
-    """An article does not fit into a message; feed it over NNTP, which has no messages."""
+    """An article exceeds the gRPC message size limit. NNTP has no such limit."""
 
     def __init__(self, number: int, size: int, limit: int) -> None:
-        super().__init__(
-            f"article {number} has {size} octets, and gRPC takes {limit}: leave it out, or feed it over NNTP"
-        )
+        super().__init__(f"article {number} has {size} bytes, but gRPC allows {limit}: omit it, or send it over NNTP")
         self.number = number
-        """How many were offered before it."""
+        """Number of articles offered before this one."""
         self.size = size
         self.limit = limit
 
 
 class NotKeptError(ClientError):
-    """Messages were refused, or no queue is bound to their address."""
+    """Published messages were refused, or no queue is bound to their address."""
 
     def __init__(self, count: int, confirm: store_pb2.Confirm) -> None:
-        """How many they are, and what the store said of the first of them."""
+        """`count` is the number of such messages, and `confirm` the store's answer to the first."""
         unrouted = confirm.outcome == store_pb2.OUTCOME_UNROUTED
         reason = "no queue is bound to its address: bind one, or publish to another" if unrouted else confirm.reason
         others = f" (and {count - 1} more like it)" if count > 1 else ""
-        super().__init__(f"message {confirm.first} was not kept{others}: {reason}")
+        super().__init__(f"message {confirm.first} was not stored{others}: {reason}")
         self.count = count
         self.confirm = confirm
 
@@ -53,17 +41,17 @@ class OversizedError(NotKeptError, InvalidArgumentError):
 
 
 def not_kept(count: int, confirm: store_pb2.Confirm) -> NotKeptError:
-    """Return the error for messages that were not kept, given the outcome of the first."""
+    """Return the error for messages that were not stored, given the outcome of the first."""
     return OversizedError(count, confirm) if confirm.too_large else NotKeptError(count, confirm)
 
 
 class ClosedError(ClientError):
-    """A publisher or a consumption was used that has not begun, or has ended."""
+    """A publisher or consumer was used before it was started or after it was closed."""
 
 
 class SettledError(ClientError):
-    """A delivery was settled that is settled already."""
+    """A delivery was acknowledged, rejected or requeued twice."""
 
 
 class ProtocolError(ClientError):
-    """The service answered what it may not answer; is it of another version?"""
+    """The service sent an invalid response. Check that the client and service versions match."""

@@ -1,4 +1,4 @@
-"""A client of LifecycleService, which Stores and Outfeeds have."""
+"""Client for LifecycleService, which Stores and Outfeeds provide."""
 
 from forebay.client.channels import service_errors
 from forebay.client.serviceclient import ServiceClient
@@ -13,7 +13,11 @@ class LifecycleClient(ServiceClient):
     """Manages the data of queues and peers that have left the configuration. All methods raise `ServiceError`."""
 
     async def detached(self) -> list[pb.DetachedData]:
-        """Return all detached data, oldest first."""
+        """Return all detached data, oldest first.
+
+        Raises:
+            ServiceError: the call failed.
+        """
         found: list[pb.DetachedData] = []
         offset = 0
         with service_errors():
@@ -24,13 +28,35 @@ class LifecycleClient(ServiceClient):
                     return found
 
     async def reattach(self, source: str, target: str = "", *, swap: bool = False) -> pb.ReattachResponse:
-        """Give the data with the ID or name `source` to `target`. `swap` allows a target that holds messages."""
+        """Attach detached data to a queue or peer.
+
+        Args:
+            source: ID or former name of the detached data.
+            target: name of the StoreQueue or Peerfeed; by default the former name.
+            swap: allow a target that holds messages, which are detached in exchange.
+
+        Returns:
+            The outcome of the reattachment.
+
+        Raises:
+            ServiceError: the source does not exist, or the target cannot take it.
+        """
         request = pb.ReattachRequest(source=source, target=target, swap=swap)
         with service_errors():
             return await self._stub().Reattach(request, timeout=TIMEOUT)
 
     async def purge(self, source: str) -> pb.DetachedData:
-        """Delete the data with this ID or name permanently, and return what it was."""
+        """Delete detached data permanently.
+
+        Args:
+            source: ID or former name of the detached data.
+
+        Returns:
+            A description of what was deleted.
+
+        Raises:
+            ServiceError: the source does not exist, or the call failed.
+        """
         with service_errors():
             return (await self._stub().PurgeDetached(pb.PurgeDetachedRequest(source=source), timeout=TIMEOUT)).data
 

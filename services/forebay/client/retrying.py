@@ -1,4 +1,4 @@
-"""When a stream to a service is made again after it was lost, and when not any more."""
+"""Retry policy for reopening a broken gRPC stream."""
 
 import asyncio
 from random import Random
@@ -11,18 +11,18 @@ from forebay.runtime import Backoff, BackoffSettings, Clock, ServiceError, from_
 from forebay.runtime.cancellation import is_cancelled
 
 RETRIED = frozenset({grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.RESOURCE_EXHAUSTED, grpc.StatusCode.CANCELLED})
-"""The service is away, is full, or has cut us off because it ends: later it may take the same."""
+"""Status codes of a service that is unavailable, full or shutting down."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class Retrying:
-    """The tries of one stream."""
+    """Backoff state of one stream."""
 
-    def __init__(self, what: str, backoff: BackoffSettings, patience: float, clock: Clock) -> None:
-        """`what` is being done, for the log. `patience` is in seconds from the first failure in a row."""
-        self._what = what
-        self._patience = patience
+    def __init__(self, operation: str, backoff: BackoffSettings, timeout: float, clock: Clock) -> None:
+        """`operation` is for the log. `timeout` is in seconds from the first of consecutive failures."""
+        self._operation = operation
+        self._timeout = timeout
         self._clock = clock
         self._backoff = Backoff(backoff, clock, Random())  # noqa: S311 spreads clients
         self._failing_since = 0.0
@@ -30,17 +30,17 @@ class Retrying:
 
     @property
     def failures(self) -> int:
-        """Tries that failed since the service was heard last."""
+        """Number of failed attempts since the last response."""
         return self._backoff.failures
 
     def heard(self) -> None:
-        """The service answered."""
+        """Reset the backoff after a response."""
         self._backoff.reset()
 
     async def wait_after(self, error: AioRpcError, *, led: bool = False) -> None:
-        """Wait before the next try. Raises `ServiceError` when there shall be none.
+        """Wait before the next attempt, or raise `ServiceError` if the error is final or the timeout has passed.
 
-        led: the service has told where else to try. That is done without a wait, but not twice in a row.
+        After a redirect there is no wait, unless the previous attempt was redirected too.
         """
         if is_cancelled():  # as with `cancellable`
             raise asyncio.CancelledError from error
@@ -55,15 +55,15 @@ class Retrying:
         if not self.failures:
             self._failing_since = now
         delay = max(self._backoff.fail(), failure.retry_after or 0.0)
-        if now + delay - self._failing_since > self._patience:
+        if now + delay - self._failing_since > self._timeout:
             raise failure from error
-        log.warning(f"{self._what} goes on later", seconds=round(delay, 1), problem=failure.message)
+        log.warning(f"{self._operation} will be retried", seconds=round(delay, 1), problem=failure.message)
         await self._clock.sleep(delay)
 
 
 def is_torn(code: grpc.StatusCode, failure: ServiceError) -> bool:
-    """Whether gRPC itself failed: our services never say INTERNAL without the id of an entry in their log.
+    """Return whether an INTERNAL error comes from gRPC itself. A service's own always has an error ID.
 
-    It also says so in place of the service's own answer when that comes while something is being written.
+    gRPC also reports INTERNAL in place of the service's status if that arrives during a write.
     """
     return code is grpc.StatusCode.INTERNAL and "error_id" not in failure.facts

@@ -1,4 +1,4 @@
-"""What the clients of all services have in common: a channel, from `connect` to `close`."""
+"""Base class of the gRPC clients."""
 
 from pathlib import Path
 from typing import ClassVar, Self
@@ -10,23 +10,33 @@ from forebay.runtime.grpcserver import MESSAGE_LIMIT
 
 
 class ServiceClient(Closing):
-    """Made within a running event loop, and used within `async with`."""
+    """A client that owns one gRPC channel. Create it in a running event loop, and use it with `async with`."""
 
     message_limit: ClassVar[int] = MESSAGE_LIMIT
-    """Octets that a gRPC message may have, either way."""
+    """Maximum size of a gRPC message in bytes, in either direction."""
 
     def __init__(self, channel: ClientChannel) -> None:
-        """The channel is the client's from now on, and closed with it."""
+        """Take ownership of `channel`."""
         self._channel = channel
 
     @classmethod
     def connect(cls, address: str, tls: Path | None = None) -> Self:
-        """A client for `host:port` or `unix:/path`; `tls` is a folder with tls.crt, tls.key and ca.crt.
+        """Create a client. It connects on first use.
 
-        A connection is made when it is needed. Raises `AddressError` or `CertificateError`.
+        Args:
+            address: `host:port` or `unix:/path`. With `name@host:port`, the server certificate is verified against
+                `name`.
+            tls: directory with `tls.crt`, `tls.key` and `ca.crt`, for mutual TLS.
+
+        Returns:
+            The client, to be used with `async with`.
+
+        Raises:
+            AddressError: the address is malformed.
+            CertificateError: the certificate files cannot be loaded.
         """
         return cls(open_channel(address, tls, cls.message_limit))
 
     async def close(self) -> None:
-        """End all calls and connections."""
+        """Cancel all calls and close the connection."""
         await self._channel.close()

@@ -1,4 +1,4 @@
-"""How articles are offered, and messages published and consumed."""
+"""Batching, flow control and retry settings of the outfeed and store clients."""
 
 from dataclasses import dataclass, field
 
@@ -10,49 +10,47 @@ MEBIBYTE = 1024 * KIBIBYTE
 
 @dataclass(frozen=True)
 class OfferSettings:
-    """Sizes of batches, what may be on its way, and how long to try."""
+    """Settings for offering articles."""
 
     batch_articles: int = 256
-    """Most articles of a batch. Fewer go out together when no more are at hand: nothing waits for company."""
+    """Maximum articles per batch. A smaller batch is sent at once if no more are ready."""
     batch_octets: int = MEBIBYTE
-    """Octets of articles after which a batch is closed."""
+    """Size in bytes at which a batch is sent."""
     window_octets: int = 16 * MEBIBYTE
-    """Octets of articles that may be without a verdict; they are kept to be sent again after a lost connection."""
+    """Maximum bytes of articles without a verdict. They are kept for resending after a lost connection."""
     article_octets: int = 16 * MEBIBYTE - 64 * KIBIBYTE
-    """Largest article, by what a gRPC message holds."""
+    """Maximum article size in bytes, which must fit in a gRPC message."""
     backoff: BackoffSettings = field(default_factory=lambda: BackoffSettings(0.2, 10.0))
-    """Waits between tries when the service is away or full; it may ask for longer ones."""
+    """Delays between retries. The service can ask for longer ones."""
     patience: float = 300.0
-    """Seconds after which a service that is away or full without a break counts as failed."""
+    """Retry timeout: seconds that the service may stay unavailable or full before the offer fails."""
 
 
 @dataclass(frozen=True)
 class PublishSettings:
-    """Sizes of batches, what may be unconfirmed, and how long to try."""
+    """Settings for publishing messages."""
 
     batch_messages: int = 256
-    """Most messages of a request. Fewer go out together when no more are at hand: nothing waits for company."""
+    """Maximum messages per request. A smaller batch is sent at once if no more are ready."""
     batch_octets: int = MEBIBYTE
-    """Octets of messages after which a request is closed; one message may have more."""
+    """Size in bytes at which a request is sent. A single message may be larger."""
     window_messages: int = 8192
-    """Messages that may be unconfirmed; they are kept to be sent again after a lost connection."""
+    """Maximum unconfirmed messages. They are kept for resending after a lost connection."""
     window_octets: int = 16 * MEBIBYTE
-    """Octets of them; one message may have more."""
+    """Maximum bytes of unconfirmed messages. A single message may be larger."""
     backoff: BackoffSettings = field(default_factory=lambda: BackoffSettings(0.2, 2.0))
-    """Waits between tries when the store is away; it may ask for longer ones. They stay short: a mirror goes on some
-    seconds after a primary is gone."""
+    """Delays between retries. They are short because a failover takes only seconds."""
     patience: float = 300.0
-    """Seconds after which a store that is away without a break counts as failed."""
+    """Retry timeout: seconds that the store may stay unavailable before publishing fails."""
 
 
 @dataclass(frozen=True)
 class ConsumeSettings:
-    """When acknowledgements are sent, and how long to try."""
+    """Settings for consuming messages."""
 
     settle_seconds: float = 0.005
-    """Longest wait of an acknowledgement for company."""
+    """Maximum time that an acknowledgement waits to be batched with others."""
     backoff: BackoffSettings = field(default_factory=lambda: BackoffSettings(0.2, 2.0))
-    """Waits between tries when the store is away; it may ask for longer ones. They stay short: a mirror goes on some
-    seconds after a primary is gone."""
+    """Delays between retries. They are short because a failover takes only seconds."""
     patience: float = 300.0
-    """Seconds after which a store that is away without a break counts as failed."""
+    """Retry timeout: seconds that the store may stay unavailable before consuming fails."""

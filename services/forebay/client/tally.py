@@ -1,4 +1,4 @@
-"""Counting verdicts on articles, and outcomes of messages."""
+"""Counters of article verdicts and publish outcomes."""
 
 from dataclasses import dataclass
 
@@ -8,19 +8,19 @@ from forebay.pb.store.v1 import store_pb2
 
 @dataclass
 class Tally:
-    """Articles of an offering by what became of them."""
+    """Number of offered articles by verdict."""
 
     offered: int = 0
     """Sent at least once."""
     accepted: int = 0
     duplicate: int = 0
-    """Seen before. Also an article whose verdict was lost with a connection, when it was sent again."""
+    """Already in the history. This includes resent articles whose first verdict was lost with the connection."""
     no_peer: int = 0
     rejected: int = 0
 
     @property
     def judged(self) -> int:
-        """Those that have a verdict."""
+        """Number of articles that have a verdict."""
         return self.accepted + self.duplicate + self.no_peer + self.rejected
 
     def count(self, verdict: pb.Verdict) -> None:
@@ -39,14 +39,14 @@ _FIELDS = {
 
 @dataclass
 class PublishTally:
-    """Messages of a publisher by what became of them."""
+    """Number of published messages by outcome."""
 
     confirmed: int = 0
     unrouted: int = 0
     """No queue is bound to their address."""
     refused: int = 0
     duplicate: int = 0
-    """Kept before. Also a message whose confirm was lost with a connection, when it was sent again."""
+    """Already stored. This includes resent messages whose first confirm was lost with the connection."""
 
     def count(self, confirm: store_pb2.Confirm) -> None:
         """Add a run of outcomes."""
