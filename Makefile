@@ -4,7 +4,7 @@ PYTHON ?= python3
 VENV  := .venv
 BIN   := $(VENV)/bin
 SCALE ?= 1
-# Processes that run tests side by side: more than cores, since many tests wait for other programs.
+# Parallel test processes: more than there are cores, since many tests wait for other programs.
 WORKERS ?= 4
 # Seconds that a test may take.
 PYTEST_TIMEOUT ?= $(shell expr 300 '*' $(SCALE))
@@ -13,11 +13,11 @@ export SCALE PYTEST_TIMEOUT
 unexport PYTHONDONTWRITEBYTECODE
 IMAGE ?= localhost/forebay:0.1.0
 SPARK_IMAGE ?= localhost/forebay-spark:0.1.0
-# Builds the image: docker, podman or buildah, whichever is there.
+# Builds the image: docker, podman or buildah, whichever is installed.
 BUILDER ?= $(firstword $(notdir $(shell command -v docker podman buildah)))
 
 .PHONY: help
-help: ## List what there is
+help: ## List the targets
 	@grep -hE '^[a-z][a-z0-9-]*:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-16s %s\n", $$1, $$2}'
 
 $(VENV)/.ready: pyproject.toml uv.lock
@@ -31,7 +31,7 @@ $(VENV)/.ready: pyproject.toml uv.lock
 venv: $(VENV)/.ready ## Create the virtual environment from uv.lock
 
 .PHONY: run
-run: venv ## Feed the example articles to two peers, and compact the backlog of the late one
+run: venv ## Send the example articles to two peers, and compact the backlog of the one that starts late
 	@data=$$(mktemp -d) && trap 'rm -rf "$$data"' EXIT && $(BIN)/forebay up -f examples/quickstart --data "$$data" \
 		--offer examples/articles --pace 30 --start-later west=5 --compact --until-delivered
 
@@ -57,7 +57,7 @@ test-package: venv ## Install the wheel and a git URL outside the checkout, with
 	$(BIN)/pytest tests/package
 
 .PHONY: format
-format: venv ## Put the code into its standard form
+format: venv ## Format the code
 	$(BIN)/ruff format .
 	$(BIN)/ruff check --fix-only --quiet .
 
@@ -73,15 +73,20 @@ crds: venv ## Generate the custom resource definitions of the chart
 docs: venv ## Generate the reference pages of docs/
 	$(BIN)/python docs/_generate/generate_resources.py
 	$(BIN)/python docs/_generate/generate_cli.py
+	$(BIN)/python docs/_generate/generate_grpc.py
 	$(BIN)/python docs/_generate/generate_chart.py
 	$(BIN)/python docs/_generate/generate_from_innfeed.py
 
+.PHONY: manual
+manual: venv ## Build the manual into build/manual; a broken link is an error
+	$(BIN)/mkdocs build
+
 .PHONY: bench-outfeed
-bench-outfeed: venv ## Measure outfeed beside innfeed (root, Debian's inn2; SCALE=10 for the full sizes)
+bench-outfeed: venv ## Measure outfeed against innfeed (root, Debian's inn2; SCALE=10 for the full sizes)
 	cd tests && ../$(BIN)/python -m bench.outfeed_bench
 
 .PHONY: bench-store
-bench-store: venv ## Measure store beside RabbitMQ (root, Debian's rabbitmq-server; SCALE=10 for the full sizes)
+bench-store: venv ## Measure store against RabbitMQ (root, Debian's rabbitmq-server; SCALE=10 for the full sizes)
 	cd tests && ../$(BIN)/python -m bench.store_bench
 
 .PHONY: bench-failover
@@ -89,15 +94,15 @@ bench-failover: venv ## Measure handover, failover and catch-up of a Store with 
 	cd tests && ../$(BIN)/python -m bench.failover_bench
 
 .PHONY: bench-announcer
-bench-announcer: venv ## Measure announcer beside opentracker and npm's (root, see .ci/run; SCALE=10 for the full sizes)
+bench-announcer: venv ## Measure announcer against opentracker and bittorrent-tracker (root, see .ci/run; SCALE=10 for the full sizes)
 	cd tests && ../$(BIN)/python -m bench.announcer_bench
 
 .PHONY: bench-conduit
-bench-conduit: venv ## Measure conduit beside zenoh (SCALE=10 for ten times as many samples)
+bench-conduit: venv ## Measure conduit against zenoh (SCALE=10 for ten times as many samples)
 	cd tests && ../$(BIN)/python -m bench.conduit_bench
 
 .PHONY: bench-router
-bench-router: venv ## Measure router beside nats-server (SCALE=10 for the full sizes)
+bench-router: venv ## Measure router against nats-server (SCALE=10 for the full sizes)
 	cd tests && ../$(BIN)/python -m bench.router_bench
 
 .PHONY: bench-operator
@@ -105,7 +110,7 @@ bench-operator: venv ## Measure the operator: many Peerfeeds at once (SCALE=10 f
 	cd tests && ../$(BIN)/python -m bench.operator_bench
 
 .PHONY: bench-spark
-bench-spark: venv ## Measure the jobs of Spark beside plain Python and a plain read (SCALE=10 for the full sizes)
+bench-spark: venv ## Measure the Spark jobs against plain Python and a plain read (SCALE=10 for the full sizes)
 	cd tests && ../$(BIN)/python -m bench.spark_bench
 
 .PHONY: image
@@ -134,7 +139,7 @@ e2e: venv ## Run the end-to-end tests on the cluster of KUBECONFIG, which has IM
 	FOREBAY_IMAGE=$(IMAGE) FOREBAY_SPARK_IMAGE=$(SPARK_IMAGE) $(BIN)/pytest --durations=15 tests/e2e
 
 .PHONY: check
-check: venv ## Check format, lint, types, layers, protos and generated files
+check: venv manual ## Check format, lint, types, layers, protos, generated files and the manual
 	$(BIN)/ruff format --check .
 	$(BIN)/ruff check .
 	$(BIN)/codespell
@@ -145,9 +150,10 @@ check: venv ## Check format, lint, types, layers, protos and generated files
 	$(BIN)/python charts/forebay/generate_crds.py --check
 	$(BIN)/python docs/_generate/generate_resources.py --check
 	$(BIN)/python docs/_generate/generate_cli.py --check
+	$(BIN)/python docs/_generate/generate_grpc.py --check
 	$(BIN)/python docs/_generate/generate_chart.py --check
 	$(BIN)/python docs/_generate/generate_from_innfeed.py --check
 
 .PHONY: clean
-clean: ## Remove what was made, the virtual environment too
-	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis .forebay
+clean: ## Remove caches and the virtual environment
+	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis .forebay build

@@ -1,0 +1,68 @@
+"""Generate docs/reference/grpc-api.md from the protos and their comments.
+
+Usage: generate_grpc.py [--check]
+"""
+
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from tempfile import NamedTemporaryFile
+
+from generatedpage import main
+from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet, ServiceDescriptorProto
+
+PROTOS = Path(__file__).parents[2] / "protos"
+PAGE = Path(__file__).parents[1] / "reference/grpc-api.md"
+INTRODUCTION = """\
+# gRPC API
+
+<!-- Generated from protos/ by `make docs`. Do not edit. -->
+
+Any gRPC client can call Forebay. Generate stubs from the files in `protos/`, which also document every message and field.
+Each service serves its own API, `ConfigService` and the standard health service on one port.
+
+- **Security.** Without TLS a service listens on loopback only. With TLS it requires a client certificate; see
+  [Security](../operations/security.md).
+- **Errors** carry a `google.rpc.Status` in the `grpc-status-details-bin` trailer. `ErrorInfo` gives a stable reason,
+  `BadRequest` the invalid fields, and `RetryInfo` the time to wait before a retry.
+- **Message size.** Batches fit gRPC's default limit of 4 MiB; see [Message size](../guarantees.md#message-size).
+"""
+
+
+def page() -> str:
+    """Return the page."""
+    return "\n".join([INTRODUCTION, *(section for file in compile_protos() for section in sections(file))])
+
+
+def compile_protos() -> list[FileDescriptorProto]:
+    """Return the descriptors of all protos, with their comments."""
+    with NamedTemporaryFile() as out:
+        protoc = [sys.executable, "-m", "grpc_tools.protoc", f"-I{PROTOS}", "--include_source_info", f"-o{out.name}"]
+        subprocess.run([*protoc, *map(str, PROTOS.rglob("*.proto"))], check=True)
+        return sorted(FileDescriptorSet.FromString(Path(out.name).read_bytes()).file, key=lambda file: file.name)
+
+
+def sections(file: FileDescriptorProto) -> Iterator[str]:
+    """Yield one section for each service in a file."""
+    comments = {tuple(each.path): each.leading_comments for each in file.source_code_info.location}
+    for service_index, service in enumerate(file.service):
+        path = (FileDescriptorProto.SERVICE_FIELD_NUMBER, service_index)
+        description = "\n".join(line.removeprefix(" ") for line in comments[path].splitlines())
+        lines = [f"## {service.name}\n", f"`{file.package}.{service.name}`, in `protos/{file.name}`.\n"]
+        lines += [f"{description}\n", "| Method | Request | Response | Description |", "|---|---|---|---|"]
+        for index, method in enumerate(service.method):
+            request = type_name(method.input_type, streaming=method.client_streaming)
+            response = type_name(method.output_type, streaming=method.server_streaming)
+            comment = comments[(*path, ServiceDescriptorProto.METHOD_FIELD_NUMBER, index)]
+            lines.append(f"| `{method.name}` | {request} | {response} | {' '.join(comment.split())} |")
+        yield "\n".join([*lines, ""])
+
+
+def type_name(name: str, *, streaming: bool) -> str:
+    """Return a message type without its package."""
+    return f"{'stream ' if streaming else ''}`{name.rpartition('.')[2]}`"
+
+
+if __name__ == "__main__":
+    main(PAGE, page, Path(__file__), __doc__)

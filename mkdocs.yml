@@ -1,0 +1,79 @@
+site_name: Forebay
+site_description: Message distribution services for Kubernetes
+site_dir: build/manual
+strict: true
+exclude_docs: _generate/
+
+theme:
+  name: material
+  font: false
+  features: [content.code.copy, navigation.indexes, navigation.sections]
+
+validation:
+  omitted_files: warn
+  unrecognized_links: warn
+  anchors: warn
+
+markdown_extensions:
+  - pymdownx.superfences
+  - toc: {permalink: true, toc_depth: 3}
+
+plugins:
+  - search
+  - mkdocstrings:
+      handlers:
+        python:
+          paths: [services]
+          options:
+            heading_level: 3
+            inherited_members: true
+            merge_init_into_class: true
+            filters: ["!^_"]
+            show_root_toc_entry: false
+            show_source: false
+
+nav:
+  - index.md
+  - getting-started.md
+  - concepts.md
+  - architecture.md
+  - guarantees.md
+  - limits.md
+  - performance.md
+  - Store:
+      - store/index.md
+      - store/replication.md
+  - Outfeed:
+      - outfeed/index.md
+      - outfeed/operations.md
+      - outfeed/durability.md
+      - outfeed/inn.md
+      - outfeed/migration.md
+      - outfeed/reports.md
+  - Announcer:
+      - announcer/index.md
+  - Router:
+      - router/index.md
+  - Conduit:
+      - conduit/index.md
+      - conduit/wire-protocol.md
+      - conduit/bridge.md
+  - Operations:
+      - operations/kubernetes.md
+      - operations/kubectl.md
+      - operations/security.md
+      - operations/monitoring.md
+      - operations/tracing.md
+      - operations/troubleshooting.md
+      - operations/data-lifecycle.md
+      - operations/backup-restore.md
+      - operations/redis.md
+      - operations/compaction.md
+      - operations/upgrade.md
+  - Reference:
+      - reference/cli.md
+      - reference/resources.md
+      - reference/conditions.md
+      - reference/metrics.md
+      - reference/python-api.md
+      - reference/grpc-api.md
