@@ -1,4 +1,4 @@
-"""Clients of the services, for asyncio programs."""
+"""Clients for the store, outfeed and announcer services, for use with asyncio."""
 
 from typing import TYPE_CHECKING
 
@@ -12,6 +12,7 @@ if TYPE_CHECKING:
         ClientError,
         ClosedError,
         NotKeptError,
+        OversizedError,
         ProtocolError,
         SettledError,
     )
@@ -26,75 +27,124 @@ if TYPE_CHECKING:
     from forebay.client.tally import PublishTally, Tally
     from forebay.pb.outfeed.v1.outfeed_pb2 import DeadLetter, Outcome, PeerState, PeerStatus, Verdict
     from forebay.pb.store.v1.store_pb2 import Message, QueueState, QueueStatus
+    from forebay.runtime.errors import (
+        AbortedError,
+        AddressError,
+        AlreadyExistsError,
+        CertificateError,
+        DeadlineExceededError,
+        FailedPreconditionError,
+        InternalError,
+        InvalidArgumentError,
+        NotFoundError,
+        PermissionDeniedError,
+        ResourceExhaustedError,
+        ServiceError,
+        UnauthenticatedError,
+        UnavailableError,
+        UnimplementedError,
+    )
 
 __all__ = [
+    "AbortedError",
+    "AddressError",
+    "AlreadyExistsError",
     "AnnouncerClient",
     "ArticleTooLargeError",
+    "CertificateError",
     "ClientError",
     "ClosedError",
     "ConfigClient",
     "ConsumeSettings",
     "Consumption",
     "DeadLetter",
+    "DeadlineExceededError",
     "Delivery",
+    "FailedPreconditionError",
+    "InternalError",
+    "InvalidArgumentError",
     "LifecycleClient",
     "Message",
+    "NotFoundError",
     "NotKeptError",
     "OfferSettings",
     "Offering",
     "Outcome",
     "OutfeedClient",
+    "OversizedError",
     "PeerState",
     "PeerStatus",
+    "PermissionDeniedError",
     "ProtocolError",
     "PublishSettings",
     "PublishTally",
     "Publisher",
     "QueueState",
     "QueueStatus",
+    "ResourceExhaustedError",
+    "ServiceError",
     "SettledError",
     "Store",
     "Tally",
+    "UnauthenticatedError",
+    "UnavailableError",
+    "UnimplementedError",
     "Verdict",
     "make_message",
 ]
 
-_HOMES = {
+_MODULES = {
+    "AbortedError": "forebay.runtime.errors",
+    "AddressError": "forebay.runtime.errors",
+    "AlreadyExistsError": "forebay.runtime.errors",
     "AnnouncerClient": ".announcer",
     "ArticleTooLargeError": ".errors",
+    "CertificateError": "forebay.runtime.errors",
     "ClientError": ".errors",
     "ClosedError": ".errors",
     "ConfigClient": ".config",
     "ConsumeSettings": ".settings",
     "Consumption": ".store.consumer",
     "DeadLetter": "forebay.pb.outfeed.v1.outfeed_pb2",
+    "DeadlineExceededError": "forebay.runtime.errors",
     "Delivery": ".store.delivery",
+    "FailedPreconditionError": "forebay.runtime.errors",
+    "InternalError": "forebay.runtime.errors",
+    "InvalidArgumentError": "forebay.runtime.errors",
     "LifecycleClient": ".lifecycle",
     "Message": "forebay.pb.store.v1.store_pb2",
+    "NotFoundError": "forebay.runtime.errors",
     "NotKeptError": ".errors",
     "OfferSettings": ".settings",
     "Offering": ".outfeed.offer_stream",
     "Outcome": "forebay.pb.outfeed.v1.outfeed_pb2",
     "OutfeedClient": ".outfeed.client",
+    "OversizedError": ".errors",
     "PeerState": "forebay.pb.outfeed.v1.outfeed_pb2",
     "PeerStatus": "forebay.pb.outfeed.v1.outfeed_pb2",
+    "PermissionDeniedError": "forebay.runtime.errors",
     "ProtocolError": ".errors",
     "PublishSettings": ".settings",
     "PublishTally": ".tally",
     "Publisher": ".store.publisher",
     "QueueState": "forebay.pb.store.v1.store_pb2",
     "QueueStatus": "forebay.pb.store.v1.store_pb2",
+    "ResourceExhaustedError": "forebay.runtime.errors",
+    "ServiceError": "forebay.runtime.errors",
     "SettledError": ".errors",
     "Store": ".store.client",
     "Tally": ".tally",
+    "UnauthenticatedError": "forebay.runtime.errors",
+    "UnavailableError": "forebay.runtime.errors",
+    "UnimplementedError": "forebay.runtime.errors",
     "Verdict": "forebay.pb.outfeed.v1.outfeed_pb2",
     "make_message": ".store.client",
 }
 
 
-if not TYPE_CHECKING:  # a checker of types shall miss no wrong name
-    # A node of conduit at the edge needs no gRPC.
-    __getattr__ = late_names(__name__, _HOMES)
+if not TYPE_CHECKING:  # so that type checkers still report unknown names
+    # Lazy, because an embedded conduit node must be importable without gRPC.
+    __getattr__ = late_names(__name__, _MODULES)
 
 
 def __dir__() -> list[str]:
