@@ -12,3 +12,19 @@ Identity: TypeAlias = tuple[str, str, str]
 def identity_of(body: Mapping[str, Any]) -> Identity:
     """Kind, namespace and name of an object."""
     return body["kind"], body["metadata"]["namespace"], body["metadata"]["name"]
+
+
+def name_of(resource: Mapping[str, Any]) -> str:
+    """The name of a resource."""
+    return str(resource["metadata"]["name"])
+
+
+def referred(resource: Mapping[str, Any], field: str) -> str:
+    """The name in a reference of a spec; empty where there is none, as in a resource of another version."""
+    reference = (resource.get("spec") or {}).get(field) or {}
+    return str(reference.get("name", ""))
+
+
+def is_ending(resource: Body) -> bool:
+    """Whether a resource is being deleted: it is left alone then."""
+    return "deletionTimestamp" in resource["metadata"]

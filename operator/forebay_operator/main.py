@@ -42,7 +42,7 @@ def run(
     """Run the operator until SIGTERM or Ctrl-C."""
     try:
         from forebay_operator.application import operate
-        from forebay_operator.quieting import quieten_kopf
+        from forebay_operator.kopf_logging import quieten_kopf
     except ModuleNotFoundError as error:
         typer.echo(f"Error: {error.name} is not installed. {install_hint('operator')}", err=True)
         sys.exit(1)

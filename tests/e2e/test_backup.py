@@ -11,7 +11,7 @@ from e2e.conftest import RESTORED, SCRATCH
 from e2e.news import KINDS, News
 from e2e.plugin import plugin
 from e2e.release import Release
-from forebay.cli.kubectl.restoreobjects import DATA, RestoreTarget, restore_claim, restore_pod
+from forebay.cli.kubectl.restore import DATA, RestoreTarget, restore_claim, restore_pod
 from forebay.pb.outfeed.v1.outfeed_pb2 import OUTCOME_ACCEPTED, OUTCOME_DUPLICATE
 from forebay.pb.store.v1.store_pb2 import OUTCOME_CONFIRMED
 from support.common.eventually import eventually

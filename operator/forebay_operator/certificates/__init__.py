@@ -1,8 +1,8 @@
 """The operator's own certificate authorities, the certificates they issue, and those that users bring. Pure."""
 
 from forebay_operator.certificates.authority import Authority
-from forebay_operator.certificates.ownsecret import combined, problem_of
 from forebay_operator.certificates.renewal import certificates_in, renewed
+from forebay_operator.certificates.user_secret import combined, problem_of
 
 __all__ = [
     "Authority",

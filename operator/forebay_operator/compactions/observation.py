@@ -6,9 +6,8 @@ from datetime import datetime
 from typing import Any
 
 from forebay_operator.body import Body
-from forebay_operator.compactions.moments import read
 from forebay_operator.compactions.report import LONGEST, Report, report_of
-from forebay_operator.compactions.run import DUE, GENERATION, TRIGGER, Run, State, Trigger, moment
+from forebay_operator.compactions.run import DUE, GENERATION, TRIGGER, Run, State, Trigger, moment, read
 
 _STATES = {
     "": State.PENDING,

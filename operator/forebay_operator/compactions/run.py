@@ -1,15 +1,16 @@
 """One run of a Compaction, as it is kept in status."""
 
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from datetime import datetime
+from datetime import UTC, datetime
 from enum import StrEnum
 from typing import Any
 
-from forebay_operator.compactions.moments import read, written
-
 DUE, TRIGGER, GENERATION = "forebay.dev/due", "forebay.dev/trigger", "forebay.dev/generation"
 """Annotations of the object of a run, by which it is known again."""
+
+FORMAT = "%Y-%m-%dT%H:%M:%SZ"
 
 
 class Trigger(StrEnum):
@@ -135,3 +136,32 @@ def moment(text: str) -> datetime:
 def newest_first(runs: Iterable[Run]) -> list[Run]:
     """Runs in the order in which they are shown."""
     return sorted(runs, key=lambda run: (run.created, run.name), reverse=True)
+
+
+def written(moment: datetime) -> str:
+    """A time as text."""
+    return moment.astimezone(UTC).strftime(FORMAT)
+
+
+def read(text: str | None) -> datetime | None:
+    """A time from text, with or without parts of a second; None where there is none."""
+    return datetime.fromisoformat(text) if text else None
+
+
+@dataclass
+class RunCounts:
+    """Counts of runs."""
+
+    ended: Counter[State] = field(default_factory=Counter)
+    """How many have ended in each way."""
+    last_success: datetime | None = None
+    """When the newest that went well had ended; None where none is known."""
+
+    def note(self, before: Iterable[Run], after: Iterable[Run]) -> None:
+        """The status tells of these runs now, and told of those before."""
+        known = {run.name for run in before if run.state.is_final}
+        for run in after:
+            if run.state.is_final and run.name not in known:
+                self.ended[run.state] += 1
+            if run.state is State.SUCCEEDED and run.ended:
+                self.last_success = max(run.ended, self.last_success or run.ended)

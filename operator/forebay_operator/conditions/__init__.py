@@ -3,26 +3,22 @@
 A status is written from scratch each time out of the old one and what is known, and sent only when `patch` says so.
 """
 
-from forebay_operator.conditions.announcerstatus import announcer_status
-from forebay_operator.conditions.compactionstatus import Progress, compaction_status
-from forebay_operator.conditions.condition import Verdict, set_condition
-from forebay_operator.conditions.conduitnodestatus import conduitnode_status
-from forebay_operator.conditions.degraded import with_warnings
+from forebay_operator.conditions.announcer import announcer_status
+from forebay_operator.conditions.common import Fault, Verdict, is_paused, paused_status, set_condition
+from forebay_operator.conditions.compaction import Progress, compaction_status
+from forebay_operator.conditions.conduitnode import conduitnode_status
 from forebay_operator.conditions.events import Event, transitions
-from forebay_operator.conditions.fault import Fault
-from forebay_operator.conditions.forwarderstatus import forwarder_status
-from forebay_operator.conditions.outfeedstatus import outfeed_status
-from forebay_operator.conditions.paused import is_paused, paused_status
-from forebay_operator.conditions.peerfeedstatus import peerfeed_status
-from forebay_operator.conditions.podtrouble import trouble_of
-from forebay_operator.conditions.rollout import RolloutStep, out_of_sync, rollout_step
-from forebay_operator.conditions.routerlinkstatus import routerlink_status
-from forebay_operator.conditions.routerstatus import router_status
-from forebay_operator.conditions.spillstatus import spill_status
-from forebay_operator.conditions.statuspatch import status_patch
-from forebay_operator.conditions.storequeuestatus import storequeue_status
-from forebay_operator.conditions.storestatus import store_status
-from forebay_operator.conditions.workload import Workload
+from forebay_operator.conditions.forwarder import forwarder_status
+from forebay_operator.conditions.outfeed import outfeed_status
+from forebay_operator.conditions.patch import status_patch
+from forebay_operator.conditions.peerfeed import peerfeed_status
+from forebay_operator.conditions.router import router_status
+from forebay_operator.conditions.routerlink import routerlink_status
+from forebay_operator.conditions.service import with_warnings
+from forebay_operator.conditions.spill import spill_status
+from forebay_operator.conditions.store import RolloutStep, out_of_sync, rollout_step, store_status
+from forebay_operator.conditions.storequeue import storequeue_status
+from forebay_operator.conditions.workload import Workload, trouble_of
 
 __all__ = [
     "Event",

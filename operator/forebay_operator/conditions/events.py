@@ -4,9 +4,8 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from forebay_operator.body import Body
-from forebay_operator.conditions.condition import FALSE, TRUE, UNKNOWN
-from forebay_operator.conditions.degraded import PASSING
-from forebay_operator.conditions.runevents import run_changes
+from forebay_operator.conditions.common import FALSE, TRUE, UNKNOWN
+from forebay_operator.conditions.service import PASSING
 
 NORMAL, WARNING = "Normal", "Warning"
 
@@ -82,3 +81,21 @@ def _is_starting(conditions: Mapping[str, Body]) -> bool:
 def _weight(kind: str, condition: Body) -> str:
     is_well = condition["status"] == _GOOD[kind] or condition["reason"] in _UNDER_WAY
     return NORMAL if is_well else WARNING
+
+
+def run_changes(old: Body, new: Body) -> list[tuple[str, str]]:
+    """Reasons and messages, by the old and the new status; empty for statuses of other kinds."""
+    before, after = old.get("lastRun", {}), new.get("lastRun", {})
+    if not after:
+        return []
+    changes = []
+    if after["name"] != before.get("name"):
+        changes.append(("RunStarted", f"{after['name']} was started by {after['trigger']}"))
+    if after["state"] == "Succeeded" and (before.get("name"), before.get("state")) != (after["name"], "Succeeded"):
+        changes.append(("RunSucceeded", f"{after['name']} went well: {_figures(after)}"))
+    return changes
+
+
+def _figures(run: Body) -> str:
+    said = [f"{name} {value}" for name, value in run.get("figures", {}).items() if not isinstance(value, dict)]
+    return ", ".join(said) or "it gave no figures"

@@ -3,21 +3,13 @@
 from forebay_operator.configuration.composition import (
     Composition,
     compose,
-    compose_announcer,
-    compose_conduitnode,
-    compose_router,
-    compose_store,
+    next_revision,
 )
-from forebay_operator.configuration.revision import next_revision
 from forebay_operator.configuration.secrets import secrets_of, texts_of
 
 __all__ = [
     "Composition",
     "compose",
-    "compose_announcer",
-    "compose_conduitnode",
-    "compose_router",
-    "compose_store",
     "next_revision",
     "secrets_of",
     "texts_of",

@@ -9,8 +9,7 @@ from forebay.api import Violation
 from forebay.runtime import ConfigDocument, InvalidArgumentError, Secret
 from forebay.runtime.document import encode, inflated, parsed
 from forebay_operator.body import Body, Identity, identity_of
-from forebay_operator.configuration.managed import as_given
-from forebay_operator.configuration.secrets import references_in, title
+from forebay_operator.configuration.secrets import as_given, references_in, title
 
 Texts = Mapping[str, Mapping[str, str]]
 """Values by `namespace/name` of a Secret, then by key."""
@@ -67,7 +66,7 @@ class Composition:
 
 
 def compose(
-    outfeed: Body, spill: Body | None, peerfeeds: Iterable[Body], targets: Iterable[Body], secrets: Texts
+    service: Body, spill: Body | None, children: Iterable[Body], targets: Iterable[Body], secrets: Texts
 ) -> Composition:
     """The configuration of an Outfeed.
 
@@ -75,35 +74,7 @@ def compose(
     Secret is missing, stays in: its service keeps what was in force of it, and would detach what is left out.
     """
     spills = [as_given(spill)] if spill else []
-    return composed([*spills, outfeed, *sorted(targets, key=identity_of), *sorted(peerfeeds, key=identity_of)], secrets)
-
-
-def compose_store(store: Body, queues: Iterable[Body]) -> Composition:
-    """The configuration of a Store. A StoreQueue with faults stays in, as above: it would be detached."""
-    return composed([store, *sorted(queues, key=identity_of)], {})
-
-
-def compose_announcer(announcer: Body, spill: Body | None, forwarders: Iterable[Body], secrets: Texts) -> Composition:
-    """The configuration of an Announcer, with the Spill that it names, if any.
-
-    `secrets` are as above. A Forwarder with faults stays in: what waits for it would be dropped.
-    """
-    spills = [as_given(spill)] if spill else []
-    return composed([*spills, announcer, *sorted(forwarders, key=identity_of)], secrets)
-
-
-def compose_router(router: Body, spill: Body | None, links: Iterable[Body], secrets: Texts) -> Composition:
-    """The configuration of a Router, with the Spill that it names, if any.
-
-    `secrets` are as above. A RouterLink with faults stays in: what waits for it would be dropped.
-    """
-    spills = [as_given(spill)] if spill else []
-    return composed([*spills, router, *sorted(links, key=identity_of)], secrets)
-
-
-def compose_conduitnode(node: Body, spill: Body | None, secrets: Texts) -> Composition:
-    """The configuration of a ConduitNode, with the Spill that it names, if any; `secrets` are as above."""
-    return composed([*([as_given(spill)] if spill else []), node], secrets)
+    return composed([*spills, service, *sorted(targets, key=identity_of), *sorted(children, key=identity_of)], secrets)
 
 
 def composed(resources: Iterable[Body], secrets: Texts) -> Composition:
@@ -142,3 +113,12 @@ def _resolved(
             else:
                 found.setdefault(title(body, reference), {})[reference.key] = Secret(value)
     return found, faults
+
+
+def next_revision(stored: int, reported: Iterable[int], *, changed: bool) -> int:
+    """The revision to have stored: a higher one when the content changed or a pod is ahead, else the stored one.
+
+    `stored` is that of the Secret, 0 where there is none; `reported` are those of the pods.
+    """
+    highest = max(reported, default=0)
+    return max(stored, highest) + 1 if changed or highest > stored else stored

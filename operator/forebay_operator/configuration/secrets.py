@@ -11,7 +11,7 @@ from forebay.api.manifests import read_object
 from forebay.api.v1alpha1 import SecretReference
 from forebay.api.violations import Path
 from forebay_operator.body import Body
-from forebay_operator.configuration.managed import as_given
+from forebay_operator.valkeysecret import URL, valkey_name
 
 PARTS = ("apiVersion", "kind", "spec")
 REMEMBERED = 16_384
@@ -51,3 +51,13 @@ def texts_of(secret: Body) -> dict[str, str]:
         with suppress(ValueError):
             texts[key] = b64decode(value, validate=True).decode()
     return texts
+
+
+def as_given(spill: Body) -> Body:
+    """A Spill whose server is one that it names; a managed one names its own by the Secret of it."""
+    spec = spill.get("spec")
+    if not isinstance(spec, dict) or "managed" not in spec:
+        return spill
+    reference = {"name": valkey_name(spill["metadata"]["name"]), "key": URL}
+    others = {name: value for name, value in spec.items() if name != "managed"}
+    return {**spill, "spec": {**others, "urlFrom": {"secretRef": reference}}}

@@ -12,7 +12,7 @@ from tenacity import AsyncRetrying, RetryCallState, retry_if_exception_type, sto
 
 from forebay_operator.body import Body
 from forebay_operator.errors import KubeError, NotFoundError, UnavailableError
-from forebay_operator.kube.faults import FAILURES, translated
+from forebay_operator.kube.error_mapping import FAILURES, translated
 from forebay_operator.kube.kinds import Kind, kind_of
 
 FIELD_MANAGER = "forebay-operator"

@@ -4,6 +4,7 @@ from asyncio import Semaphore
 from dataclasses import replace
 from typing import Any
 
+from grpc import StatusCode
 from grpc.aio import AioRpcError, Channel
 
 from forebay.pb.announcer.v1 import announcer_pb2
@@ -23,10 +24,16 @@ from forebay.runtime.cancellation import cancellable
 from forebay.runtime.document import encode
 from forebay.runtime.handlers import LOCAL
 from forebay_operator.pods.podview import PodView, viewed
-from forebay_operator.pods.problem import problem_of
 
 STATUS_SECONDS = 5.0
 APPLY_SECONDS = 60.0
+
+_REMEDIES = {
+    StatusCode.UNAVAILABLE: "see the pod's log, and whether a NetworkPolicy keeps the operator out",
+    StatusCode.DEADLINE_EXCEEDED: "see the pod's log, and whether it has processor time enough",
+    StatusCode.UNAUTHENTICATED: "the operator's certificate was not taken: see the certificates in the pod's Secret",
+    StatusCode.PERMISSION_DENIED: "the pod takes another principal for the operator: delete it, so that it starts anew",
+}
 
 
 class PodClient:
@@ -128,3 +135,13 @@ ASKED = {
     "conduitnode": of_conduit,
 }
 """What is asked of a service, by its kind."""
+
+
+def problem_of(call_error: AioRpcError, target: str) -> str:
+    """What failed and the next step, in one line; `target` as grpc names it."""
+    error = from_rpc_error(call_error)
+    if error.reason == "STARTING":
+        return "the service is starting"
+    address = target.partition(":")[2]
+    remedy = _REMEDIES.get(call_error.code(), "see the pod's log")
+    return f"the service at {address} answered {call_error.code().name} ({error.message}); {remedy}"

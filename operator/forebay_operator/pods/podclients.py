@@ -8,9 +8,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from forebay.runtime import CertificateFolder, ChannelSettings, ClientChannel
-from forebay.runtime.certificates import Certificates
+from forebay.runtime.certificates import AUTHORITIES, CHAIN, KEY, Certificates
 from forebay_operator.body import Body
-from forebay_operator.pods.identity import write
 from forebay_operator.pods.podclient import PodClient
 
 CALLS_AT_ONCE = 32
@@ -91,3 +90,17 @@ def place_of(pod: Body) -> Place:
 def target_of(address: str, port: int) -> str:
     """An IP address with a port, as grpc names it."""
     return f"ipv6:[{address}]:{port}" if ip_address(address).version == 6 else f"ipv4:{address}:{port}"
+
+
+def write(folder: Path, certificates: Certificates) -> None:
+    """Put certificates into a folder, of which nobody else may read; each file is replaced as a whole.
+
+    A reader that comes in between finds a key without its certificate, keeps what it had, and looks again.
+    """
+    folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+    chain, key, authorities, _ = certificates
+    for name, content in ((AUTHORITIES, authorities), (CHAIN, chain), (KEY, key)):
+        new = folder / f"{name}.new"
+        new.touch(mode=0o600)
+        new.write_bytes(content)
+        new.replace(folder / name)

@@ -1,14 +1,14 @@
 """Compactions: runs are started when they are due, followed, and cleared away."""
 
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 
 import structlog
 
-from forebay.api.v1alpha1 import Compaction, CompactionSpec, Engine
-from forebay_operator.body import Body, identity_of
+from forebay.api.v1alpha1 import Compaction, CompactionSpec, Engine, Outfeed, Spill, TargetKind
+from forebay_operator.body import Body, identity_of, is_ending
 from forebay_operator.compactions import (
     Decision,
     Run,
@@ -24,23 +24,31 @@ from forebay_operator.compactions import (
 )
 from forebay_operator.compactions.run import moment
 from forebay_operator.conditions import Fault, Progress, compaction_status, is_paused, paused_status
-from forebay_operator.errors import ConflictError, ReconcileError
-from forebay_operator.kube import kind_of
-from forebay_operator.kube.kinds import COMPACTION
+from forebay_operator.errors import ConflictError, MissingError, ReconcileError
+from forebay_operator.kube import KubeClient, kind_of
+from forebay_operator.kube.kinds import COMPACTION, OUTFEED, SPILL
 from forebay_operator.queue import Depth, Key
-from forebay_operator.reconcile.compactionruns import Sight, look, recorded
-from forebay_operator.reconcile.compactiontarget import Target, check_engine, find_target
-from forebay_operator.reconcile.faults import TELLING, fault_of
-from forebay_operator.reconcile.gate import check_allowed, is_ending, modelled
-from forebay_operator.reconcile.ownership import check_ours
-from forebay_operator.reconcile.world import World
+from forebay_operator.reconcile.checks import TELLING, check_allowed, check_ours, fault_of, modelled
+from forebay_operator.reconcile.context import World
+from forebay_operator.reconcile.run_objects import Sight, look, recorded
+from forebay_operator.reconcile.spill_purger import DETACHED_AT
 from forebay_operator.resources import SparkRun, spark_application, spark_job
+from forebay_operator.settings import Settings
 from forebay_operator.workers import Outcome
 
 Size = Callable[[str, str], int]
 """Octets that are spilled for the peer for which there is most, on the Spill of a namespace and name."""
 
 log = structlog.stdlib.get_logger(__name__)
+
+
+@dataclass(frozen=True)
+class Target:
+    """What a run works on."""
+
+    resource: Spill | Outfeed
+    services: Sequence[Mapping[str, str]] = ()
+    """Those that use it, if it is a Spill."""
 
 
 @dataclass
@@ -213,3 +221,30 @@ def schedule_in(scene: Scene, spec: CompactionSpec, now: datetime) -> tuple[Sche
 def due_times(runs: Sequence[Run]) -> list[datetime]:
     """The times of the schedule for which there are runs."""
     return [run.due for run in runs if run.trigger is Trigger.SCHEDULE]
+
+
+async def find_target(kube: KubeClient, compaction: Compaction) -> Target:
+    """The target of a Compaction. Raises `ReconcileError` where there is none, or nothing on it."""
+    wanted, namespace = compaction.spec.target_ref, compaction.metadata.namespace
+    kind = SPILL if wanted.kind is TargetKind.SPILL else OUTFEED
+    body = await kube.find(kind, namespace, wanted.name)
+    if body is None:
+        raise MissingError(
+            "TargetMissing", f"there is no {wanted.kind} {wanted.name}; apply one, or correct spec.targetRef"
+        )
+    if kind is OUTFEED:
+        return Target(modelled(body, Outfeed))
+    services = [each for each in body.get("status", {}).get("services", []) if DETACHED_AT not in each]
+    if not services:
+        raise ReconcileError("TargetUnused", f"no service uses the Spill {wanted.name} yet; runs start when one does")
+    return Target(modelled(body, Spill), services)
+
+
+def check_engine(compaction: Compaction, settings: Settings, *, has_spark_operator: bool) -> None:
+    """Raise `ReconcileError` where nothing could run a Compaction."""
+    spec = compaction.spec
+    if not spec.image and settings.spark.image is None:
+        raise ReconcileError("SparkImageMissing", "no image is named; set spark.image of the chart, or spec.image")
+    if spec.engine is Engine.SPARK_APPLICATION and not has_spark_operator:
+        remedy = "install kubeflow's Spark operator, or set spec.engine to Job"
+        raise ReconcileError("SparkOperatorMissing", f"the cluster does not know SparkApplications; {remedy}")

@@ -10,7 +10,7 @@ from forebay.api.v1alpha1 import Resource
 from forebay_operator.body import Body, Identity, identity_of
 from forebay_operator.kube import Kind, KubeClient, kind_of
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile.ownership import check_ours, controller_of
+from forebay_operator.reconcile.checks import check_ours, controller_of
 from forebay_operator.resources import digest
 
 log = structlog.stdlib.get_logger(__name__)

@@ -7,7 +7,7 @@ import structlog
 
 from forebay_operator.errors import KubeError
 from forebay_operator.kube.kinds import SERVICE_MONITOR, SPARK_APPLICATION
-from forebay_operator.reconcile.world import World
+from forebay_operator.reconcile.context import World
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

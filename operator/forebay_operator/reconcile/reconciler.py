@@ -6,21 +6,21 @@ from typing import Any
 
 import structlog
 
+from forebay_operator.body import referred
 from forebay_operator.errors import EndingError, ForbiddenError
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import ANNOUNCER, COMPACTION, CONDUIT_NODE, OUTFEED, ROUTER, SPILL, STORE
 from forebay_operator.namespaces import NamespaceAccess
 from forebay_operator.pods import PodView
 from forebay_operator.queue import Depth, Key
-from forebay_operator.reconcile.certifying import service_of
+from forebay_operator.reconcile.certificate_manager import service_of
 from forebay_operator.reconcile.compaction import CompactionReconciler
-from forebay_operator.reconcile.notices import Notices, Seen
+from forebay_operator.reconcile.context import World
 from forebay_operator.reconcile.optionalkinds import OptionalKinds
-from forebay_operator.reconcile.relations import referred
 from forebay_operator.reconcile.service import ServiceReconciler
-from forebay_operator.reconcile.servicekinds import ANNOUNCERS, CONDUIT_NODES, OUTFEEDS, ROUTERS, STORES
+from forebay_operator.reconcile.service_kinds import ANNOUNCERS, CONDUIT_NODES, OUTFEEDS, ROUTERS, STORES
 from forebay_operator.reconcile.spill import SpillReconciler
-from forebay_operator.reconcile.world import World
+from forebay_operator.reconcile.watch_event_mapper import Notices, Seen
 from forebay_operator.resources.names import ServiceNames
 from forebay_operator.workers import Outcome
 

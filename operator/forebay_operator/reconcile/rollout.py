@@ -4,15 +4,14 @@ from collections.abc import Sequence
 
 import structlog
 
-from forebay_operator.body import Body, identity_of
+from forebay_operator.body import Body, identity_of, name_of
 from forebay_operator.conditions import RolloutStep, Workload, out_of_sync
 from forebay_operator.kube.kinds import STATEFUL_SET
 from forebay_operator.pods import PodClient
-from forebay_operator.reconcile.configuring import views_of
-from forebay_operator.reconcile.freezing import Manifests
-from forebay_operator.reconcile.ownership import check_ours
-from forebay_operator.reconcile.relations import name_of
-from forebay_operator.reconcile.world import World
+from forebay_operator.reconcile.checks import check_ours
+from forebay_operator.reconcile.config_publisher import views_of
+from forebay_operator.reconcile.context import World
+from forebay_operator.reconcile.paused import Manifests
 
 log = structlog.stdlib.get_logger(__name__)
 

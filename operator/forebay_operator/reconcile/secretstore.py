@@ -9,7 +9,7 @@ from forebay_operator.configuration import texts_of
 from forebay_operator.kube import KubeClient
 from forebay_operator.kube.kinds import SECRET
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile.ownership import check_ours, controller_of
+from forebay_operator.reconcile.checks import check_ours, controller_of
 
 Texts = Mapping[str, str]
 

@@ -7,21 +7,20 @@ from typing import Generic
 
 from forebay.api import Violation
 from forebay.runtime.listeners import loopback_listeners
-from forebay_operator.body import Body, Identity, identity_of
+from forebay_operator.body import Body, Identity, identity_of, is_ending
 from forebay_operator.conditions import Fault, RolloutStep, Workload, is_paused, paused_status, with_warnings
-from forebay_operator.conditions.wording import violations_text
+from forebay_operator.conditions.common import violations_text
 from forebay_operator.pods import PodClient, PodView
 from forebay_operator.queue import Depth, Key
-from forebay_operator.reconcile.certifying import Certifying, service_of
-from forebay_operator.reconcile.configuring import Configuring, Stored, views_of
-from forebay_operator.reconcile.faults import TELLING, concluded, fault_of
-from forebay_operator.reconcile.gate import check_allowed, is_ending, modelled
-from forebay_operator.reconcile.ingredients import children_of
+from forebay_operator.reconcile.certificate_manager import Certifying, service_of
+from forebay_operator.reconcile.checks import TELLING, check_allowed, concluded, fault_of, modelled
+from forebay_operator.reconcile.config_publisher import Configuring, Stored, views_of
+from forebay_operator.reconcile.config_sources import children_of, dependencies, gather, spill_url
+from forebay_operator.reconcile.context import World
 from forebay_operator.reconcile.rollout import clear_rolling_update, delete_pods
-from forebay_operator.reconcile.servicekind import ChildKind, S, ServiceKind
+from forebay_operator.reconcile.service_kinds import ChildKind, S, ServiceKind
 from forebay_operator.reconcile.workloads import annotations_of, ensure_all, workload_of
-from forebay_operator.reconcile.world import World
-from forebay_operator.resources import ServiceNames, service_leftovers
+from forebay_operator.resources import ServiceNames, server_digest, service_leftovers
 from forebay_operator.workers import Outcome
 
 
@@ -89,18 +88,19 @@ class ServiceReconciler(Generic[S]):
         world = self._world
         check_allowed(scene.service, world.settings)
         service = modelled(scene.service, self._kind.model)
-        world.dependents.depend(key, self._kind.needs(key, service, scene.children))
+        world.dependents.depend(key, dependencies(scene.service, scene.children))
         await self._certifying.certify(service, depth)
         await self._look(service, scene)
         body = scene.service
         if rollout := self._kind.rollout:
             body = await rollout.admit(body, scene.workload, scene.clients, stored.manifests)
             service, scene.is_held = modelled(body, self._kind.model), body != scene.service
-        ingredients = await self._kind.gather(world, key, body, scene.children, stored.manifests, depth)
-        composition = await asyncio.to_thread(ingredients.composition)
+        sources = await gather(world, body, scene.children, stored.manifests, depth, has_secrets=self._kind.has_secrets)
+        composition = await asyncio.to_thread(sources.composition)
         scene.faults = {identity: missing(violations) for identity, violations in composition.faults.items()}
         scene.revision, scene.views = await self._configuring.configure(service, stored, composition, scene.clients)
-        objects = self._kind.objects(service, composition, world)
+        spill_hash = server_digest(spill_url(composition)) if sources.spill else ""
+        objects = self._kind.objects(service, spill_hash, world.settings, monitoring=world.monitoring)
         scene.workload = replace(scene.workload, annotations=annotations_of(objects))
         await clear_rolling_update(world, scene.workload.statefulset, objects)
         unreachable = [Fault("LoopbackListener", str(each)) for each in loopback_listeners(service)]

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from secrets import token_urlsafe
 
 from forebay.api.v1alpha1 import Spill
-from forebay_operator.body import Body
+from forebay_operator.body import Body, is_ending, name_of, referred
 from forebay_operator.conditions import Fault, Workload, is_paused, paused_status, spill_status, with_warnings
 from forebay_operator.configuration import texts_of
 from forebay_operator.errors import ForbiddenError, MissingError
@@ -13,12 +13,10 @@ from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import ANNOUNCER, CONDUIT_NODE, OUTFEED, ROUTER, SPILL
 from forebay_operator.pods import PodView
 from forebay_operator.queue import Depth, Key
-from forebay_operator.reconcile.faults import TELLING, concluded, fault_of
-from forebay_operator.reconcile.gate import check_allowed, is_ending, modelled
-from forebay_operator.reconcile.purging import DETACHED_AT, Purging
-from forebay_operator.reconcile.relations import name_of, referred
+from forebay_operator.reconcile.checks import TELLING, check_allowed, concluded, fault_of, modelled
+from forebay_operator.reconcile.context import World
+from forebay_operator.reconcile.spill_purger import DETACHED_AT, Purging
 from forebay_operator.reconcile.workloads import ensure_all, workload_of
-from forebay_operator.reconcile.world import World
 from forebay_operator.resources import SpillNames, digest, valkey_objects, valkey_secret
 from forebay_operator.valkeysecret import PASSWORD
 from forebay_operator.workers import Outcome

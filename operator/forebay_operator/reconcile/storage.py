@@ -3,14 +3,13 @@
 from collections.abc import Sequence
 
 from forebay.api.quantities import format_size
-from forebay_operator.body import Body
+from forebay_operator.body import Body, name_of
 from forebay_operator.conditions import Fault
 from forebay_operator.errors import ForbiddenError, InvalidError, PendingError
 from forebay_operator.kube.kinds import STATEFUL_SET, VOLUME_CLAIM
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile.ownership import check_ours
-from forebay_operator.reconcile.relations import name_of
-from forebay_operator.reconcile.world import World
+from forebay_operator.reconcile.checks import check_ours
+from forebay_operator.reconcile.context import World
 from forebay_operator.resources import claim
 
 TEMPLATES = "volumeClaimTemplates"

@@ -3,14 +3,13 @@
 from collections.abc import Mapping, Sequence
 
 from forebay.api.v1alpha1 import Resource
-from forebay_operator.body import Body
+from forebay_operator.body import Body, name_of
 from forebay_operator.conditions import Fault, Workload
 from forebay_operator.kube import kind_of
 from forebay_operator.kube.kinds import POD, STATEFUL_SET
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile.relations import name_of
+from forebay_operator.reconcile.context import World
 from forebay_operator.reconcile.storage import ensure_stateful_set
-from forebay_operator.reconcile.world import World
 from forebay_operator.resources.labels import UID, selector
 
 

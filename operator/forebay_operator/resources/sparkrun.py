@@ -9,8 +9,7 @@ from forebay.api.v1alpha1 import Compaction, Job, Outfeed, Spill
 from forebay.api.v1alpha1.compaction import OUTFEED_DATA
 from forebay_operator.body import Body
 from forebay_operator.compactions import Trigger
-from forebay_operator.compactions.moments import written
-from forebay_operator.compactions.run import DUE, GENERATION, TRIGGER
+from forebay_operator.compactions.run import DUE, GENERATION, TRIGGER, written
 from forebay_operator.resources.names import CompactionNames
 from forebay_operator.resources.ownership import owned
 from forebay_operator.resources.purge import server

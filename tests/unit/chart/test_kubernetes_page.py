@@ -8,7 +8,7 @@ import yaml
 from forebay.announcer.forwarding.failurepolicy import DISABLING
 from forebay.announcer.forwarding.outcome import Cause
 from forebay.store.servicemetrics import KINDS
-from forebay_operator.conditions.wording import word
+from forebay_operator.conditions.common import word
 from support.common.environment import CHECKOUT
 from support.kube.helmchart import CHART
 

@@ -9,7 +9,7 @@ from forebay.backup.archive import BACKUP_KINDS
 from forebay.cli.errors import InputError, UndoneError
 from forebay.cli.kubectl.cluster import likely, the_service
 from forebay.cli.kubectl.credentials import clients_of, principal_of
-from forebay.cli.kubectl.program import Kubectl
+from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.pb.announcer.v1 import announcer_pb2

@@ -10,8 +10,8 @@ from cryptography import x509
 from forebay.cli.kubectl.cluster import the_service
 from forebay.cli.kubectl.credentials import certificate_files, clients_of, files_of, secret_name, write_files
 from forebay.cli.kubectl.errors import KubectlError
+from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import Object
-from forebay.cli.kubectl.program import Kubectl
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 

@@ -9,8 +9,8 @@ from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router, Servic
 from forebay.api.violations import suggestion
 from forebay.cli.errors import InputError
 from forebay.cli.kubectl.errors import KubectlError
+from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import MANAGED, Pod, Resource
-from forebay.cli.kubectl.program import Kubectl
 
 GROUP = "forebay.dev"
 KINDS = {

@@ -1,21 +1,36 @@
 """The commands of the plugin."""
 
+from functools import partial
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
+from forebay.cli.backup.commands import NewArchiveArgument
+from forebay.cli.errors import InputError
 from forebay.cli.kubectl.options import (
     AnnouncerArgument,
     ClientOption,
     ContextOption,
     EverywhereOption,
+    FileArgument,
     KubeconfigOption,
     NamespaceOption,
+    OutfeedArgument,
     RouterArgument,
     ServiceArgument,
 )
-from forebay.cli.options import Output, OutputOption
+from forebay.cli.options import (
+    LimitOption,
+    MessageIdsArgument,
+    NamesArgument,
+    Output,
+    OutputOption,
+    PeerArgument,
+    ReasonOption,
+)
+from forebay.cli.store.commands import AcceptDataLossOption
+from forebay.cli.termination import exit_on_sigterm
 
 
 def status(
@@ -33,7 +48,7 @@ def status(
     Kinds are Spill, Outfeed, Peerfeed, Store, StoreQueue, Announcer, Forwarder, Router, RouterLink, ConduitNode and
     Compaction, their plurals or short names, as in of/hub.
     """
-    from forebay.cli.kubectl.program import Kubectl
+    from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.treeview import show_status
 
     show_status(Kubectl(namespace, context, kubeconfig, everywhere), resource, output)
@@ -54,8 +69,8 @@ def forwarders(
     """Show the Forwarders of an Announcer as its service sees them now, the disabled ones with their reasons."""
     from forebay.api.v1alpha1 import Announcer
     from forebay.cli.announcer.views import show_forwarders
-    from forebay.cli.kubectl.calls import call, line_to
-    from forebay.cli.kubectl.program import Kubectl
+    from forebay.cli.kubectl.kubectl import Kubectl
+    from forebay.cli.kubectl.service_connection import call, line_to
 
     line = line_to(Kubectl(namespace, context, kubeconfig), announcer, client, Announcer)
     call(line, lambda address, tls: show_forwarders(enable or [], address, tls, output))
@@ -72,8 +87,8 @@ def queue(
     """Show the job queue of an Announcer, its workers, and the next ten scheduled jobs."""
     from forebay.api.v1alpha1 import Announcer
     from forebay.cli.announcer.views import show_queue
-    from forebay.cli.kubectl.calls import call, line_to
-    from forebay.cli.kubectl.program import Kubectl
+    from forebay.cli.kubectl.kubectl import Kubectl
+    from forebay.cli.kubectl.service_connection import call, line_to
 
     line = line_to(Kubectl(namespace, context, kubeconfig), announcer, client, Announcer)
     call(line, lambda address, tls: show_queue(address, tls, output))
@@ -93,8 +108,8 @@ def swarms(
     """Show the swarms that an Announcer tracks, by info hash."""
     from forebay.api.v1alpha1 import Announcer
     from forebay.cli.announcer.views import show_swarms
-    from forebay.cli.kubectl.calls import call, line_to
-    from forebay.cli.kubectl.program import Kubectl
+    from forebay.cli.kubectl.kubectl import Kubectl
+    from forebay.cli.kubectl.service_connection import call, line_to
 
     line = line_to(Kubectl(namespace, context, kubeconfig), announcer, client, Announcer)
     call(line, lambda address, tls: show_swarms(limit, address, tls, output))
@@ -115,8 +130,8 @@ def threads(
 ) -> None:
     """Show the threads of a Router's domain, whichever of its pods they are attached to, with their groups."""
     from forebay.api.v1alpha1 import Router
-    from forebay.cli.kubectl.calls import call, line_to
-    from forebay.cli.kubectl.program import Kubectl
+    from forebay.cli.kubectl.kubectl import Kubectl
+    from forebay.cli.kubectl.service_connection import call, line_to
     from forebay.cli.router.views import show_threads
 
     line = line_to(Kubectl(namespace, context, kubeconfig), router, client, Router)
@@ -137,8 +152,8 @@ def alarms(
 ) -> None:
     """Show the alarms that are on in a Router's domain, the oldest first."""
     from forebay.api.v1alpha1 import Router
-    from forebay.cli.kubectl.calls import call, line_to
-    from forebay.cli.kubectl.program import Kubectl
+    from forebay.cli.kubectl.kubectl import Kubectl
+    from forebay.cli.kubectl.service_connection import call, line_to
     from forebay.cli.router.views import show_alarms
 
     line = line_to(Kubectl(namespace, context, kubeconfig), router, client, Router)
@@ -162,7 +177,7 @@ def clients(
     `forebay` command; only you can read it.
     """
     from forebay.cli.kubectl.clients import save_client, show_clients
-    from forebay.cli.kubectl.program import Kubectl
+    from forebay.cli.kubectl.kubectl import Kubectl
 
     kubectl = Kubectl(namespace, context, kubeconfig)
     if save:
@@ -188,7 +203,7 @@ def access(
 ) -> None:
     """Tell who may call what of a service: the rules of its `spec.access`, each with its clients."""
     from forebay.cli.kubectl.access import check_access, show_access
-    from forebay.cli.kubectl.program import Kubectl
+    from forebay.cli.kubectl.kubectl import Kubectl
 
     kubectl = Kubectl(namespace, context, kubeconfig)
     if check:
@@ -208,7 +223,212 @@ def purges(
 
     A deleted service's entries are retained for the Spill's `spec.detachedRetention`; then a Job deletes them.
     """
-    from forebay.cli.kubectl.program import Kubectl
+    from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.purges import show_purges
 
     show_purges(Kubectl(namespace, context, kubeconfig, everywhere), output)
+
+
+def peers(
+    outfeed: OutfeedArgument,
+    names: NamesArgument = None,
+    client: ClientOption = "kubectl",
+    namespace: NamespaceOption = "",
+    context: ContextOption = "",
+    kubeconfig: KubeconfigOption = "",
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Show the peers of an Outfeed as its service sees them now."""
+    from forebay.cli.kubectl.kubectl import Kubectl
+    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.outfeed.views import show_peers
+
+    line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
+    call(line, lambda address, tls: show_peers(names or [], address, tls, output))
+
+
+def top(
+    outfeed: OutfeedArgument,
+    names: NamesArgument = None,
+    interval: Annotated[
+        float, typer.Option("--interval", metavar="SECONDS", min=0.1, max=3600, help="Time between two looks.")
+    ] = 1.0,
+    once: Annotated[bool, typer.Option("--once", help="Print what two looks tell, and end.")] = False,
+    client: ClientOption = "kubectl",
+    namespace: NamespaceOption = "",
+    context: ContextOption = "",
+    kubeconfig: KubeconfigOption = "",
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Show the peers of an Outfeed, again and again, until Ctrl-C. With --output json: an object a line.
+
+    When the pod is replaced, the new one is called.
+    """
+    from forebay.cli.kubectl.kubectl import Kubectl
+    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.outfeed.topview import Watch, watch_peers
+
+    line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
+    call(line, lambda address, tls: watch_peers(Watch(names or [], interval, output, once), [address], tls))
+
+
+def explain(
+    outfeed: OutfeedArgument,
+    file: FileArgument,
+    client: ClientOption = "kubectl",
+    namespace: NamespaceOption = "",
+    context: ContextOption = "",
+    kubeconfig: KubeconfigOption = "",
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Tell which peers of an Outfeed would get an article, and why the others would not. Nothing is stored or sent."""
+    from forebay.cli.kubectl.kubectl import Kubectl
+    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.outfeed.views import explain_article
+
+    line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
+    call(line, lambda address, tls: explain_article(file, address, tls, output))
+
+
+def refusals(
+    outfeed: OutfeedArgument,
+    names: NamesArgument = None,
+    client: ClientOption = "kubectl",
+    namespace: NamespaceOption = "",
+    context: ContextOption = "",
+    kubeconfig: KubeconfigOption = "",
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Show what peers of an Outfeed say when they do not take articles, and how often, since its service started."""
+    from forebay.cli.kubectl.kubectl import Kubectl
+    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.outfeed.views import show_refusals
+
+    line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
+    call(line, lambda address, tls: show_refusals(names or [], address, tls, output))
+
+
+def dead_letters(
+    outfeed: OutfeedArgument,
+    peer: PeerArgument,
+    message_ids: MessageIdsArgument = None,
+    reason: ReasonOption = "",
+    limit: LimitOption = 100,
+    client: ClientOption = "kubectl",
+    namespace: NamespaceOption = "",
+    context: ContextOption = "",
+    kubeconfig: KubeconfigOption = "",
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Show the articles that were given up for a peer of an Outfeed, and why."""
+    from forebay.cli.kubectl.kubectl import Kubectl
+    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.outfeed.views import Chosen, show_dead_letters
+
+    line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
+    chosen = Chosen(message_ids or [], reason)
+    call(line, lambda address, tls: show_dead_letters(peer, chosen, limit, address, tls, output))
+
+
+def replay(
+    outfeed: OutfeedArgument,
+    peer: PeerArgument,
+    message_ids: MessageIdsArgument = None,
+    reason: ReasonOption = "",
+    client: ClientOption = "kubectl",
+    namespace: NamespaceOption = "",
+    context: ContextOption = "",
+    kubeconfig: KubeconfigOption = "",
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Queue given-up articles for their peer of an Outfeed again."""
+    from forebay.cli.kubectl.kubectl import Kubectl
+    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.outfeed.views import Chosen, replay_dead_letters
+
+    line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
+    chosen = Chosen(message_ids or [], reason)
+    call(line, lambda address, tls: replay_dead_letters(peer, chosen, address, tls, output))
+
+
+def backup(
+    service: ServiceArgument,
+    file: NewArchiveArgument,
+    client: ClientOption = "kubectl",
+    namespace: NamespaceOption = "",
+    context: ContextOption = "",
+    kubeconfig: KubeconfigOption = "",
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Take a consistent, checksummed backup of a running Store or Outfeed, and save it on this machine."""
+    from forebay.backup.archive import BACKUP_KINDS
+    from forebay.cli.backup.save import back_up
+    from forebay.cli.kubectl.cluster import the_service
+    from forebay.cli.kubectl.kubectl import Kubectl
+    from forebay.cli.kubectl.service_connection import call, line_to
+
+    kubectl = Kubectl(namespace, context, kubeconfig)
+    found = the_service(kubectl, service)
+    if found.kind not in BACKUP_KINDS:
+        raise InputError(f"{service} cannot be backed up", "Specify a Store or an Outfeed, e.g. store/main.")
+    line = line_to(kubectl, found.metadata.name, client, type(found))
+    call(line, lambda address, tls: back_up(found.kind, file, address, tls, output))
+
+
+def restore(
+    file: Annotated[Path, typer.Argument(metavar="FILE", help="The backup.")],
+    name: Annotated[
+        str, typer.Option("--name", metavar="NAME", help="The service to restore for. Default: the original name.")
+    ] = "",
+    size: Annotated[
+        str, typer.Option("--size", metavar="SIZE", help="Size of the volume, e.g. 50GiB. Default: the original size.")
+    ] = "",
+    storage_class: Annotated[
+        str, typer.Option("--storage-class", metavar="NAME", help="Class of the volume. Default: the operator's.")
+    ] = "",
+    image: Annotated[
+        str, typer.Option("--image", metavar="IMAGE", help="Image of the temporary pod. Default: the operator's.")
+    ] = "",
+    namespace: NamespaceOption = "",
+    context: ContextOption = "",
+    kubeconfig: KubeconfigOption = "",
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Verify a backup and restore it onto a new volume. Apply the service's manifests afterwards.
+
+    The command refuses to run if the service or one of its volumes exists.
+    """
+    from forebay.cli.kubectl.kubectl import Kubectl
+    from forebay.cli.kubectl.restore import RestoreOptions, restore_volume
+
+    options = RestoreOptions(name, size, storage_class, image)
+    with exit_on_sigterm():
+        restore_volume(Kubectl(namespace, context, kubeconfig), file, options, output)
+
+
+def promote(
+    store: Annotated[str, typer.Argument(metavar="STORE", help="The Store, e.g. main or store/main.")],
+    pod: Annotated[str, typer.Argument(metavar="POD", help="The pod to promote, e.g. main-store-1.")],
+    accept_data_loss: AcceptDataLossOption = False,
+    client: ClientOption = "kubectl",
+    namespace: NamespaceOption = "",
+    context: ContextOption = "",
+    kubeconfig: KubeconfigOption = "",
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Make a pod the primary of a Store that cannot elect one safely. By default, only show what that may lose."""
+    from forebay.api.v1alpha1 import Store
+    from forebay.cli.kubectl.cluster import the_service
+    from forebay.cli.kubectl.kubectl import Kubectl
+    from forebay.cli.kubectl.service_connection import call, line_to, main_name
+    from forebay.cli.store import promote as promoting
+
+    kubectl = Kubectl(namespace, context, kubeconfig)
+    found = the_service(kubectl, store if "/" in store else f"store/{store}")
+    if not (isinstance(found, Store) and found.spec.mirrors):
+        raise InputError(f"{store} is not a Store with mirrors", "Only such a Store has a primary.")
+    pods = [f"{main_name(found)}-{ordinal}" for ordinal in range(found.spec.mirrors + 1)]
+    if pod not in pods:
+        raise InputError(f"{pod} is not a pod of {store}", f"Specify one of {', '.join(pods)}.")
+    line = line_to(kubectl, found.metadata.name, client, Store, pod)
+    call(line, partial(promoting.promote, accept_data_loss, output=output))

@@ -11,8 +11,8 @@ from pathlib import Path
 from forebay.api.v1alpha1 import Service
 from forebay.cli.kubectl.cluster import missing
 from forebay.cli.kubectl.errors import KubectlError
+from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import Object
-from forebay.cli.kubectl.program import Kubectl
 
 OWN_CLIENT = "kubectl"
 """The client that every service has, for this command."""

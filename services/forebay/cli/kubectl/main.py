@@ -3,7 +3,7 @@
 import os
 from typing import Any
 
-from forebay.cli.kubectl import backupcommands, commands, detachedcommands, outfeedcalls, promotecommand
+from forebay.cli.kubectl import commands, detached_commands
 from forebay.cli.main import Application
 
 HELP = """Forebay on this cluster: how it fares, who may call it, and what its services say.
@@ -34,21 +34,21 @@ app = Plugin(
     rich_markup_mode="markdown",
 )
 app.command(epilog="Example: `kubectl forebay status outfeed/hub`")(commands.status)
-app.command(epilog="Example: `kubectl forebay peers hub west`")(outfeedcalls.peers)
-app.command(epilog="Example: `kubectl forebay top hub --interval 0.5`")(outfeedcalls.top)
-app.command(epilog="Example: `kubectl forebay explain hub some.article`")(outfeedcalls.explain)
-app.command(epilog="Example: `kubectl forebay refusals hub west`")(outfeedcalls.refusals)
-app.command(epilog="Example: `kubectl forebay dead-letters hub west --reason quota`")(outfeedcalls.dead_letters)
-app.command(epilog="Example: `kubectl forebay replay hub west '<20260701.1@news.example>'`")(outfeedcalls.replay)
+app.command(epilog="Example: `kubectl forebay peers hub west`")(commands.peers)
+app.command(epilog="Example: `kubectl forebay top hub --interval 0.5`")(commands.top)
+app.command(epilog="Example: `kubectl forebay explain hub some.article`")(commands.explain)
+app.command(epilog="Example: `kubectl forebay refusals hub west`")(commands.refusals)
+app.command(epilog="Example: `kubectl forebay dead-letters hub west --reason quota`")(commands.dead_letters)
+app.command(epilog="Example: `kubectl forebay replay hub west '<20260701.1@news.example>'`")(commands.replay)
 app.command(epilog="Example: `kubectl forebay forwarders main --enable west`")(commands.forwarders)
 app.command(epilog="Example: `kubectl forebay queue main`")(commands.queue)
 app.command(epilog="Example: `kubectl forebay swarms main --limit 20`")(commands.swarms)
 app.command(epilog="Example: `kubectl forebay threads chat --routers`")(commands.threads)
 app.command(epilog="Example: `kubectl forebay alarms chat`")(commands.alarms)
-app.command(epilog="Example: `kubectl forebay backup store/main main.tar`")(backupcommands.backup)
-app.command(epilog="Example: `kubectl forebay restore main.tar -n recovered`")(backupcommands.restore)
-app.command(epilog="Example: `kubectl forebay promote store/main main-store-1`")(promotecommand.promote)
+app.command(epilog="Example: `kubectl forebay backup store/main main.tar`")(commands.backup)
+app.command(epilog="Example: `kubectl forebay restore main.tar -n recovered`")(commands.restore)
+app.command(epilog="Example: `kubectl forebay promote store/main main-store-1`")(commands.promote)
 app.command(epilog="Example: `kubectl forebay clients hub --save inn ./inn-certificate`")(commands.clients)
 app.command(epilog="Example: `kubectl forebay access hub --check inn Offer`")(commands.access)
 app.command(epilog="Example: `kubectl forebay purges --all-namespaces`")(commands.purges)
-app.add_typer(detachedcommands.group, name="detached")
+app.add_typer(detached_commands.group, name="detached")

@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 from functools import cached_property
 from typing import Any
 
-from forebay.cli.kubectl.program import Body
+from forebay.cli.kubectl.kubectl import Body
 
 TRUE, FALSE, UNKNOWN = "True", "False", "Unknown"
 MANAGED = "app.kubernetes.io/managed-by=forebay-operator"

@@ -5,11 +5,13 @@ import re
 from asyncio import StreamReader
 from asyncio.subprocess import DEVNULL, PIPE, Process
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import asynccontextmanager
+from random import Random
 from typing import Any, Self
 
-from forebay.cli.kubectl.errors import ClusterError, KubectlError
-from forebay.cli.kubectl.refusals import refusal
+from forebay.cli.kubectl.errors import ClusterError, KubectlError, refusal
+from forebay.runtime import Backoff, BackoffSettings, SystemClock
 
 START_SECONDS = 30.0
 """For kubectl to reach the pod."""
@@ -18,6 +20,12 @@ STOP_SECONDS = 5.0
 LINES = 20
 """Of its last words that are kept."""
 FORWARDING = re.compile(rb"Forwarding from 127\.0\.0\.1:(\d+) -> ")
+
+BACKOFF = BackoffSettings(0.5, 5.0)
+ANY_PORT = 0
+
+Command = Callable[[int], Sequence[str]]
+"""The command line that forwards a port of this machine; of any free port, if that is 0."""
 
 
 class PortForward:
@@ -98,3 +106,36 @@ class PortForward:
     async def _hear(self, errors: StreamReader) -> None:
         async for line in errors:
             self._words.append(line.decode(errors="replace"))
+
+
+@asynccontextmanager
+async def tunnel(command: Command) -> AsyncIterator[int]:
+    """A port of 127.0.0.1 that leads into a pod. Raises `KubectlError` when the first try to open it fails."""
+    forward = await PortForward.start(command(ANY_PORT))
+    port = forward.port
+    keeping = asyncio.create_task(_keep(forward, command(port)))
+    try:
+        yield port
+    finally:
+        keeping.cancel()
+        await asyncio.gather(keeping, return_exceptions=True)
+
+
+async def _keep(forward: PortForward, command: Sequence[str]) -> None:
+    while True:
+        try:
+            await forward.ended()
+        finally:
+            await forward.end()
+        forward = await _reopened(command)
+
+
+async def _reopened(command: Sequence[str]) -> PortForward:
+    backoff = Backoff(BACKOFF, SystemClock(), Random())  # noqa: S311 spreads tries, guards nothing
+    while True:
+        await asyncio.sleep(backoff.fail())
+        try:
+            return await PortForward.start(command)
+        except KubectlError:
+            # The calls that wait for the pod tell of it.
+            continue

@@ -6,8 +6,8 @@ from typing import NamedTuple
 from forebay.api.quantities import parse_duration
 from forebay.api.v1alpha1 import SpillSpec
 from forebay.cli.kubectl.cluster import PLURALS
+from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import INSTANCE, MANAGED, TRUE, Object, Resource, moment
-from forebay.cli.kubectl.program import Kubectl
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 

@@ -9,9 +9,9 @@ from rich.console import Console
 from rich.text import Text
 
 from forebay.cli.kubectl.cluster import inventory
+from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import Condition, Pod, Resource, shortly
 from forebay.cli.kubectl.problems import Problem, problems
-from forebay.cli.kubectl.program import Kubectl
 from forebay.cli.kubectl.tree import Branch, tree_of, trees
 from forebay.cli.options import Output
 from forebay.cli.output import make_table, print_json, stdout

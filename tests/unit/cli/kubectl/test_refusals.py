@@ -1,7 +1,6 @@
 import pytest
 
-from forebay.cli.kubectl.errors import ClusterError, ForbiddenError, KubectlError, NotFoundError
-from forebay.cli.kubectl.refusals import refusal
+from forebay.cli.kubectl.errors import ClusterError, ForbiddenError, KubectlError, NotFoundError, refusal
 
 UNHANDLED = 'E1128 01:34:27.698718   10957 memcache.go:265] "Unhandled Error" err="connection refused"\n'
 

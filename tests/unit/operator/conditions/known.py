@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime import Degradation, FieldViolation, ResourceResult
 from forebay_operator.conditions import Workload
-from forebay_operator.conditions.condition import verdict_of
+from forebay_operator.conditions.common import verdict_of
 from forebay_operator.pods import PodView
 
 NOW = datetime(2026, 1, 1, 12, 0, 0, tzinfo=UTC)

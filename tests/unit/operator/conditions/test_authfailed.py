@@ -2,7 +2,7 @@ import pytest
 
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay_operator.conditions import Verdict
-from forebay_operator.conditions.authfailed import authfailed
+from forebay_operator.conditions.peerfeed import authfailed
 from support.common.manifests import peerfeed
 
 from .known import peer

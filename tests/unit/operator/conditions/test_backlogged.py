@@ -1,5 +1,5 @@
 from forebay_operator.conditions import Verdict
-from forebay_operator.conditions.backlogged import KEEPS_UP, backlogged
+from forebay_operator.conditions.peerfeed import KEEPS_UP, backlogged
 from support.common.manifests import peerfeed
 
 from .known import peer

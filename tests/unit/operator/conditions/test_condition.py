@@ -1,7 +1,7 @@
 from datetime import timedelta, timezone
 
 from forebay_operator.conditions import Verdict, set_condition
-from forebay_operator.conditions.condition import settled, timestamp, verdict_of
+from forebay_operator.conditions.common import settled, timestamp, verdict_of
 from support.common.manifests import outfeed
 
 from .known import LATER, NOW, STAMP

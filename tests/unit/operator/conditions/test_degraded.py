@@ -1,6 +1,6 @@
 from forebay.runtime import Degradation
 from forebay_operator.conditions import Fault, Verdict, set_condition
-from forebay_operator.conditions.degraded import degraded, with_warnings
+from forebay_operator.conditions.service import degraded, with_warnings
 
 from .known import NOW, SILENT, SPILL_AWAY, view
 

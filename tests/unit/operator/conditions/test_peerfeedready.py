@@ -1,7 +1,7 @@
 import pytest
 
 from forebay_operator.conditions import Fault, peerfeed_status
-from forebay_operator.conditions.condition import verdict_of
+from forebay_operator.conditions.common import verdict_of
 from support.common.manifests import peerfeed
 
 from .known import NOT_CONFIGURED, NOW, SILENT, after, changed, peer, result, view

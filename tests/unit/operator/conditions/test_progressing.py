@@ -1,5 +1,5 @@
 from forebay_operator.conditions import Workload
-from forebay_operator.conditions.progressing import progressing
+from forebay_operator.conditions.service import progressing
 
 from .known import SILENT, container, pod, view, workload
 

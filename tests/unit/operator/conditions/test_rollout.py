@@ -7,7 +7,7 @@ import pytest
 
 from forebay.runtime import Degradation
 from forebay_operator.conditions import Workload, out_of_sync, rollout_step
-from forebay_operator.conditions.rollout import ELECTION_TIME
+from forebay_operator.conditions.store import ELECTION_TIME
 from forebay_operator.pods import PodView
 
 from .known import NOW, STAMP

@@ -2,7 +2,7 @@ import pytest
 
 from forebay.runtime import Degradation
 from forebay_operator.conditions import Fault, Workload, spill_status
-from forebay_operator.conditions.spillready import spill_ready
+from forebay_operator.conditions.spill import spill_ready
 from support.common.manifests import spill
 
 from .known import NOW, SILENT, SPILL_AWAY, after, changed, pod, result, view, workload

@@ -9,10 +9,6 @@ from forebay.api import read_objects
 from forebay.runtime.document import decode, encode
 from forebay_operator.configuration import (
     compose,
-    compose_announcer,
-    compose_conduitnode,
-    compose_router,
-    compose_store,
 )
 from forebay_operator.configuration.composition import LARGEST
 from support.common.manifests import (
@@ -31,6 +27,18 @@ from support.common.manifests import (
 AUTH = {"username": "us", "passwordFrom": {"secretRef": {"name": "login", "key": "password"}}}
 SPILL = spill()
 SECRETS = {"news/login": {"password": "hunter2", "unused": "x"}}
+
+
+def compose_store(service, queues):
+    return compose(service, None, queues, (), {})
+
+
+def compose_service(service, spill, children, secrets):
+    return compose(service, spill, children, (), secrets)
+
+
+def compose_conduitnode(service, spill, secrets):
+    return compose(service, spill, (), (), secrets)
 
 
 def composed(*peerfeeds, spill=SPILL, targets=(), secrets=()):
@@ -217,14 +225,14 @@ def test_queues_that_do_not_fit_are_told_with_the_remedy():
 
 def test_an_announcer_comes_between_its_spill_and_its_forwarders():
     forwarders = [forwarder("west"), forwarder("east")]
-    composition = compose_announcer(announcer(spillRef={"name": "main"}), spill(), forwarders, {})
+    composition = compose_service(announcer(spillRef={"name": "main"}), spill(), forwarders, {})
     assert names(composition) == ["Spill/main", "Announcer/main", "Forwarder/east", "Forwarder/west"]
-    assert names(compose_announcer(announcer(), None, forwarders, {}))[0] == "Announcer/main"
+    assert names(compose_service(announcer(), None, forwarders, {}))[0] == "Announcer/main"
 
 
 def test_the_managed_spill_of_an_announcer_is_one_whose_url_is_in_a_secret():
     url = "redis://:x@main-valkey.news.svc:6379/0"
-    composition = compose_announcer(announcer(), spill(managed={}), [], {"news/main-valkey": {"url": url}})
+    composition = compose_service(announcer(), spill(managed={}), [], {"news/main-valkey": {"url": url}})
     assert "managed" not in composition.manifests[0]["spec"]
     assert composition.secrets["news/main-valkey"]["url"].reveal() == url
 
@@ -232,23 +240,23 @@ def test_the_managed_spill_of_an_announcer_is_one_whose_url_is_in_a_secret():
 def test_forwarders_that_do_not_fit_are_told_with_the_remedy():
     rng = random.Random(7)
     forwarders = [forwarder(f"f{number}", url=f"http://a/{rng.randbytes(900).hex()}") for number in range(1200)]
-    problem = compose_announcer(announcer(), None, forwarders, {}).problem
+    problem = compose_service(announcer(), None, forwarders, {}).problem
     assert "with 1,200 Forwarders" in problem
     assert problem.endswith("divide the Forwarders among several Announcers")
 
 
 def test_a_router_comes_between_its_spill_and_its_links():
     links = [routerlink("west"), routerlink("east")]
-    composition = compose_router(router(spillRef={"name": "main"}), spill(), links, {})
+    composition = compose_service(router(spillRef={"name": "main"}), spill(), links, {})
     assert names(composition) == ["Spill/main", "Router/main", "RouterLink/east", "RouterLink/west"]
-    assert names(compose_router(router(), None, links, {}))[0] == "Router/main"
+    assert names(compose_service(router(), None, links, {}))[0] == "Router/main"
 
 
 def test_the_key_of_links_over_udp_goes_with_its_router_and_is_told_where_it_is_missing():
     keyed = router(listeners={"udp": {"keyFrom": {"secretRef": {"name": "links", "key": "key"}}}})
-    composition = compose_router(keyed, None, [], {"news/links": {"key": "sixteen-octets--"}})
+    composition = compose_service(keyed, None, [], {"news/links": {"key": "sixteen-octets--"}})
     assert composition.secrets["news/links"]["key"].reveal() == "sixteen-octets--"
-    [(identity, [violation])] = compose_router(keyed, None, [], {}).faults.items()
+    [(identity, [violation])] = compose_service(keyed, None, [], {}).faults.items()
     assert identity == ("Router", "news", "main")
     assert violation.field == "spec.listeners.udp.keyFrom.secretRef"
 
@@ -263,7 +271,7 @@ def test_links_that_do_not_fit_are_told_with_the_remedy():
         routerlink(f"m{number}", addresses=[f"{rng.randbytes(120).hex()}:1" for _ in range(32)])
         for number in range(400)
     ]
-    problem = compose_router(router(), None, links, {}).problem
+    problem = compose_service(router(), None, links, {}).problem
     assert "with 410 RouterLinks" in problem
     assert problem.endswith("divide the RouterLinks among several Routers")
 

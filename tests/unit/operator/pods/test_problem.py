@@ -4,7 +4,7 @@ from grpc.aio import AioRpcError, Metadata
 
 from forebay.runtime import UnavailableError
 from forebay.runtime.status import DETAILS_KEY, to_status
-from forebay_operator.pods.problem import problem_of
+from forebay_operator.pods.podclient import problem_of
 
 TARGET = "ipv4:192.0.2.1:7119"
 

@@ -2,7 +2,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from forebay_operator.reconcile.eventbudget import MOST, REFILL, EventBudget
+from forebay_operator.reconcile.status_writer import MOST, REFILL, EventBudget
 
 
 class Time:

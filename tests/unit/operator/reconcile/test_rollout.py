@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay_operator.conditions.condition import verdict_of
+from forebay_operator.conditions.common import verdict_of
 from forebay_operator.kube.kinds import POD, STATEFUL_SET, STORE
 from forebay_operator.permissions import PERMISSIONS
 from forebay_operator.queue import Depth

@@ -1,0 +1,40 @@
+"""The status of an Announcer."""
+
+from collections.abc import Sequence
+from functools import partial
+from typing import TYPE_CHECKING
+
+from forebay.pb.announcer.v1 import announcer_pb2
+from forebay_operator.body import Body
+from forebay_operator.conditions.common import answering, as_before, rounded
+from forebay_operator.conditions.service import service_status
+
+if TYPE_CHECKING:
+    from forebay_operator.pods import PodView
+
+
+FIGURES = ("peers", "torrents", "forwarders", "queued", "fill")
+
+
+def announcer_figures(announcer: Body, views: Sequence["PodView"]) -> Body:
+    """What it tracks, whom it passes it on to, and what waits."""
+    told = next(((view.queue, view.forwarders) for view in answering(views) if view.queue), None)
+    if told is None:
+        return as_before(announcer, FIGURES)
+    queue, forwarders = told
+    return {
+        "peers": rounded(queue.peers),
+        "torrents": rounded(queue.swarms),
+        "forwarders": forwarders_text(forwarders),
+        "queued": rounded(queue.depth),
+        "fill": min(100, int(queue.fill)),
+    }
+
+
+def forwarders_text(forwarders: Sequence[announcer_pb2.Forwarder]) -> str:
+    """Forwarders that get announces, of all, as `2/3`."""
+    enabled = sum(each.condition == announcer_pb2.FORWARDER_CONDITION_ENABLED for each in forwarders)
+    return f"{enabled}/{len(forwarders)}"
+
+
+announcer_status = partial(service_status, announcer_figures)

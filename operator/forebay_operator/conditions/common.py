@@ -1,0 +1,212 @@
+"""Texts for people, bounded: Kubernetes allows an Event 1 KiB, and a status is read in a terminal."""
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, NamedTuple
+
+from forebay.api import Violation
+from forebay.api.manifests import read_object
+from forebay.pb.outfeed.v1 import outfeed_pb2
+from forebay.runtime import FieldViolation
+from forebay_operator.body import Body
+
+if TYPE_CHECKING:
+    from forebay_operator.pods import PodView
+
+
+LONGEST = 1000
+"""Characters of a message."""
+MOST_NAMES = 5
+MOST_VIOLATIONS = 5
+
+TRUE, FALSE, UNKNOWN = "True", "False", "Unknown"
+
+PAUSED_ANNOTATION = "forebay.dev/paused"
+
+EXACT_UP_TO = 100
+
+NOT_CONFIGURED = "NotConfigured"
+"""The degradation of a service that has nothing in force yet."""
+
+SAID_BY_SERVICES = frozenset({"Applied", "Connected", "Refused"})
+"""Reasons of a Ready that stay true while services are away: they start with what they had."""
+
+
+def clipped(text: str, longest: int = LONGEST) -> str:
+    """The text, its end replaced by an ellipsis when it is too long."""
+    return text if len(text) <= longest else text[: longest - 1] + "…"
+
+
+def listed(names: Sequence[str]) -> str:
+    """The first few names, and how many more there are."""
+    shown, more = ", ".join(names[:MOST_NAMES]), len(names) - MOST_NAMES
+    return f"{shown} and {more} more" if more > 0 else shown
+
+
+def violations_text(violations: Iterable[FieldViolation | Violation]) -> str:
+    """Fields with what is wrong with them, the first few of them."""
+    found = [f"{each.field}: {each.description}" if each.field else each.description for each in violations]
+    shown, more = "; ".join(found[:MOST_VIOLATIONS]), len(found) - MOST_VIOLATIONS
+    return f"{shown}; and {more} more fields" if more > 0 else shown
+
+
+def word(text: str) -> str:
+    """A reason of a service, as NAME_UNKNOWN, in the form of conditions, as NameUnknown."""
+    return "".join(part.capitalize() for part in text.split("_"))
+
+
+class Fault(NamedTuple):
+    """Makes Ready False or, as a warning, Degraded True."""
+
+    reason: str
+    """One word in CamelCase, as `NameTaken`."""
+    message: str
+    """What is wrong, and what to do."""
+
+
+class Verdict(NamedTuple):
+    """What one condition says now."""
+
+    status: str
+    """True, False or Unknown."""
+    reason: str
+    """One word in CamelCase."""
+    message: str
+    """Why, and what to do; for people."""
+
+
+def verdict_of(conditions: Sequence[Body], kind: str) -> Verdict | None:
+    """What the condition of a type says; None where there is none."""
+    for condition in conditions:
+        if condition["type"] == kind:
+            return Verdict(condition["status"], condition.get("reason", ""), condition.get("message", ""))
+    return None
+
+
+def set_condition(
+    conditions: Sequence[Body], kind: str, verdict: Verdict, generation: int, now: datetime
+) -> list[Body]:
+    """The conditions with that of a type set; its transition time moves only when its status changes."""
+    before = next((condition for condition in conditions if condition["type"] == kind), None)
+    stays = before is not None and before["status"] == verdict.status
+    condition = {
+        "type": kind,
+        "status": verdict.status,
+        "observedGeneration": generation,
+        "lastTransitionTime": before["lastTransitionTime"] if before and stays else timestamp(now),
+        "reason": verdict.reason,
+        "message": clipped(verdict.message),
+    }
+    if before is None:
+        return [*conditions, condition]
+    return [condition if each is before else each for each in conditions]
+
+
+def settled(resource: Body, verdicts: Mapping[str, Verdict], now: datetime) -> Body:
+    """What all statuses have: observedGeneration, and these conditions in their order; others of before are gone."""
+    before, generation = conditions_of(resource), generation_of(resource)
+    conditions: list[Body] = []
+    for kind, verdict in verdicts.items():
+        known = [condition for condition in before if condition["type"] == kind]
+        conditions += set_condition(known, kind, verdict, generation, now)
+    return {"observedGeneration": generation, "conditions": conditions}
+
+
+def conditions_of(resource: Body) -> list[Body]:
+    """The conditions of a resource, as its status has them."""
+    found: list[Body] = resource.get("status", {}).get("conditions", [])
+    return found
+
+
+def generation_of(resource: Body) -> int:
+    """How often the spec of a resource was changed."""
+    return int(resource["metadata"].get("generation", 0))
+
+
+def timestamp(moment: datetime) -> str:
+    """A time as Kubernetes writes it, in whole seconds."""
+    return moment.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+def is_paused(resource: Body) -> bool:
+    """Whether reconciling is stopped by the annotation `forebay.dev/paused: "true"`."""
+    return bool((resource["metadata"].get("annotations") or {}).get(PAUSED_ANNOTATION) == "true")
+
+
+def paused_status(resource: Body, now: datetime) -> Body:
+    """The whole new status of a paused resource: what it was, and Paused."""
+    message = f"changes are not carried out; remove the annotation {PAUSED_ANNOTATION} to go on"
+    verdict = Verdict(TRUE, "ByAnnotation", message)
+    conditions = set_condition(conditions_of(resource), "Paused", verdict, generation_of(resource), now)
+    return {**resource.get("status", {}), "conditions": conditions}
+
+
+def rounded(count: int) -> int:
+    """The count with its first two digits where it is above 100."""
+    return count if count <= EXACT_UP_TO else round(count, 2 - len(str(count)))
+
+
+def as_before(resource: Body, names: Sequence[str]) -> Body:
+    """Those of these figures that the old status has."""
+    before = resource.get("status", {})
+    return {name: before[name] for name in names if name in before}
+
+
+def backlog(peers: Sequence[outfeed_pb2.PeerStatus]) -> int:
+    """Articles that wait on Redis, rounded."""
+    return rounded(sum(peer.backlog.entries for peer in peers))
+
+
+def answering(views: Sequence["PodView"]) -> list["PodView"]:
+    """The pods that answered."""
+    return [view for view in views if view.reachable]
+
+
+def unconfigured(views: Sequence["PodView"]) -> str:
+    """Why a service has nothing in force; empty when it has, or when none answered."""
+    messages = [
+        each.message for view in answering(views) for each in view.degradations if each.reason == NOT_CONFIGURED
+    ]
+    return messages[0] if messages else ""
+
+
+def is_configured(views: Sequence["PodView"]) -> bool:
+    """Whether a service has a configuration in force, as far as it answered."""
+    return any(view.revision for view in answering(views)) and not unconfigured(views)
+
+
+def applied(resource: Body, views: Sequence["PodView"], outdated: Collection[str] = ()) -> Verdict | None:
+    """What the services made of the newest generation of a resource; None when none answered.
+
+    `outdated` names pods that are replaced: what these refuse may hold for as long as they run, and no longer.
+    """
+    results = [(view.name, view.result_of(resource["kind"], resource["metadata"]["uid"])) for view in answering(views)]
+    if not results:
+        return None
+    generation = generation_of(resource)
+    told = [(pod, result) for pod, result in results if result and result.generation >= generation]
+    if len(told) < len(results):
+        return Verdict(UNKNOWN, "Applying", f"generation {generation} is on its way to the service")
+    refusing = [(pod, result) for pod, result in told if not result.applied]
+    if final := next((result for pod, result in refusing if pod not in outdated), None):
+        return Verdict(FALSE, "Refused", violations_text(final.violations))
+    if refusing:
+        problem = f"{listed([pod for pod, _ in refusing])} has begun with something else, and is to be replaced"
+        return Verdict(UNKNOWN, "Restarting", problem)
+    warnings = "; ".join(dict.fromkeys(warning for _, result in told for warning in result.warnings))
+    return Verdict(TRUE, "Applied", f"in force; left aside: {warnings}" if warnings else "in force")
+
+
+def said_before(resource: Body) -> Verdict | None:
+    """What services said of this generation, by its Ready, before they went away; None when it was not they who did."""
+    for condition in conditions_of(resource):
+        is_theirs = condition["type"] == "Ready" and condition["reason"] in SAID_BY_SERVICES
+        if is_theirs and condition["observedGeneration"] == generation_of(resource):
+            return Verdict(condition["status"], condition["reason"], condition["message"])
+    return None
+
+
+def malformed(resource: Body) -> str:
+    """What is wrong with a resource by itself, by the rules that services read it with; empty when it is sound."""
+    reading = read_object(resource, lenient=True)
+    return "" if reading.resource else violations_text(reading.violations)

@@ -1,0 +1,242 @@
+"""The status of a Store."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING
+
+from forebay.pb.store.v1 import store_pb2
+from forebay_operator.body import Body, is_ending, name_of
+from forebay_operator.conditions.common import (
+    FALSE,
+    TRUE,
+    Fault,
+    Verdict,
+    answering,
+    as_before,
+    conditions_of,
+    listed,
+    malformed,
+    rounded,
+    unconfigured,
+)
+from forebay_operator.conditions.service import readiness, service_status
+from forebay_operator.conditions.workload import Workload, is_ready
+
+if TYPE_CHECKING:
+    from forebay_operator.pods import PodView
+
+
+FIGURES = ("queues", "messages")
+"""What keeps its last value while there is no primary: the messages are still there."""
+
+ELECTION_TIME = timedelta(minutes=2)
+"""How long running pods are left alone to elect a primary."""
+
+
+def store_status(
+    store: Body,
+    workload: Workload,
+    views: Sequence["PodView"],
+    revision: int,
+    now: datetime,
+    fault: Fault | None = None,
+) -> Body:
+    """The whole new status of a Store (its Body with metadata, spec and old status). See `service_status`.
+
+    With mirrors, Ready and the figures depend on the primary alone; a missing mirror shows in Degraded.
+    """
+    if workload.replicas <= 1:
+        queues = [queue for view in answering(views) for queue in view.queues]
+        figures = {"queues": queues_text(queues), "messages": messages(queues)}
+        return service_status(lambda *_: figures, store, workload, views, revision, now, fault)
+    primary = primary_of(views)
+    overrides = {"Ready": _ready(store, workload, views, primary, fault)}
+    if not (fault or malformed(store)) and (progress := _progress(store, workload, views, now)):
+        overrides["Progressing"] = progress
+    summary = _figures(store, workload, primary)
+    return service_status(lambda *_: summary, store, workload, views, revision, now, fault, overrides)
+
+
+def _figures(store: Body, workload: Workload, primary: "PodView | None") -> Body:
+    if primary is None:
+        return as_before(store, FIGURES)
+    return {
+        "queues": queues_text(primary.queues),
+        "messages": messages(primary.queues),
+        "primary": primary.name,
+        "members": list(primary.members),
+        "inSync": f"{len(primary.members)}/{workload.replicas}",
+    }
+
+
+def _ready(
+    store: Body, workload: Workload, views: Sequence["PodView"], primary: "PodView | None", fault: Fault | None
+) -> Verdict:
+    if primary is None:
+        return readiness(store, workload, views, fault, _no_primary(store, workload, views))
+    # The Service has no endpoint until a pod has passed its readiness probe.
+    unavailable = None if any(map(is_ready, workload.pods)) else workload.lacking
+    return readiness(store, workload, [primary], fault, unavailable)
+
+
+def _no_primary(store: Body, workload: Workload, views: Sequence["PodView"]) -> Fault | None:
+    """Why no pod serves; None where `readiness` finds the cause: pods do not answer, or refuse their configuration."""
+    reported = [each.message for view in views for each in view.degradations if each.reason == "NoPrimary"]
+    if reported:
+        return Fault("NoPrimary", "; ".join(dict.fromkeys(reported)))
+    if not answering(views):
+        return workload.lacking
+    if all(unconfigured([view]) for view in answering(views)):
+        return None
+    if not as_before(store, FIGURES) and workload.lacking:
+        # A new Store is still starting, which is no reason for a warning.
+        return workload.lacking
+    causes = [workload.trouble.message] if workload.trouble else []
+    causes += [f"{view.name}: {view.problem}" for view in views if view.problem]
+    return Fault(
+        "NoPrimary", f"no pod is primary; {causes[0] if causes else 'if this lasts, see the logs of the pods'}"
+    )
+
+
+def _progress(store: Body, workload: Workload, views: Sequence["PodView"], now: datetime) -> Verdict | None:
+    """What a rollout or a scale-down does or waits for; None if neither is under way and all pods can run."""
+    step = rollout_step(store, workload, views, now)
+    if step and step.delete:
+        return Verdict(TRUE, "Rolling", step.message)
+    staying = 1 + store["spec"].get("mirrors", 0)
+    waiting = Verdict(TRUE, "Rolling", step.message) if step else None
+    if staying < workload.replicas and (behind := out_of_sync(workload, views, staying)):
+        waiting = Verdict(TRUE, "ScalingDown", f"waiting for {listed(behind)} to be in sync before removing mirrors")
+    if trouble := workload.trouble:
+        # Ready may be True, so the cause has to be named here.
+        return Verdict(FALSE, "Blocked", f"{waiting.message}; {trouble.message}" if waiting else trouble.message)
+    return waiting
+
+
+@dataclass(frozen=True)
+class RolloutStep:
+    """What a rollout does now, or waits for."""
+
+    message: str
+    delete: Sequence[Body] = ()
+    """The pods to delete; none while it waits."""
+
+
+def primary_of(views: Sequence["PodView"]) -> "PodView | None":
+    """The serving primary; None if there is none, or while a deposed one still claims the role."""
+    claimants = [view for view in answering(views) if view.members[:1] == (view.name,)]
+    return claimants[0] if len(claimants) == 1 else None
+
+
+def out_of_sync(workload: Workload, views: Sequence["PodView"], replicas: int) -> list[str]:
+    """Which of the first `replicas` pods are not known to hold every confirmed message.
+
+    The primary's list can still name a pod that was just replaced, so the kubelet and the pod itself must agree.
+    """
+    primary = primary_of(views)
+    members = set(primary.members if primary else ())
+    ready = {name_of(pod) for pod in workload.pods if is_ready(pod)}
+    # Pods of release 84a5cdb are always ready; only the degradation shows that they do not replicate.
+    following = {
+        view.name for view in views if view.ready and all(each.reason != "NotFollowing" for each in view.degradations)
+    }
+    return [name for name in workload.pod_names[:replicas] if name not in members & ready & following]
+
+
+def rollout_step(store: Body, workload: Workload, views: Sequence["PodView"], now: datetime) -> RolloutStep | None:
+    """The next step; None if no pod is outdated, or if the StatefulSet controller replaces the pods itself."""
+    if not workload.superseded:
+        return None
+    outdated = sorted((pod for pod in workload.superseded if not is_ending(pod)), key=name_of, reverse=True)
+    if incompatible := [pod for pod in outdated if _cannot_replicate(pod, workload)]:
+        return _replace(incompatible, "unable to replicate with new pods")
+    primary = primary_of(views)
+    serving = {name_of(pod) for pod in workload.pods if not is_ending(pod)}
+    if primary is None or primary.name not in serving:
+        return _without_primary(store, workload, views, outdated, now)
+    if behind := [pod for pod in outdated if name_of(pod) not in primary.members]:
+        return _replace(behind, "not in sync")
+    return _next_in_sync(workload, views, outdated, primary.name)
+
+
+def _next_in_sync(
+    workload: Workload, views: Sequence["PodView"], outdated: Sequence[Body], primary: str
+) -> RolloutStep:
+    """One mirror at a time, then the primary."""
+    if waiting := _termination(workload):
+        return waiting
+    behind = out_of_sync(workload, views, workload.replicas)
+    mirrors = [pod for pod in outdated if name_of(pod) != primary]
+    for pod in mirrors or outdated:
+        # The pod's own readiness does not count: its template may be the reason why it never becomes ready.
+        if set(behind) <= {name_of(pod)}:
+            return _replace([pod], "a mirror" if mirrors else "the primary")
+    return RolloutStep(f"waiting for {listed(behind)} to be in sync before replacing {_names(outdated)}")
+
+
+def _without_primary(
+    store: Body, workload: Workload, views: Sequence["PodView"], outdated: Sequence[Body], now: datetime
+) -> RolloutStep:
+    """Do not disturb an election, but do not keep a template that prevents one either."""
+    if stopped := [pod for pod in outdated if not _is_running(pod)]:
+        return _replace(stopped, "not running")
+    if waiting := _termination(workload):
+        return waiting
+    if any(view.members for view in views) or _unready_for(store, now) < ELECTION_TIME:
+        return RolloutStep(f"waiting for a primary before replacing {_names(outdated)}")
+    # A ready pod that does not answer may be a primary that only the operator cannot reach. An updated pod that does
+    # not answer may have a worse template than the old one.
+    dispensable = {name_of(pod) for pod in outdated if not is_ready(pod)}
+    answered = {view.name for view in answering(views)}
+    if silent := [name for name in workload.pod_names if name not in answered | dispensable]:
+        return RolloutStep(f"waiting for {listed(silent)} to answer before replacing {_names(outdated)}")
+    return _replace(outdated[:1], "no primary was elected")
+
+
+def _termination(workload: Workload) -> RolloutStep | None:
+    terminating = [pod for pod in workload.pods if is_ending(pod)]
+    return RolloutStep(f"waiting for {_names(terminating)} to terminate") if terminating else None
+
+
+def _replace(pods: Sequence[Body], why: str) -> RolloutStep:
+    return RolloutStep(f"replacing {_names(pods)} ({why})", pods)
+
+
+def _cannot_replicate(pod: Body, workload: Workload) -> bool:
+    """Whether waiting is futile: the pod was started without mirrors, or looks for its peers on another port."""
+    is_alone = pod["metadata"].get("annotations", {}).get("forebay.dev/mirrored") == "false"
+    return is_alone or _grpc_ports(pod) != _grpc_ports(workload.template)
+
+
+def _grpc_ports(pod: Body) -> list[int]:
+    ports = (port for container in pod["spec"]["containers"] for port in container.get("ports", ()))
+    return [port["containerPort"] for port in ports if port.get("name") == "grpc"][:1]
+
+
+def _unready_for(store: Body, now: datetime) -> timedelta:
+    for condition in conditions_of(store):
+        if (condition["type"], condition["status"]) == ("Ready", FALSE):
+            return now - datetime.fromisoformat(condition["lastTransitionTime"])
+    return timedelta()
+
+
+def _is_running(pod: Body) -> bool:
+    """By the store's own container: an injected sidecar may run without it."""
+    containers = pod.get("status", {}).get("containerStatuses", ())
+    return any(each["name"] == "store" and "running" in each.get("state", {}) for each in containers)
+
+
+def _names(pods: Sequence[Body]) -> str:
+    return listed([name_of(pod) for pod in pods])
+
+
+def queues_text(queues: Sequence[store_pb2.QueueStatus]) -> str:
+    """Queues that are at work, of all, as `2/3`."""
+    running = sum(queue.state == store_pb2.QUEUE_STATE_RUNNING for queue in queues)
+    return f"{running}/{len(queues)}"
+
+
+def messages(queues: Sequence[store_pb2.QueueStatus]) -> int:
+    """Messages in queues, those that consumers hold among them, rounded."""
+    return rounded(sum(queue.ready + queue.unacked for queue in queues))

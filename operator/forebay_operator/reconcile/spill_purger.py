@@ -1,0 +1,79 @@
+"""What services that are gone have left on a Spill: it is retained for a time, then a Job deletes it."""
+
+from collections.abc import Collection, Sequence
+from datetime import datetime
+
+import structlog
+
+from forebay.api.v1alpha1 import Spill
+from forebay_operator.body import Body
+from forebay_operator.compactions.run import written
+from forebay_operator.errors import ConflictError
+from forebay_operator.kube.kinds import JOB, POD
+from forebay_operator.queue import Depth, Key
+from forebay_operator.reconcile.checks import check_ours
+from forebay_operator.reconcile.context import World
+from forebay_operator.resources import SpillNames, purge_job
+from forebay_operator.resources.labels import UID
+
+DETACHED_AT = "detachedAt"
+PURGE_ANNOTATION = "forebay.dev/purge"
+"""On a Spill: the UIDs of deleted services to purge now, separated by commas."""
+PODS_SECONDS = 5.0
+"""Between two looks whether the pods of a service have ended."""
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+class Purging:
+    """Runs the Jobs."""
+
+    def __init__(self, world: World) -> None:
+        self._world = world
+
+    async def purge(self, spill: Spill, key: Key, services: Sequence[Body], alive: Collection[str]) -> list[Body]:
+        """Mark deleted services as detached, and purge those that are due. Returns those that still have keys."""
+        now, remaining = self._world.now(), []
+        for recorded in services:
+            service = {name: value for name, value in recorded.items() if name != DETACHED_AT}
+            if service["uid"] not in alive:
+                if DETACHED_AT not in recorded:
+                    log.warning(
+                        "the keys of a deleted service are retained", service=service["kind"], uid=service["uid"]
+                    )
+                service[DETACHED_AT] = recorded.get(DETACHED_AT, written(now))
+                if is_due(spill, service, now) and await self._is_purged(spill, key, service["kind"], service["uid"]):
+                    continue
+            remaining.append(service)
+        return remaining
+
+    async def _is_purged(self, spill: Spill, key: Key, kind: str, uid: str) -> bool:
+        job = await self._world.kube.find(JOB, key.namespace, SpillNames.of(spill).purge(uid))
+        wanted = purge_job(spill, kind, uid, self._world.settings)
+        if job is not None:
+            check_ours(job, wanted)
+            return has_succeeded(job)
+        if await self._world.kube.list_all(POD, key.namespace, f"{UID}={uid}"):
+            # A pod that ends yet may still write.
+            self._world.put(key, Depth.RECONCILE, PODS_SECONDS)
+            return False
+        try:
+            await self._world.kube.create(wanted)
+        except ConflictError:
+            self._world.put(key)
+        else:
+            log.info("purging what a service left that is gone", service=kind, uid=uid)
+        return False
+
+
+def is_due(spill: Spill, service: Body, now: datetime) -> bool:
+    """Return whether the retention of a deleted service's keys has ended, or the user has asked to purge them."""
+    requested = spill.metadata.annotations.get(PURGE_ANNOTATION, "").replace(",", " ").split()
+    detached_for = now - datetime.fromisoformat(service[DETACHED_AT])
+    return service["uid"] in requested or detached_for >= spill.spec.detached_retention
+
+
+def has_succeeded(job: Body) -> bool:
+    """Whether a Job has done its work."""
+    conditions = job.get("status", {}).get("conditions", [])
+    return any(each["type"] == "Complete" and each["status"] == "True" for each in conditions)

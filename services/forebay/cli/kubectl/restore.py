@@ -1,0 +1,203 @@
+"""Restores a backup onto a new volume, which a service created afterwards starts from."""
+
+import json
+import re
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+import yaml
+
+from forebay.api.quantities import parse_size
+from forebay.cli.backup.restore import parse_name, print_result, verify_file
+from forebay.cli.errors import CliError, InputError
+from forebay.cli.kubectl.cluster import PLURALS
+from forebay.cli.kubectl.errors import ForbiddenError, KubectlError
+from forebay.cli.kubectl.kubectl import Body, Kubectl
+from forebay.cli.kubectl.objects import INSTANCE, NAME, Object, Pod
+from forebay.cli.options import Output
+
+POD_TIMEOUT = "--timeout=300s"
+
+DATA = "/var/lib/forebay"
+USER = 10001
+"""The default user and group of the service's pods, which must own the restored files."""
+PART_OF = {"app.kubernetes.io/part-of": "forebay"}
+PLACEMENT = ("nodeSelector", "tolerations", "affinity", "priorityClassName")
+MAX_SECONDS = 24 * 3600
+
+
+@dataclass(frozen=True)
+class RestoreTarget:
+    """A service that does not exist yet, with the names that the operator will give its objects."""
+
+    kind: str
+    name: str
+
+    @property
+    def stateful_set(self) -> str:
+        """Also the name of its Lease."""
+        return f"{self.name}-{self.kind.lower()}"
+
+    @property
+    def claim(self) -> str:
+        """The claim of the first pod. Mirrors copy their data from that pod."""
+        return f"data-{self.stateful_set}-0"
+
+    @property
+    def pod(self) -> str:
+        """The temporary pod."""
+        return f"{self.stateful_set}-restore"
+
+
+@dataclass(frozen=True)
+class RestoreOptions:
+    """Overrides from the command line. An empty one is taken from the backup or from the operator's settings."""
+
+    name: str
+    size: str
+    storage_class: str
+    image: str
+
+
+def restore_volume(kubectl: Kubectl, file: Path, options: RestoreOptions, output: Output) -> None:
+    """Verify a backup, then create a claim and fill it. Raises `CliError`, `ArchiveError` or `OSError`."""
+    if not file.is_file():
+        raise InputError(f"{file} is not a regular file", "Specify a backup file: it is read twice.")
+    if "/" in options.name:
+        raise InputError(f"invalid --name {options.name!r}", "Specify only the name, and the namespace with -n.")
+    namespace = kubectl.namespace or kubectl.run("config", "view", "--minify", "-o=jsonpath={..namespace}") or "default"
+    archive = verify_file(file)
+    target = RestoreTarget(archive.info.kind, parse_name(options.name or archive.info.name, namespace).name)
+    size = _claim_size(options.size, archive.bytes_read) if options.size else archive.info.storage_size
+    _check_unused(kubectl, target)
+    settings = _settings(kubectl, namespace, options.image)
+    storage_class = options.storage_class or settings.get("service", {}).get("storageClass", "")
+    _create(kubectl, restore_claim(target, size, storage_class))
+    try:
+        _fill(kubectl, target, settings, file, namespace)
+    except BaseException:
+        # Remove the claim for the next attempt, unless a service has appeared that may be writing to it.
+        if not kubectl.items(PLURALS[target.kind], target.name):
+            kubectl.run("delete", "persistentvolumeclaim", target.claim, "--wait=false")
+        raise
+    print_result("Restored", archive, f"persistentvolumeclaim/{target.claim}", output)
+    print(f"Now apply the manifests of {target.kind} {target.name} in namespace {namespace}.", file=sys.stderr)
+
+
+def _claim_size(text: str, needed: int) -> int:
+    try:
+        size = parse_size(text)
+    except ValueError as error:
+        raise InputError(f"--size: {error}") from error
+    if size <= needed:
+        raise InputError(f"--size {text} is too small", f"The backup alone takes {needed} bytes.")
+    return size
+
+
+def _check_unused(kubectl: Kubectl, target: RestoreTarget) -> None:
+    """An old mirror's volume and Lease count too: that mirror could become primary and replace the restored data."""
+    claims = re.compile(rf"data-{target.stateful_set}-\d+")
+    found = [
+        *kubectl.items(PLURALS[target.kind], target.name),
+        *(body for body in kubectl.items("persistentvolumeclaims") if claims.fullmatch(Object(body).name)),
+        *kubectl.items("leases.coordination.k8s.io", target.stateful_set),
+    ]
+    if found:
+        raise CliError(
+            f"a restore never overwrites data, and these exist: {' '.join(Object(body).title for body in found)}",
+            "Restore under another --name or namespace, or delete them if their data is no longer needed.",
+        )
+
+
+def _settings(kubectl: Kubectl, namespace: str, image: str) -> Body:
+    """Return the settings of the operator that manages a namespace, with `image` overriding its image."""
+    try:
+        maps = kubectl.items("configmaps", "--all-namespaces", f"--selector={NAME}=forebay-operator")
+    except ForbiddenError:
+        maps = []
+    candidates = (yaml.safe_load(body.get("data", {}).get("settings.yaml", "")) or {} for body in maps)
+    found: list[Body] = [each for each in candidates if namespace in each.get("namespaces", ())]
+    settings = found[0] if len(found) == 1 else {}
+    if image:
+        return settings | {"image": settings.get("image", {}) | {"name": image}}
+    if not settings:
+        raise InputError(
+            f"found the settings of {len(found)} operators that manage namespace {namespace}, and need exactly one",
+            "Add the namespace to the chart's `namespaces`, or specify --image (and --storage-class).",
+        )
+    return settings
+
+
+def _create(kubectl: Kubectl, body: Body) -> None:
+    kubectl.run("create", "--filename=-", stdin=json.dumps(body))
+
+
+def _fill(kubectl: Kubectl, target: RestoreTarget, settings: Body, file: Path, namespace: str) -> None:
+    _create(kubectl, restore_pod(target, settings))
+    try:
+        print(f"Waiting for pod {target.pod} (image {settings['image']['name']})", file=sys.stderr)
+        _wait_until_ready(kubectl, target.pod)
+        restore = ("forebay", "restore", "-", f"--data={DATA}", f"--name={namespace}/{target.name}")
+        command = [*kubectl.command("exec", "--stdin", target.pod), "--", *restore]
+        with file.open("rb") as source:
+            done = subprocess.run(command, stdin=source, stdout=subprocess.PIPE, check=False)
+        # kubectl may exit with 0 when its connection is cut; the command prints only after it has succeeded.
+        if done.returncode or not done.stdout:
+            raise CliError(f"the restore failed in pod {target.pod}", "Fix the error above, and run it again.")
+    finally:
+        kubectl.run("delete", "pod", target.pod, "--ignore-not-found", POD_TIMEOUT)
+
+
+def _wait_until_ready(kubectl: Kubectl, name: str) -> None:
+    try:
+        kubectl.run("wait", f"pod/{name}", "--for=condition=Ready", POD_TIMEOUT)
+    except KubectlError as error:
+        ready = Pod(kubectl.get("pod", name)).ready
+        problem = f"{error.message} ({ready.reason}: {ready.message})"
+        raise KubectlError(problem, "Check --storage-class, --size and --image.") from error
+
+
+def restore_claim(target: RestoreTarget, size: int, storage_class: str) -> Body:
+    """Build the claim as the StatefulSet would. An empty `storage_class` selects the cluster's default."""
+    spec: Body = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": str(size)}}}
+    if storage_class:
+        spec["storageClassName"] = storage_class
+    metadata = {"name": target.claim, "labels": {NAME: target.kind.lower(), INSTANCE: target.name, **PART_OF}}
+    return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec}
+
+
+def restore_pod(target: RestoreTarget, settings: Body) -> Body:
+    """Build an idle pod with the claim mounted.
+
+    It is placed by the operator's `settings`, because its node decides where a local or zonal volume is created.
+    """
+    image, service = settings["image"], settings.get("service", {})
+    container = {
+        "name": "restore",
+        "image": image["name"],
+        "imagePullPolicy": image.get("pullPolicy", "IfNotPresent"),
+        "command": ["sleep", str(MAX_SECONDS)],
+        "resources": service.get("resources", {}),
+        "volumeMounts": [{"name": "data", "mountPath": DATA}],
+        "securityContext": {
+            "readOnlyRootFilesystem": True,
+            "allowPrivilegeEscalation": False,
+            "capabilities": {"drop": ["ALL"]},
+        },
+    }
+    identity = settings.get("podSecurityContext", {"runAsUser": USER, "runAsGroup": USER, "fsGroup": USER})
+    spec = {
+        "containers": [container],
+        "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": target.claim}}],
+        "securityContext": {"runAsNonRoot": True, **identity, "seccompProfile": {"type": "RuntimeDefault"}},
+        "imagePullSecrets": [{"name": name} for name in image.get("pullSecrets", ())],
+        "automountServiceAccountToken": False,
+        "enableServiceLinks": False,
+        "restartPolicy": "Never",
+        "terminationGracePeriodSeconds": 1,
+        **{key: service[key] for key in PLACEMENT if service.get(key)},
+    }
+    metadata = {"name": target.pod, "labels": {NAME: "restore", INSTANCE: target.name, **PART_OF}}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}

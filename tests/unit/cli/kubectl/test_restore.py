@@ -1,0 +1,117 @@
+"""What `kubectl forebay restore` refuses and cleans up, against a fake kubectl. tests/e2e runs it on a cluster."""
+
+import json
+
+import pytest
+
+from forebay.backup.errors import ArchiveError
+from forebay.cli.errors import CliError
+from forebay.cli.kubectl.cluster import the_service
+from forebay.cli.kubectl.restore import RestoreOptions, restore_volume
+from forebay.cli.kubectl.service_connection import primary_of
+from forebay.cli.options import Output
+
+from ...backup.test_restore import archive
+from .bodies import condition, resource
+
+SETTINGS = {
+    "namespaces": ["shop"],
+    "image": {"name": "forebay:1"},
+    "service": {"storageClass": "fast", "nodeSelector": {"zone": "a"}},
+}
+
+
+class FakeKubectl:
+    namespace = "shop"
+
+    def __init__(self):
+        self.objects = {"configmaps": [{"data": {"settings.yaml": json.dumps(SETTINGS)}}]}
+        self.created, self.deleted = [], []
+        self.exec_program = "echo"
+
+    def items(self, kind, *_):
+        return self.objects.get(kind, [])
+
+    def get(self, kind, _):
+        return self.objects[kind][0]
+
+    def run(self, verb, *arguments, stdin=None):
+        if verb == "create":
+            self.created.append(json.loads(stdin))
+        elif verb == "delete":
+            self.deleted.append(arguments[0])
+
+    def command(self, *_):
+        return [self.exec_program]
+
+
+@pytest.fixture
+def kubectl():
+    return FakeKubectl()
+
+
+@pytest.fixture
+def restore(kubectl, tmp_path):
+    def run(data=None, size="", storage_class="", image=""):
+        file = tmp_path / "main.tar"
+        file.write_bytes(data or archive())
+        restore_volume(kubectl, file, RestoreOptions("", size, storage_class, image), Output.TABLE)
+
+    return run
+
+
+def test_the_volume_is_created_where_the_operator_would_create_it(kubectl, restore):
+    restore(size="2GB")
+    claim, pod = (body["spec"] for body in kubectl.created)
+    assert (claim["storageClassName"], claim["resources"]["requests"]) == ("fast", {"storage": "2000000000"})
+    assert (pod["nodeSelector"], kubectl.deleted) == ({"zone": "a"}, ["pod"])
+
+
+def test_the_files_are_restored_as_the_user_that_the_chart_sets(kubectl, restore):
+    kubectl.objects["configmaps"] = [{"data": {"settings.yaml": json.dumps(SETTINGS | {"podSecurityContext": {}})}}]
+    restore()
+    assert set(kubectl.created[1]["spec"]["securityContext"]) == {"runAsNonRoot", "seccompProfile"}
+
+
+def test_without_the_operators_settings_an_image_is_required(kubectl, restore):
+    kubectl.objects.clear()
+    with pytest.raises(CliError, match="0 operators"):
+        restore()
+    restore(image="own:2", storage_class="slow")
+    claim, pod = (body["spec"] for body in kubectl.created)
+    assert (claim["storageClassName"], pod["containers"][0]["image"]) == ("slow", "own:2")
+
+
+@pytest.mark.parametrize(
+    ("kind", "name"),
+    [
+        ("stores.forebay.dev", "main"),
+        ("persistentvolumeclaims", "data-main-store-2"),
+        ("leases.coordination.k8s.io", "main-store"),
+    ],
+)
+def test_any_remnant_of_the_service_prevents_a_restore(kubectl, restore, kind, name):
+    kubectl.objects[kind] = [{"kind": kind, "metadata": {"name": name}}]
+    with pytest.raises(CliError, match=f"never overwrites.*{name}"):
+        restore()
+    assert kubectl.created == kubectl.deleted == []
+
+
+def test_a_damaged_backup_creates_nothing(kubectl, restore):
+    with pytest.raises(ArchiveError):
+        restore(archive()[:-1])
+    assert kubectl.created == []
+
+
+@pytest.mark.parametrize("program", ["false", "true"], ids=["failed", "disconnected"])
+def test_an_unconfirmed_restore_removes_what_it_created(kubectl, restore, program):
+    kubectl.exec_program = program
+    with pytest.raises(CliError, match="restore failed"):
+        restore()
+    assert kubectl.deleted == ["pod", "persistentvolumeclaim"]
+
+
+def test_a_mirrored_store_is_called_at_its_primary(kubectl):
+    store = resource("Store", "main", condition("Ready"), spec={"mirrors": 2}, primary="main-store-2")
+    kubectl.objects["stores.forebay.dev"] = [store.body]
+    assert primary_of(kubectl, the_service(kubectl, "store/main")) == "main-store-2"
