@@ -16,19 +16,19 @@ from forebay.runtime.metrics import make_registry
 from forebay.runtime.signals import Signals
 from forebay_operator.errors import KubeError, LeadershipLostError
 from forebay_operator.handlers import watch
-from forebay_operator.health import HealthPages, Pulse
+from forebay_operator.health import HealthServer, Heartbeat
 from forebay_operator.kube import Kind, KubeClient, connect
 from forebay_operator.kube.kinds import RESOURCES
 from forebay_operator.leadership import leadership
 from forebay_operator.metrics import Metrics, NamespaceCollector, QueueCollector, RunCollector
 from forebay_operator.pods import PodClients
 from forebay_operator.queue import WorkQueue
-from forebay_operator.reconcile import Reconciler, make_world
+from forebay_operator.reconcile import Reconciler, make_context
 from forebay_operator.settings import Settings
 from forebay_operator.workers import Workers
 
 RESTART = BackoffSettings(first=1.0, longest=15.0)
-DEFINITIONS_SECONDS = 2.0
+CRD_POLL_SECONDS = 2.0
 """Between two looks whether the API server knows our kinds."""
 
 log = structlog.stdlib.get_logger(__name__)
@@ -40,15 +40,15 @@ class Application:
     def __init__(self, settings: Settings, namespace: str, kube: KubeClient, pods: PodClients) -> None:
         """`namespace` is the operator's own."""
         self.registry = make_registry()
-        self.pulses: dict[str, Pulse] = {}
+        self.heartbeats: dict[str, Heartbeat] = {}
         """What has to be heard of while the operator works."""
         self._settings = settings
         self._kube = kube
         queue = WorkQueue(SystemClock(), Random())  # noqa: S311 spreads tries, guards nothing
         self.registry.register(QueueCollector(queue, kube))
         self._workers = Workers(queue, Metrics(self.registry))
-        world = make_world(kube, pods, settings, namespace, self._workers.put, lambda: datetime.now(UTC))
-        self._reconciler = Reconciler(world)
+        context = make_context(kube, pods, settings, namespace, self._workers.put, lambda: datetime.now(UTC))
+        self._reconciler = Reconciler(context)
         self.registry.register(RunCollector(self._reconciler.compactions.counts))
         self.registry.register(NamespaceCollector(self._reconciler.namespaces))
 
@@ -71,10 +71,10 @@ class Application:
 
     async def _watch(self) -> None:
         """Follow all kinds, once the API server knows them, and restart when kinds or namespaces come or go."""
-        while problem := await self._obstacle():
+        while problem := await self._watch_problem():
             log.warning("not watching yet", problem=problem)
-            await asyncio.sleep(DEFINITIONS_SECONDS)
-        pulse = self.pulses.setdefault("watches", Pulse(SystemClock()))
+            await asyncio.sleep(CRD_POLL_SECONDS)
+        heartbeat = self.heartbeats.setdefault("watches", Heartbeat(SystemClock()))
         kinds, namespaces = self._reconciler.optional_kinds, self._reconciler.namespaces
         await kinds.detect()
         await namespaces.probe_all()
@@ -82,9 +82,9 @@ class Application:
         while True:
             changed.clear()
             scope = None if self._settings.cluster_wide else namespaces.accessible
-            await until(changed, watch(scope, self._notice, pulse.beat, kinds.watched))
+            await until(changed, watch(scope, self._handle_event, heartbeat.beat, kinds.watched))
 
-    async def _obstacle(self) -> str:
+    async def _watch_problem(self) -> str:
         """Why kinds can't be followed; empty when they can."""
         try:
             missing = [kind.plural for kind in RESOURCES if not await self._kube.serves(kind)]
@@ -92,8 +92,8 @@ class Application:
             return str(error)
         return f"there are no {', '.join(missing)}: install the resource definitions of the chart" if missing else ""
 
-    def _notice(self, kind: Kind, body: dict[str, Any], deleted: bool) -> None:
-        self._reconciler.notice(kind, body, deleted=deleted)
+    def _handle_event(self, kind: Kind, body: dict[str, Any], deleted: bool) -> None:
+        self._reconciler.handle_event(kind, body, deleted=deleted)
 
 
 async def operate(settings: Settings, namespace: str, http: Address) -> None:
@@ -102,24 +102,24 @@ async def operate(settings: Settings, namespace: str, http: Address) -> None:
     Raises `LeadershipLostError` when another took over, `AddressError`, `SettingsFileError` and `TaskCrashedError`.
     """
     clock = SystemClock()
-    pulse = Pulse(clock)
-    async with Signals() as signals, connected(pulse) as (kube, pods):
+    heartbeat = Heartbeat(clock)
+    async with Signals() as signals, connected(heartbeat) as (kube, pods):
         application = Application(settings, namespace, kube, pods)
-        application.pulses["API server"] = pulse
-        pages = HealthPages(application.pulses, application.registry)
-        await pages.start(http)
+        application.heartbeats["API server"] = heartbeat
+        server = HealthServer(application.heartbeats, application.registry)
+        await server.start(http)
         try:
             work = lead(application, kube, namespace) if settings.leader_election else application.run()
             await until(signals.stop, work)
         finally:
-            await pages.stop()
+            await server.stop()
 
 
 @asynccontextmanager
-async def connected(pulse: Pulse) -> AsyncIterator[tuple[KubeClient, PodClients]]:
+async def connected(heartbeat: Heartbeat) -> AsyncIterator[tuple[KubeClient, PodClients]]:
     """The clients of the API server and of pods."""
-    with TemporaryDirectory(prefix="forebay-") as folder:
-        kube, pods = KubeClient(await connect(), pulse.beat), PodClients(Path(folder))
+    with TemporaryDirectory(prefix="forebay-") as directory:
+        kube, pods = KubeClient(await connect(), heartbeat.beat), PodClients(Path(directory))
         try:
             yield kube, pods
         finally:

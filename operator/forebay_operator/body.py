@@ -19,12 +19,12 @@ def name_of(resource: Mapping[str, Any]) -> str:
     return str(resource["metadata"]["name"])
 
 
-def referred(resource: Mapping[str, Any], field: str) -> str:
+def referenced_name(resource: Mapping[str, Any], field: str) -> str:
     """The name in a reference of a spec; empty where there is none, as in a resource of another version."""
     reference = (resource.get("spec") or {}).get(field) or {}
     return str(reference.get("name", ""))
 
 
-def is_ending(resource: Body) -> bool:
+def is_terminating(resource: Body) -> bool:
     """Whether a resource is being deleted: it is left alone then."""
     return "deletionTimestamp" in resource["metadata"]

@@ -56,7 +56,7 @@ class ForbiddenError(KubeError):
     """The operator's service account may not do this."""
 
 
-class EndingError(KubeError):
+class NamespaceTerminatingError(KubeError):
     """Nothing can be made in a namespace that is being deleted."""
 
 

@@ -26,9 +26,9 @@ OWNED = (STATEFUL_SET, SERVICE, DISRUPTION_BUDGET, NETWORK_POLICY, POD, JOB)
 OPTIONAL = (SPARK_APPLICATION,)
 """What is followed as well where the cluster knows it."""
 DOMAIN = "forebay.dev"
-BEAT_SECONDS = 10.0
+HEARTBEAT_SECONDS = 10.0
 
-Notice = Callable[[Kind, dict[str, Any], bool], None]
+EventCallback = Callable[[Kind, dict[str, Any], bool], None]
 """Is told the kind and body of an object, and whether it was deleted."""
 
 
@@ -41,23 +41,23 @@ class Backoffs:
             yield 5
 
 
-def handlers(notice: Notice, optional: Iterable[Kind] = ()) -> kopf.OperatorRegistry:
+def handlers(on_event: EventCallback, optional: Iterable[Kind] = ()) -> kopf.OperatorRegistry:
     """A handler for the events of each kind, some of the optional ones among them."""
     registry = kopf.OperatorRegistry()
     kopf.on.login(registry=registry)(login)
     for kind in (*RESOURCES, *OWNED, *optional):
-        kopf.on.event(kind.group, kind.version, kind.plural, registry=registry, id=kind.plural)(handler(kind, notice))
+        kopf.on.event(kind.group, kind.version, kind.plural, registry=registry, id=kind.plural)(handler(kind, on_event))
     return registry
 
 
-def handler(kind: Kind, notice: Notice) -> Callable[..., Any]:
+def handler(kind: Kind, on_event: EventCallback) -> Callable[..., Any]:
     """The handler of one kind."""
 
-    async def seen(event: dict[str, Any], **_: Any) -> None:
+    async def handle(event: dict[str, Any], **_: Any) -> None:
         body = {**event["object"], "apiVersion": kind.api_version, "kind": kind.kind}
-        notice(kind, body, event["type"] == "DELETED")
+        on_event(kind, body, event["type"] == "DELETED")
 
-    return seen
+    return handle
 
 
 def watch_settings() -> kopf.OperatorSettings:
@@ -82,9 +82,9 @@ def watch_settings() -> kopf.OperatorSettings:
 
 
 async def watch(
-    namespaces: Sequence[str] | None, notice: Notice, beat: Callable[[], None], optional: Iterable[Kind] = ()
+    namespaces: Sequence[str] | None, on_event: EventCallback, beat: Callable[[], None], optional: Iterable[Kind] = ()
 ) -> None:
-    """Follow all kinds until cancelled; `notice` is called on the running loop, and `beat` while all is well.
+    """Follow all kinds until cancelled; `on_event` is called on the running loop, and `beat` while all is well.
 
     `namespaces` is None for the whole cluster. `optional` are those of `OPTIONAL` that the API server knows.
 
@@ -92,15 +92,15 @@ async def watch(
     """
     if namespaces is not None and not namespaces:
         # kopf would take an empty list for the whole cluster.
-        await beating(beat)
+        await send_heartbeats(beat)
         return
     loop = asyncio.get_running_loop()
 
-    def told(kind: Kind, body: dict[str, Any], deleted: bool) -> None:
-        loop.call_soon_threadsafe(notice, kind, body, deleted)
+    def forward(kind: Kind, body: dict[str, Any], deleted: bool) -> None:
+        loop.call_soon_threadsafe(on_event, kind, body, deleted)
 
     stop = threading.Event()
-    work = watching(namespaces, handlers(told, optional), lambda: loop.call_soon_threadsafe(beat), stop)
+    work = run_kopf(namespaces, handlers(forward, optional), lambda: loop.call_soon_threadsafe(beat), stop)
     run = asyncio.create_task(asyncio.to_thread(asyncio.run, work), name="kopf")
     try:
         await asyncio.shield(run)
@@ -109,11 +109,11 @@ async def watch(
         await asyncio.gather(run, return_exceptions=True)
 
 
-async def watching(
+async def run_kopf(
     namespaces: Sequence[str] | None, registry: kopf.OperatorRegistry, beat: Callable[[], object], stop: threading.Event
 ) -> None:
     """Run kopf on the current loop until `stop` is set."""
-    pulse = asyncio.create_task(beating(beat))
+    heartbeat = asyncio.create_task(send_heartbeats(beat))
     try:
         await kopf.operator(
             registry=registry,
@@ -126,13 +126,13 @@ async def watching(
             stop_flag=stop,
         )
     finally:
-        pulse.cancel()
+        heartbeat.cancel()
         # kopf waits for it in a thread, which has to end before the loop can.
         stop.set()
 
 
-async def beating(beat: Callable[[], object]) -> None:
+async def send_heartbeats(beat: Callable[[], object]) -> None:
     """Show that the loop turns."""
     while True:
         beat()
-        await asyncio.sleep(BEAT_SECONDS)
+        await asyncio.sleep(HEARTBEAT_SECONDS)

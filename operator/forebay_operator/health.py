@@ -8,11 +8,11 @@ from prometheus_client import CollectorRegistry
 from forebay.runtime import Address, AddressError, Clock
 from forebay.runtime.metrics import rendered
 
-LONGEST_SILENCE = 180.0
+MAX_SILENCE_SECONDS = 180.0
 """Seconds without a word from a part after which a restart of the operator may help."""
 
 
-class Pulse:
+class Heartbeat:
     """When something was last heard of, such as the API server."""
 
     def __init__(self, clock: Clock) -> None:
@@ -29,12 +29,12 @@ class Pulse:
         return self._clock.monotonic() - self._last
 
 
-class HealthPages:
+class HealthServer:
     """Serves the pages."""
 
-    def __init__(self, pulses: Mapping[str, Pulse], registry: CollectorRegistry) -> None:
-        """`pulses`, which may change, are what has to be heard of, by their names."""
-        self._pulses = pulses
+    def __init__(self, heartbeats: Mapping[str, Heartbeat], registry: CollectorRegistry) -> None:
+        """`heartbeats`, which may change, are what has to be heard of, by their names."""
+        self._heartbeats = heartbeats
         self._registry = registry
         application = web.Application()
         application.add_routes([web.get("/healthz", self.healthz), web.get("/metrics", self.metrics)])
@@ -54,10 +54,10 @@ class HealthPages:
 
     async def healthz(self, request: web.Request) -> web.Response:
         """200 as long as everything is heard of, else 503."""
-        silences = {name: pulse.silence for name, pulse in self._pulses.items()}
-        is_well = all(silence <= LONGEST_SILENCE for silence in silences.values())
+        silences = {name: heartbeat.silence for name, heartbeat in self._heartbeats.items()}
+        is_healthy = all(silence <= MAX_SILENCE_SECONDS for silence in silences.values())
         lines = (f"{name}: last heard of {silence:.0f} s ago\n" for name, silence in silences.items())
-        return web.Response(text="".join(lines), status=200 if is_well else 503)
+        return web.Response(text="".join(lines), status=200 if is_healthy else 503)
 
     async def metrics(self, request: web.Request) -> web.Response:
         """One moment's figures."""

@@ -4,11 +4,11 @@ import logging
 import re
 
 ATTEMPT = re.compile(r"^Request attempt #(\d+) failed; will retry: ")
-TOLD_FIRST, TOLD_EVERY = 3, 12
+FIRST_LOGGED_ATTEMPT, LOG_EVERY = 3, 12
 """Failed tries of a request that are told of: one that lasts, and then about one a minute."""
 
 
-class Persistent(logging.Filter):
+class RetryLogFilter(logging.Filter):
     """Lets a request that is tried again through when that has gone on for a while, as a warning."""
 
     def filter(self, record: logging.LogRecord) -> bool:
@@ -18,8 +18,8 @@ class Persistent(logging.Filter):
             return True
         record.levelno, record.levelname = logging.WARNING, "WARNING"
         # If a whole namespace denies access, `NamespaceAccess` reports that once and stops its watches before long.
-        is_first = int(found[1]) == TOLD_FIRST and "APIForbiddenError" not in record.getMessage()
-        return is_first or int(found[1]) % TOLD_EVERY == 0
+        is_first = int(found[1]) == FIRST_LOGGED_ATTEMPT and "APIForbiddenError" not in record.getMessage()
+        return is_first or int(found[1]) % LOG_EVERY == 0
 
 
 def quieten_kopf() -> None:
@@ -29,4 +29,4 @@ def quieten_kopf() -> None:
     logging.getLogger("kopf._core.reactor.running").setLevel(logging.ERROR)
     # Each request logs by the name of whoever sends it: they meet in the handlers.
     for handler in logging.getLogger().handlers:
-        handler.addFilter(Persistent())
+        handler.addFilter(RetryLogFilter())

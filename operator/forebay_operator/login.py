@@ -9,7 +9,7 @@ import kopf
 from forebay.runtime.kubeapi import allow_legacy_ca
 from forebay_operator.kube.connection import configuration
 
-VALID = timedelta(minutes=10)
+TOKEN_REFRESH = timedelta(minutes=10)
 """How long a token is used before its file is read again: Kubernetes renews it long before it ends."""
 
 
@@ -34,5 +34,5 @@ async def login(**_: Any) -> kopf.ConnectionInfo:
         token=token or None,
         certificate_path=found.cert_file,
         private_key_path=found.key_file,
-        expiration=datetime.now(UTC) + VALID,
+        expiration=datetime.now(UTC) + TOKEN_REFRESH,
     )

@@ -13,7 +13,7 @@ from forebay_operator.queue import Depth, Key, WorkQueue
 
 WORKERS = 16
 """Passes at once. Most of a pass is waiting, and one that waits for a pod that is gone holds up no other."""
-LONGEST_PASS = 300.0
+RECONCILE_TIMEOUT = 300.0
 """Seconds after which a pass is given up. Every request in it has a limit of its own: this catches faults of ours."""
 
 log = structlog.stdlib.get_logger(__name__)
@@ -47,11 +47,11 @@ class Workers:
 
     async def run(self, reconcile: Reconcile) -> None:
         """Work until cancelled."""
-        async with asyncio.TaskGroup() as passes:
+        async with asyncio.TaskGroup() as tasks:
             while True:
                 await self._slots.acquire()
                 key, depth = await self._next()
-                passes.create_task(self._pass(reconcile, key, depth), name=f"reconcile {key}")
+                tasks.create_task(self._run_one(reconcile, key, depth), name=f"reconcile {key}")
 
     async def _next(self) -> tuple[Key, Depth]:
         while True:
@@ -64,7 +64,7 @@ class Workers:
             except TimeoutError:
                 continue
 
-    async def _pass(self, reconcile: Reconcile, key: Key, depth: Depth) -> None:
+    async def _run_one(self, reconcile: Reconcile, key: Key, depth: Depth) -> None:
         started = time.monotonic()
         try:
             with structlog.contextvars.bound_contextvars(resource=str(key)):
@@ -78,20 +78,20 @@ class Workers:
     async def _guarded(self, reconcile: Reconcile, key: Key, depth: Depth) -> str:
         """One pass; its outcome, `error` where it raised."""
         try:
-            async with asyncio.timeout(LONGEST_PASS):
+            async with asyncio.timeout(RECONCILE_TIMEOUT):
                 outcome = await reconcile(key, depth)
         except (OperatorError, TimeoutError) as error:
-            log.warning("will be tried again", problem=str(error) or "took too long", seconds=self._later(key))
+            log.warning("will be tried again", problem=str(error) or "took too long", seconds=self._requeue(key))
         except Exception:
-            log.exception("unexpected, will be tried again", seconds=self._later(key))
+            log.exception("unexpected, will be tried again", seconds=self._requeue(key))
         except asyncio.CancelledError:
             # A call in the midst of a pass may have been. What is never let go would never be looked at again.
-            self._later(key)
+            self._requeue(key)
             raise
         else:
             self._queue.done(key)
             return outcome
         return "error"
 
-    def _later(self, key: Key) -> float:
+    def _requeue(self, key: Key) -> float:
         return round(self._queue.failed(key), 2)

@@ -2,12 +2,12 @@
 
 from forebay_operator.certificates.authority import Authority
 from forebay_operator.certificates.renewal import certificates_in, renewed
-from forebay_operator.certificates.user_secret import combined, problem_of
+from forebay_operator.certificates.user_secret import secret_problem, with_operator_ca
 
 __all__ = [
     "Authority",
     "certificates_in",
-    "combined",
-    "problem_of",
     "renewed",
+    "secret_problem",
+    "with_operator_ca",
 ]

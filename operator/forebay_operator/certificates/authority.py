@@ -15,11 +15,11 @@ from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 
 from forebay.runtime.certificates import AUTHORITIES, CHAIN, KEY, Certificates
-from forebay_operator.certificates.issuing import BACKDATED, LEAF_LIFE, Signer, new_leaf, new_signer
+from forebay_operator.certificates.issuing import CLOCK_SKEW, LEAF_LIFETIME, Signer, new_leaf, new_signer
 from forebay_operator.errors import AuthorityError
 
 NEXT_CHAIN, NEXT_KEY = "next.crt", "next.key"
-INTRODUCTION = timedelta(days=1)
+INTRODUCTION_PERIOD = timedelta(days=1)
 """How long a new authority is in the bundle before it signs: more than Secrets need to reach all pods."""
 
 
@@ -71,10 +71,10 @@ class Authority:
     @property
     def bundle(self) -> bytes:
         """The certificates of all authorities to believe now, as PEM."""
-        return b"".join(each.public_bytes(Encoding.PEM) for each in self._believed)
+        return b"".join(each.public_bytes(Encoding.PEM) for each in self._trusted)
 
     @property
-    def _believed(self) -> list[x509.Certificate]:
+    def _trusted(self) -> list[x509.Certificate]:
         upcoming = [self.upcoming.certificate] if self.upcoming else []
         return [self.signer.certificate, *upcoming, *self.former]
 
@@ -84,30 +84,30 @@ class Authority:
         A third before the end of the signer another is introduced, after a day it signs, and when all that was signed
         before it has ended, the former are forgotten.
         """
-        return self._promoted(now)._begun_anew(now)._introduced(now)._forgetful(now)
+        return self._promoted(now)._replaced_if_expired(now)._introduced(now)._pruned(now)
 
     def _promoted(self, now: datetime) -> "Authority":
         if self.upcoming is None:
             return self
-        is_introduced = now >= _made(self.upcoming.certificate) + INTRODUCTION
+        is_introduced = now >= _created_at(self.upcoming.certificate) + INTRODUCTION_PERIOD
         if not is_introduced and now < self.signer.certificate.not_valid_after_utc:
             return self
         return replace(self, signer=self.upcoming, upcoming=None, former=(self.signer.certificate, *self.former))
 
-    def _begun_anew(self, now: datetime) -> "Authority":
+    def _replaced_if_expired(self, now: datetime) -> "Authority":
         # Nobody believes an authority that has ended: there is nothing left to introduce another to.
-        is_over = now >= self.signer.certificate.not_valid_after_utc
-        return Authority.make(self.namespace, now) if is_over else self
+        is_expired = now >= self.signer.certificate.not_valid_after_utc
+        return Authority.make(self.namespace, now) if is_expired else self
 
     def _introduced(self, now: datetime) -> "Authority":
-        if self.upcoming is not None or not is_late(self.signer.certificate, now):
+        if self.upcoming is not None or not in_renewal_window(self.signer.certificate, now):
             return self
         return replace(self, upcoming=new_signer(self.namespace, now))
 
-    def _forgetful(self, now: datetime) -> "Authority":
+    def _pruned(self, now: datetime) -> "Authority":
         # It signs since the introduction ended, at the earliest; to wait a day more costs nothing.
-        all_ended = _made(self.signer.certificate) + 2 * INTRODUCTION + LEAF_LIFE
-        return replace(self, former=()) if self.former and now >= all_ended else self
+        all_expired = _created_at(self.signer.certificate) + 2 * INTRODUCTION_PERIOD + LEAF_LIFETIME
+        return replace(self, former=()) if self.former and now >= all_expired else self
 
     def issue(self, names: Sequence[str], now: datetime) -> Certificates:
         """A certificate for DNS names, for servers and clients alike, with its key and the bundle."""
@@ -116,7 +116,7 @@ class Authority:
 
     def has_issued(self, certificate: x509.Certificate) -> bool:
         """Whether one of those that are believed has signed a certificate."""
-        return any(_signed(certificate, issuer) for issuer in self._believed)
+        return any(_is_signed_by(certificate, issuer) for issuer in self._trusted)
 
 
 def _signer(chain: bytes, key: bytes) -> Signer:
@@ -127,7 +127,7 @@ def _signer(chain: bytes, key: bytes) -> Signer:
     return Signer(certificate, private)
 
 
-def _signed(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
+def _is_signed_by(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
     try:
         certificate.verify_directly_issued_by(issuer)
     except (InvalidSignature, ValueError, TypeError):
@@ -135,11 +135,11 @@ def _signed(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
     return True
 
 
-def _made(certificate: x509.Certificate) -> datetime:
-    return certificate.not_valid_before_utc + BACKDATED
+def _created_at(certificate: x509.Certificate) -> datetime:
+    return certificate.not_valid_before_utc + CLOCK_SKEW
 
 
-def is_late(certificate: x509.Certificate, now: datetime) -> bool:
+def in_renewal_window(certificate: x509.Certificate, now: datetime) -> bool:
     """Whether less than a third of a certificate's life remains."""
     begin, end = certificate.not_valid_before_utc, certificate.not_valid_after_utc
     return end - now < (end - begin) / 3

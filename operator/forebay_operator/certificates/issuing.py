@@ -10,9 +10,9 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-AUTHORITY_LIFE = timedelta(days=3650)
-LEAF_LIFE = timedelta(days=90)
-BACKDATED = timedelta(minutes=5)
+AUTHORITY_LIFETIME = timedelta(days=3650)
+LEAF_LIFETIME = timedelta(days=90)
+CLOCK_SKEW = timedelta(minutes=5)
 """What clocks may differ by: a certificate counts from so much before it was made."""
 
 
@@ -36,9 +36,9 @@ class Signer(NamedTuple):
 def new_signer(namespace: str, now: datetime) -> Signer:
     """An authority that signs itself. Each has a name of its own, so that a chain leads to one alone."""
     key = generate_private_key(SECP256R1())
-    name = _named(f"Forebay {namespace} {now:%Y-%m-%d %H:%M}"[:64])
+    name = _subject(f"Forebay {namespace} {now:%Y-%m-%d %H:%M}"[:64])
     certificate = (
-        _begun(name, name, key, now, now + AUTHORITY_LIFE)
+        _builder(name, name, key, now, now + AUTHORITY_LIFETIME)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(_usage(signs_certificates=True), critical=True)
         .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(key.public_key()), critical=False)
@@ -50,10 +50,10 @@ def new_signer(namespace: str, now: datetime) -> Signer:
 def new_leaf(signer: Signer, names: Sequence[str], now: datetime) -> tuple[bytes, bytes]:
     """A certificate for DNS names, for servers and clients, and its key, as PEM. It does not outlive its signer."""
     key = generate_private_key(SECP256R1())
-    end = min(now + LEAF_LIFE, signer.certificate.not_valid_after_utc)
+    end = min(now + LEAF_LIFETIME, signer.certificate.not_valid_after_utc)
     usages = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
     certificate = (
-        _begun(_named("Forebay"), signer.certificate.subject, key, now, end)
+        _builder(_subject("Forebay"), signer.certificate.subject, key, now, end)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(_usage(signs_certificates=False), critical=True)
         .add_extension(x509.ExtendedKeyUsage(usages), critical=False)
@@ -69,12 +69,12 @@ def private_pem(key: EllipticCurvePrivateKey) -> bytes:
     return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
 
 
-def _named(organisation: str) -> x509.Name:
+def _subject(organisation: str) -> x509.Name:
     # A common name would be believed as a principal where a certificate has no other name.
     return x509.Name([x509.NameAttribute(NameOID.ORGANIZATION_NAME, organisation)])
 
 
-def _begun(
+def _builder(
     subject: x509.Name, issuer: x509.Name, key: EllipticCurvePrivateKey, now: datetime, end: datetime
 ) -> x509.CertificateBuilder:
     return (
@@ -83,7 +83,7 @@ def _begun(
         .issuer_name(issuer)
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - BACKDATED)
+        .not_valid_before(now - CLOCK_SKEW)
         .not_valid_after(end)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
     )

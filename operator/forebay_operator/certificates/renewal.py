@@ -7,7 +7,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from forebay.runtime.certificates import AUTHORITIES, CHAIN, KEY, Certificates
-from forebay_operator.certificates.authority import Authority, is_late
+from forebay_operator.certificates.authority import Authority, in_renewal_window
 
 
 def certificates_in(data: Mapping[str, bytes]) -> Certificates | None:
@@ -22,19 +22,19 @@ def certificates_in(data: Mapping[str, bytes]) -> Certificates | None:
 
 
 def renewed(
-    current: Certificates | None, authority: Authority, names: Sequence[str], now: datetime, believed: bytes = b""
+    current: Certificates | None, authority: Authority, names: Sequence[str], now: datetime, trusted: bytes = b""
 ) -> Certificates:
     """The certificates to use now: the very same object when nothing is due.
 
-    `believed` are the authorities to believe as PEM, where they are more than this authority's own bundle.
+    `trusted` are the authorities to believe as PEM, where they are more than this authority's own bundle.
     """
-    bundle = believed or authority.bundle
-    if current is None or due(current.chain, authority, names, now):
+    bundle = trusted or authority.bundle
+    if current is None or needs_renewal(current.chain, authority, names, now):
         return authority.issue(names, now)._replace(authorities=bundle)
     return current if current.authorities == bundle else current._replace(authorities=bundle)
 
 
-def due(chain: bytes, authority: Authority, names: Sequence[str], now: datetime) -> bool:
+def needs_renewal(chain: bytes, authority: Authority, names: Sequence[str], now: datetime) -> bool:
     """Whether a certificate (PEM) has to be issued anew.
 
     It has when two thirds of its life are over or it has not begun, as after a clock was wrong, when it has other
@@ -48,4 +48,4 @@ def due(chain: bytes, authority: Authority, names: Sequence[str], now: datetime)
     if alternative.value.get_values_for_type(x509.DNSName) != list(names):
         return True
     is_early = now < certificate.not_valid_before_utc
-    return is_early or is_late(certificate, now) or not authority.has_issued(certificate)
+    return is_early or in_renewal_window(certificate, now) or not authority.has_issued(certificate)

@@ -10,7 +10,7 @@ from forebay.runtime.certificates import AUTHORITIES, CHAIN, KEY, Certificates
 from forebay_operator.certificates.authority import Authority
 
 
-def problem_of(data: Mapping[str, bytes], name: str, now: datetime) -> str:
+def secret_problem(data: Mapping[str, bytes], name: str, now: datetime) -> str:
     """Why a Secret's data can't serve as the certificate of a service of that DNS name; empty when it can."""
     if missing := [key for key in (CHAIN, KEY, AUTHORITIES) if not data.get(key)]:
         return f"has no {missing[0]}; it needs {CHAIN}, {KEY} and {AUTHORITIES}, as cert-manager writes them"
@@ -22,11 +22,11 @@ def problem_of(data: Mapping[str, bytes], name: str, now: datetime) -> str:
     return _key_problem(data[KEY], chain[0]) or _use_problem(chain[0], name, now)
 
 
-def combined(data: Mapping[str, bytes], authority: Authority) -> Certificates:
+def with_operator_ca(data: Mapping[str, bytes], authority: Authority) -> Certificates:
     """A sound Secret's certificate and key, with its own authorities and ours to believe."""
-    believed = data[AUTHORITIES].rstrip() + b"\n" + authority.bundle
+    trusted = data[AUTHORITIES].rstrip() + b"\n" + authority.bundle
     end = x509.load_pem_x509_certificate(data[CHAIN]).not_valid_after_utc
-    return Certificates(data[CHAIN], data[KEY], believed, end)
+    return Certificates(data[CHAIN], data[KEY], trusted, end)
 
 
 def _key_problem(pem: bytes, certificate: x509.Certificate) -> str:
@@ -35,8 +35,8 @@ def _key_problem(pem: bytes, certificate: x509.Certificate) -> str:
         key = load_pem_private_key(pem, None)
     except (ValueError, TypeError):
         return f"{KEY} is no key in PEM, or has a password: give it without one"
-    is_its = key.public_key() == certificate.public_key()
-    return "" if is_its else f"{KEY} is not the key of {CHAIN}: both have to come from the same request"
+    matches = key.public_key() == certificate.public_key()
+    return "" if matches else f"{KEY} is not the key of {CHAIN}: both have to come from the same request"
 
 
 def _use_problem(certificate: x509.Certificate, name: str, now: datetime) -> str:

@@ -1,24 +1,24 @@
 """Runs of Compactions: when they are due, how far they are, and what becomes of them. Pure."""
 
-from forebay_operator.compactions.observation import has_to_go, observed, vanished
-from forebay_operator.compactions.planning import Decision, Situation, decide, superfluous
+from forebay_operator.compactions.observation import finalize_deleted, must_be_deleted, observe_run
+from forebay_operator.compactions.planning import Decision, PlanInput, decide, prunable_runs
 from forebay_operator.compactions.run import Run, RunCounts, State, Trigger, newest_first
-from forebay_operator.compactions.schedule import Schedule, ScheduleError, schedule_of
+from forebay_operator.compactions.schedule import Schedule, ScheduleError, parse_schedule
 
 __all__ = [
     "Decision",
+    "PlanInput",
     "Run",
     "RunCounts",
     "Schedule",
     "ScheduleError",
-    "Situation",
     "State",
     "Trigger",
     "decide",
-    "has_to_go",
+    "finalize_deleted",
+    "must_be_deleted",
     "newest_first",
-    "observed",
-    "schedule_of",
-    "superfluous",
-    "vanished",
+    "observe_run",
+    "parse_schedule",
+    "prunable_runs",
 ]

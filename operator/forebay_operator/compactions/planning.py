@@ -8,15 +8,15 @@ from forebay.api.v1alpha1 import CompactionSpec, Concurrency
 from forebay_operator.compactions.run import Run, State, Trigger, newest_first
 from forebay_operator.compactions.schedule import Schedule
 
-PICKUP = timedelta(minutes=2)
+PICKUP_TIMEOUT = timedelta(minutes=2)
 """After which a run that nobody has taken up will not be without help."""
 
-GRACE = timedelta(minutes=1)
+DEADLINE_GRACE = timedelta(minutes=1)
 """Time behind the deadline for Kubernetes to give up a Job itself, which then stays to be looked at."""
 
 
 @dataclass(frozen=True)
-class Situation:
+class PlanInput:
     """All that a decision is made of."""
 
     spec: CompactionSpec
@@ -49,69 +49,69 @@ class Decision:
     ends: tuple[tuple[Run, State, str], ...] = ()
     """Runs to be ended, what they are then, and why."""
 
-    def acts(self, situation: Situation) -> bool:
+    def acts(self, inputs: PlanInput) -> bool:
         """Whether anything has to be done."""
-        return bool(self.start or self.ends or self.until != situation.until)
+        return bool(self.start or self.ends or self.until != inputs.until)
 
 
-def decide(situation: Situation, now: datetime) -> Decision:
+def decide(inputs: PlanInput, now: datetime) -> Decision:
     """What is to be done now."""
-    late = [run for run in situation.active if is_overdue(situation.spec, run, now)]
+    late = [run for run in inputs.active if is_overdue(inputs.spec, run, now)]
     if late:
-        message = f"had not ended after {situation.spec.deadline}; raise spec.deadline, or see what kept it"
-        return Decision(situation.until, ends=tuple((run, State.OVERDUE, message) for run in late))
-    called = _called(situation, now)
-    if called is None:
-        return Decision(situation.until)
-    trigger, due = called
-    until = due if trigger is Trigger.SCHEDULE else situation.until
-    if not situation.active and not situation.lingering:
-        return Decision(until, start=called)
-    return _meeting(situation, trigger, until)
+        message = f"had not ended after {inputs.spec.deadline}; raise spec.deadline, or see what kept it"
+        return Decision(inputs.until, ends=tuple((run, State.OVERDUE, message) for run in late))
+    pending = _due_run(inputs, now)
+    if pending is None:
+        return Decision(inputs.until)
+    trigger, due = pending
+    until = due if trigger is Trigger.SCHEDULE else inputs.until
+    if not inputs.active and not inputs.lingering:
+        return Decision(until, start=pending)
+    return _resolve_overlap(inputs, trigger, until)
 
 
-def _meeting(situation: Situation, trigger: Trigger, until: datetime) -> Decision:
+def _resolve_overlap(inputs: PlanInput, trigger: Trigger, until: datetime) -> Decision:
     """What is to be done when a run is due while another is active."""
-    if situation.spec.concurrency is Concurrency.REPLACE and trigger is not Trigger.THRESHOLD:
+    if inputs.spec.concurrency is Concurrency.REPLACE and trigger is not Trigger.THRESHOLD:
         # The next one starts when the pods of this one are gone: the time stays due until then.
-        ends = tuple((run, State.CANCELLED, "the next run took its place") for run in situation.active)
-        return Decision(situation.until, ends=ends)
+        ends = tuple((run, State.CANCELLED, "the next run took its place") for run in inputs.active)
+        return Decision(inputs.until, ends=ends)
     # Without an active one it is but a pod that ends: the time stays due for these seconds.
-    return Decision(until if situation.active else situation.until)
+    return Decision(until if inputs.active else inputs.until)
 
 
-def _called(situation: Situation, now: datetime) -> tuple[Trigger, datetime] | None:
+def _due_run(inputs: PlanInput, now: datetime) -> tuple[Trigger, datetime] | None:
     """What a run is due for, and since when."""
-    spec = situation.spec
+    spec = inputs.spec
     if spec.suspend:
         return None
-    if situation.schedule and (due := situation.schedule.last(now)) > situation.until:
+    if inputs.schedule and (due := inputs.schedule.last(now)) > inputs.until:
         return Trigger.SCHEDULE, due
     if spec.threshold:
-        return (Trigger.THRESHOLD, now) if _is_full(situation, now) else None
-    if situation.schedule or any(run.generation == situation.generation for run in situation.runs):
+        return (Trigger.THRESHOLD, now) if _threshold_reached(inputs, now) else None
+    if inputs.schedule or any(run.generation == inputs.generation for run in inputs.runs):
         return None
     return Trigger.CHANGE, now
 
 
-def _is_full(situation: Situation, now: datetime) -> bool:
-    threshold = situation.spec.threshold
-    if threshold is None or situation.size < threshold.size:
+def _threshold_reached(inputs: PlanInput, now: datetime) -> bool:
+    threshold = inputs.spec.threshold
+    if threshold is None or inputs.size < threshold.size:
         return False
-    return all(run.created + threshold.gap <= now for run in situation.runs)
+    return all(run.created + threshold.gap <= now for run in inputs.runs)
 
 
 def is_overdue(spec: CompactionSpec, run: Run, now: datetime) -> bool:
     """Whether a run has to be given up."""
-    return now >= run.created + spec.deadline + GRACE
+    return now >= run.created + spec.deadline + DEADLINE_GRACE
 
 
 def is_not_picked_up(run: Run, now: datetime) -> bool:
     """Whether nobody will take up a run."""
-    return run.state is State.PENDING and now >= run.created + PICKUP
+    return run.state is State.PENDING and now >= run.created + PICKUP_TIMEOUT
 
 
-def superfluous(spec: CompactionSpec, runs: Sequence[Run]) -> list[Run]:
+def prunable_runs(spec: CompactionSpec, runs: Sequence[Run]) -> list[Run]:
     """The runs whose objects are not to stay: those that we ended, and the oldest of those beyond the limits."""
     final = [run for run in newest_first(runs) if run.state.is_final]
     succeeded = [run for run in final if run.state is State.SUCCEEDED]

@@ -6,13 +6,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-LONGEST = 600
+MAX_CAUSE_LENGTH = 600
 """Characters of a cause."""
 CAUSE_LINES = 3
 """Last lines of a log, or first failures, that are its cause."""
-FAILURES = 100
+MAX_FAILURES = 100
 """Failures that are kept one by one."""
-_CHATTER = re.compile(r"^\d\d/\d\d/\d\d \d\d:\d\d:\d\d (INFO|WARN) |^WARNING: ")
+_LOG_NOISE = re.compile(r"^\d\d/\d\d/\d\d \d\d:\d\d:\d\d (INFO|WARN) |^WARNING: ")
 """How lines of Spark's log begin that are no cause."""
 
 
@@ -30,42 +30,42 @@ class Report:
     """Why it failed; empty where it did not."""
 
 
-def report_of(pod: Mapping[str, Any]) -> Report | None:
+def read_report(pod: Mapping[str, Any]) -> Report | None:
     """What became of the driver in a pod; None while it runs.
 
     A job leaves a line of JSON as the termination message of its container. One that could not leaves none, and
     Kubernetes puts the end of the log there instead.
     """
     for container in pod.get("status", {}).get("containerStatuses", ()):
-        if ended := container.get("state", {}).get("terminated"):
-            return _read(ended)
+        if terminated := container.get("state", {}).get("terminated"):
+            return _read(terminated)
     return None
 
 
-def _read(ended: Mapping[str, Any]) -> Report:
-    message = str(ended.get("message") or "")
-    said = _said(message)
-    figures = said.get("figures", {})
-    if not ended.get("exitCode"):
+def _read(terminated: Mapping[str, Any]) -> Report:
+    message = str(terminated.get("message") or "")
+    result = _parse_result(message)
+    figures = result.get("figures", {})
+    if not terminated.get("exitCode"):
         return Report(figures)
-    told = tuple(str(each) for each in said.get("failures", ()))
-    failures = told[:FAILURES]
-    left = int(said.get("failuresLeft", 0)) + len(told) - len(failures)
-    lines = _shortly(failures, left) if said else _last_lines(message)
-    return Report(figures, failures, left, _cause(ended, lines))
+    reported = tuple(str(each) for each in result.get("failures", ()))
+    failures = reported[:MAX_FAILURES]
+    left = int(result.get("failuresLeft", 0)) + len(reported) - len(failures)
+    lines = _summarize(failures, left) if result else _last_lines(message)
+    return Report(figures, failures, left, _cause(terminated, lines))
 
 
-def _said(message: str) -> dict[str, Any]:
+def _parse_result(message: str) -> dict[str, Any]:
     """What a job said of itself: its last line, if it is what a job writes."""
     lines = message.strip().splitlines()
     try:
-        said = json.loads(lines[-1]) if lines else None
+        result = json.loads(lines[-1]) if lines else None
     except ValueError:
         return {}
-    return said if isinstance(said, dict) and isinstance(said.get("figures"), dict) else {}
+    return result if isinstance(result, dict) and isinstance(result.get("figures"), dict) else {}
 
 
-def _shortly(failures: Sequence[str], left: int) -> list[str]:
+def _summarize(failures: Sequence[str], left: int) -> list[str]:
     shown = failures[:CAUSE_LINES]
     others = len(failures) - len(shown) + left
     return [*shown, *([f"and {others} more"] if others else [])]
@@ -73,11 +73,11 @@ def _shortly(failures: Sequence[str], left: int) -> list[str]:
 
 def _last_lines(message: str) -> list[str]:
     lines = (line.strip() for line in message.splitlines())
-    return [line for line in lines if line and not _CHATTER.match(line)][-CAUSE_LINES:]
+    return [line for line in lines if line and not _LOG_NOISE.match(line)][-CAUSE_LINES:]
 
 
-def _cause(ended: Mapping[str, Any], lines: Sequence[str]) -> str:
-    if ended.get("reason") == "OOMKilled":
+def _cause(terminated: Mapping[str, Any], lines: Sequence[str]) -> str:
+    if terminated.get("reason") == "OOMKilled":
         return "out of memory: raise spec.driver.memory"
     text = "; ".join(lines)
-    return f"exit code {ended['exitCode']}{': ' if text else ''}{text[-LONGEST:]}"
+    return f"exit code {terminated['exitCode']}{': ' if text else ''}{text[-MAX_CAUSE_LENGTH:]}"

@@ -94,11 +94,11 @@ class Run:
             body["name"],
             Trigger(body["trigger"]),
             body["generation"],
-            moment(body["due"]),
+            parse_time(body["due"]),
             State(body["state"]),
-            moment(body["created"]),
-            read(body.get("started")),
-            read(body.get("ended")),
+            parse_time(body["created"]),
+            parse_optional_time(body.get("started")),
+            parse_optional_time(body.get("ended")),
             body.get("attempts", 0),
             body.get("message", ""),
             body.get("figures", {}),
@@ -109,8 +109,8 @@ class Run:
     def status(self) -> dict[str, Any]:
         """The run as it is written to status."""
         optional = {
-            "started": self.started and written(self.started),
-            "ended": self.ended and written(self.ended),
+            "started": self.started and format_time(self.started),
+            "ended": self.ended and format_time(self.ended),
             "message": self.message,
             "figures": dict(self.figures),
             "failures": list(self.failures),
@@ -120,15 +120,15 @@ class Run:
             "name": self.name,
             "trigger": self.trigger.value,
             "generation": self.generation,
-            "due": written(self.due),
+            "due": format_time(self.due),
             "state": self.state.value,
             "attempts": self.attempts,
-            "created": written(self.created),
+            "created": format_time(self.created),
             **{name: value for name, value in optional.items() if value},
         }
 
 
-def moment(text: str) -> datetime:
+def parse_time(text: str) -> datetime:
     """A time that has to be there."""
     return datetime.fromisoformat(text)
 
@@ -138,12 +138,12 @@ def newest_first(runs: Iterable[Run]) -> list[Run]:
     return sorted(runs, key=lambda run: (run.created, run.name), reverse=True)
 
 
-def written(moment: datetime) -> str:
+def format_time(parse_time: datetime) -> str:
     """A time as text."""
-    return moment.astimezone(UTC).strftime(FORMAT)
+    return parse_time.astimezone(UTC).strftime(FORMAT)
 
 
-def read(text: str | None) -> datetime | None:
+def parse_optional_time(text: str | None) -> datetime | None:
     """A time from text, with or without parts of a second; None where there is none."""
     return datetime.fromisoformat(text) if text else None
 

@@ -15,7 +15,7 @@ from croniter import croniter
 
 EVERY_HOUR = ("@hourly", "*")
 """How the hours of a schedule begin that is of every hour."""
-REACH = timedelta(hours=3)
+MAX_CLOCK_SHIFT = timedelta(hours=3)
 """No clock is put back or forward by more."""
 SECOND = timedelta(seconds=1)
 
@@ -50,11 +50,11 @@ class Schedule:
         """The first time that is later."""
         here = self._wall(after)
         wall = self._clock(here).get_next(datetime)
-        if self._is_steady(after, here - REACH, wall):
+        if self._is_steady(after, here - MAX_CLOCK_SHIFT, wall):
             return self._moment(wall)
-        clock = self._clock(here - REACH)
+        clock = self._clock(here - MAX_CLOCK_SHIFT)
         found: list[datetime] = []
-        while not found or wall < here + REACH:
+        while not found or wall < here + MAX_CLOCK_SHIFT:
             wall = clock.get_next(datetime)
             found += [moment for moment in self._moments(wall) if moment > after]
         return min(found)
@@ -63,11 +63,11 @@ class Schedule:
         """The last time that is not later."""
         here = self._wall(now)
         wall = self._clock(here + SECOND).get_prev(datetime)
-        if self._is_steady(now, here + REACH, wall):
+        if self._is_steady(now, here + MAX_CLOCK_SHIFT, wall):
             return self._moment(wall)
-        clock = self._clock(here + REACH)
+        clock = self._clock(here + MAX_CLOCK_SHIFT)
         found: list[datetime] = []
-        while not found or wall > here - REACH:
+        while not found or wall > here - MAX_CLOCK_SHIFT:
             wall = clock.get_prev(datetime)
             found += [moment for moment in self._moments(wall) if moment <= now]
         return max(found)
@@ -102,7 +102,7 @@ class Schedule:
         return hours.startswith(EVERY_HOUR)
 
 
-def schedule_of(cron: str, zone: str) -> Schedule:
+def parse_schedule(cron: str, zone: str) -> Schedule:
     """The schedule of a spec. Raises `ScheduleError`."""
     try:
         schedule = Schedule(cron, ZoneInfo(zone))

@@ -4,10 +4,10 @@ A status is written from scratch each time out of the old one and what is known,
 """
 
 from forebay_operator.conditions.announcer import announcer_status
-from forebay_operator.conditions.common import Fault, Verdict, is_paused, paused_status, set_condition
-from forebay_operator.conditions.compaction import Progress, compaction_status
+from forebay_operator.conditions.common import ConditionState, ResourceIssue, is_paused, paused_status, set_condition
+from forebay_operator.conditions.compaction import CompactionProgress, compaction_status
 from forebay_operator.conditions.conduitnode import conduitnode_status
-from forebay_operator.conditions.events import Event, transitions
+from forebay_operator.conditions.events import Event, transition_events
 from forebay_operator.conditions.forwarder import forwarder_status
 from forebay_operator.conditions.outfeed import outfeed_status
 from forebay_operator.conditions.patch import status_patch
@@ -18,18 +18,19 @@ from forebay_operator.conditions.service import with_warnings
 from forebay_operator.conditions.spill import spill_status
 from forebay_operator.conditions.store import RolloutStep, out_of_sync, rollout_step, store_status
 from forebay_operator.conditions.storequeue import storequeue_status
-from forebay_operator.conditions.workload import Workload, trouble_of
+from forebay_operator.conditions.workload import Workload, diagnose_pod
 
 __all__ = [
+    "CompactionProgress",
+    "ConditionState",
     "Event",
-    "Fault",
-    "Progress",
+    "ResourceIssue",
     "RolloutStep",
-    "Verdict",
     "Workload",
     "announcer_status",
     "compaction_status",
     "conduitnode_status",
+    "diagnose_pod",
     "forwarder_status",
     "is_paused",
     "out_of_sync",
@@ -44,7 +45,6 @@ __all__ = [
     "status_patch",
     "store_status",
     "storequeue_status",
-    "transitions",
-    "trouble_of",
+    "transition_events",
     "with_warnings",
 ]

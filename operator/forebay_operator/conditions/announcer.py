@@ -6,22 +6,22 @@ from typing import TYPE_CHECKING
 
 from forebay.pb.announcer.v1 import announcer_pb2
 from forebay_operator.body import Body
-from forebay_operator.conditions.common import answering, as_before, rounded
+from forebay_operator.conditions.common import previous_fields, reachable_pods, rounded
 from forebay_operator.conditions.service import service_status
 
 if TYPE_CHECKING:
     from forebay_operator.pods import PodView
 
 
-FIGURES = ("peers", "torrents", "forwarders", "queued", "fill")
+SUMMARY_FIELDS = ("peers", "torrents", "forwarders", "queued", "fill")
 
 
-def announcer_figures(announcer: Body, views: Sequence["PodView"]) -> Body:
+def announcer_summary(announcer: Body, views: Sequence["PodView"]) -> Body:
     """What it tracks, whom it passes it on to, and what waits."""
-    told = next(((view.queue, view.forwarders) for view in answering(views) if view.queue), None)
-    if told is None:
-        return as_before(announcer, FIGURES)
-    queue, forwarders = told
+    reported = next(((view.queue, view.forwarders) for view in reachable_pods(views) if view.queue), None)
+    if reported is None:
+        return previous_fields(announcer, SUMMARY_FIELDS)
+    queue, forwarders = reported
     return {
         "peers": rounded(queue.peers),
         "torrents": rounded(queue.swarms),
@@ -37,4 +37,4 @@ def forwarders_text(forwarders: Sequence[announcer_pb2.Forwarder]) -> str:
     return f"{enabled}/{len(forwarders)}"
 
 
-announcer_status = partial(service_status, announcer_figures)
+announcer_status = partial(service_status, announcer_summary)

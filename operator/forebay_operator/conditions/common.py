@@ -14,10 +14,10 @@ if TYPE_CHECKING:
     from forebay_operator.pods import PodView
 
 
-LONGEST = 1000
+MAX_MESSAGE_LENGTH = 1000
 """Characters of a message."""
-MOST_NAMES = 5
-MOST_VIOLATIONS = 5
+MAX_NAMES = 5
+MAX_VIOLATIONS = 5
 
 TRUE, FALSE, UNKNOWN = "True", "False", "Unknown"
 
@@ -28,34 +28,34 @@ EXACT_UP_TO = 100
 NOT_CONFIGURED = "NotConfigured"
 """The degradation of a service that has nothing in force yet."""
 
-SAID_BY_SERVICES = frozenset({"Applied", "Connected", "Refused"})
+SERVICE_REASONS = frozenset({"Applied", "Connected", "Refused"})
 """Reasons of a Ready that stay true while services are away: they start with what they had."""
 
 
-def clipped(text: str, longest: int = LONGEST) -> str:
+def truncate(text: str, limit: int = MAX_MESSAGE_LENGTH) -> str:
     """The text, its end replaced by an ellipsis when it is too long."""
-    return text if len(text) <= longest else text[: longest - 1] + "…"
+    return text if len(text) <= limit else text[: limit - 1] + "…"
 
 
-def listed(names: Sequence[str]) -> str:
+def join_names(names: Sequence[str]) -> str:
     """The first few names, and how many more there are."""
-    shown, more = ", ".join(names[:MOST_NAMES]), len(names) - MOST_NAMES
+    shown, more = ", ".join(names[:MAX_NAMES]), len(names) - MAX_NAMES
     return f"{shown} and {more} more" if more > 0 else shown
 
 
 def violations_text(violations: Iterable[FieldViolation | Violation]) -> str:
     """Fields with what is wrong with them, the first few of them."""
     found = [f"{each.field}: {each.description}" if each.field else each.description for each in violations]
-    shown, more = "; ".join(found[:MOST_VIOLATIONS]), len(found) - MOST_VIOLATIONS
+    shown, more = "; ".join(found[:MAX_VIOLATIONS]), len(found) - MAX_VIOLATIONS
     return f"{shown}; and {more} more fields" if more > 0 else shown
 
 
-def word(text: str) -> str:
+def to_reason(text: str) -> str:
     """A reason of a service, as NAME_UNKNOWN, in the form of conditions, as NameUnknown."""
     return "".join(part.capitalize() for part in text.split("_"))
 
 
-class Fault(NamedTuple):
+class ResourceIssue(NamedTuple):
     """Makes Ready False or, as a warning, Degraded True."""
 
     reason: str
@@ -64,7 +64,7 @@ class Fault(NamedTuple):
     """What is wrong, and what to do."""
 
 
-class Verdict(NamedTuple):
+class ConditionState(NamedTuple):
     """What one condition says now."""
 
     status: str
@@ -75,40 +75,40 @@ class Verdict(NamedTuple):
     """Why, and what to do; for people."""
 
 
-def verdict_of(conditions: Sequence[Body], kind: str) -> Verdict | None:
+def find_condition(conditions: Sequence[Body], kind: str) -> ConditionState | None:
     """What the condition of a type says; None where there is none."""
     for condition in conditions:
         if condition["type"] == kind:
-            return Verdict(condition["status"], condition.get("reason", ""), condition.get("message", ""))
+            return ConditionState(condition["status"], condition.get("reason", ""), condition.get("message", ""))
     return None
 
 
 def set_condition(
-    conditions: Sequence[Body], kind: str, verdict: Verdict, generation: int, now: datetime
+    conditions: Sequence[Body], kind: str, state: ConditionState, generation: int, now: datetime
 ) -> list[Body]:
     """The conditions with that of a type set; its transition time moves only when its status changes."""
     before = next((condition for condition in conditions if condition["type"] == kind), None)
-    stays = before is not None and before["status"] == verdict.status
+    stays = before is not None and before["status"] == state.status
     condition = {
         "type": kind,
-        "status": verdict.status,
+        "status": state.status,
         "observedGeneration": generation,
         "lastTransitionTime": before["lastTransitionTime"] if before and stays else timestamp(now),
-        "reason": verdict.reason,
-        "message": clipped(verdict.message),
+        "reason": state.reason,
+        "message": truncate(state.message),
     }
     if before is None:
         return [*conditions, condition]
     return [condition if each is before else each for each in conditions]
 
 
-def settled(resource: Body, verdicts: Mapping[str, Verdict], now: datetime) -> Body:
+def build_status(resource: Body, states: Mapping[str, ConditionState], now: datetime) -> Body:
     """What all statuses have: observedGeneration, and these conditions in their order; others of before are gone."""
     before, generation = conditions_of(resource), generation_of(resource)
     conditions: list[Body] = []
-    for kind, verdict in verdicts.items():
+    for kind, state in states.items():
         known = [condition for condition in before if condition["type"] == kind]
-        conditions += set_condition(known, kind, verdict, generation, now)
+        conditions += set_condition(known, kind, state, generation, now)
     return {"observedGeneration": generation, "conditions": conditions}
 
 
@@ -136,8 +136,8 @@ def is_paused(resource: Body) -> bool:
 def paused_status(resource: Body, now: datetime) -> Body:
     """The whole new status of a paused resource: what it was, and Paused."""
     message = f"changes are not carried out; remove the annotation {PAUSED_ANNOTATION} to go on"
-    verdict = Verdict(TRUE, "ByAnnotation", message)
-    conditions = set_condition(conditions_of(resource), "Paused", verdict, generation_of(resource), now)
+    state = ConditionState(TRUE, "ByAnnotation", message)
+    conditions = set_condition(conditions_of(resource), "Paused", state, generation_of(resource), now)
     return {**resource.get("status", {}), "conditions": conditions}
 
 
@@ -146,7 +146,7 @@ def rounded(count: int) -> int:
     return count if count <= EXACT_UP_TO else round(count, 2 - len(str(count)))
 
 
-def as_before(resource: Body, names: Sequence[str]) -> Body:
+def previous_fields(resource: Body, names: Sequence[str]) -> Body:
     """Those of these figures that the old status has."""
     before = resource.get("status", {})
     return {name: before[name] for name in names if name in before}
@@ -157,56 +157,58 @@ def backlog(peers: Sequence[outfeed_pb2.PeerStatus]) -> int:
     return rounded(sum(peer.backlog.entries for peer in peers))
 
 
-def answering(views: Sequence["PodView"]) -> list["PodView"]:
+def reachable_pods(views: Sequence["PodView"]) -> list["PodView"]:
     """The pods that answered."""
     return [view for view in views if view.reachable]
 
 
-def unconfigured(views: Sequence["PodView"]) -> str:
+def unconfigured_message(views: Sequence["PodView"]) -> str:
     """Why a service has nothing in force; empty when it has, or when none answered."""
     messages = [
-        each.message for view in answering(views) for each in view.degradations if each.reason == NOT_CONFIGURED
+        each.message for view in reachable_pods(views) for each in view.degradations if each.reason == NOT_CONFIGURED
     ]
     return messages[0] if messages else ""
 
 
 def is_configured(views: Sequence["PodView"]) -> bool:
     """Whether a service has a configuration in force, as far as it answered."""
-    return any(view.revision for view in answering(views)) and not unconfigured(views)
+    return any(view.revision for view in reachable_pods(views)) and not unconfigured_message(views)
 
 
-def applied(resource: Body, views: Sequence["PodView"], outdated: Collection[str] = ()) -> Verdict | None:
+def apply_state(resource: Body, views: Sequence["PodView"], outdated: Collection[str] = ()) -> ConditionState | None:
     """What the services made of the newest generation of a resource; None when none answered.
 
     `outdated` names pods that are replaced: what these refuse may hold for as long as they run, and no longer.
     """
-    results = [(view.name, view.result_of(resource["kind"], resource["metadata"]["uid"])) for view in answering(views)]
+    results = [
+        (view.name, view.result_of(resource["kind"], resource["metadata"]["uid"])) for view in reachable_pods(views)
+    ]
     if not results:
         return None
     generation = generation_of(resource)
-    told = [(pod, result) for pod, result in results if result and result.generation >= generation]
-    if len(told) < len(results):
-        return Verdict(UNKNOWN, "Applying", f"generation {generation} is on its way to the service")
-    refusing = [(pod, result) for pod, result in told if not result.applied]
+    current = [(pod, result) for pod, result in results if result and result.generation >= generation]
+    if len(current) < len(results):
+        return ConditionState(UNKNOWN, "Applying", f"generation {generation} is on its way to the service")
+    refusing = [(pod, result) for pod, result in current if not result.applied]
     if final := next((result for pod, result in refusing if pod not in outdated), None):
-        return Verdict(FALSE, "Refused", violations_text(final.violations))
+        return ConditionState(FALSE, "Refused", violations_text(final.violations))
     if refusing:
-        problem = f"{listed([pod for pod, _ in refusing])} has begun with something else, and is to be replaced"
-        return Verdict(UNKNOWN, "Restarting", problem)
-    warnings = "; ".join(dict.fromkeys(warning for _, result in told for warning in result.warnings))
-    return Verdict(TRUE, "Applied", f"in force; left aside: {warnings}" if warnings else "in force")
+        problem = f"{join_names([pod for pod, _ in refusing])} has begun with something else, and is to be replaced"
+        return ConditionState(UNKNOWN, "Restarting", problem)
+    warnings = "; ".join(dict.fromkeys(warning for _, result in current for warning in result.warnings))
+    return ConditionState(TRUE, "Applied", f"in force; left aside: {warnings}" if warnings else "in force")
 
 
-def said_before(resource: Body) -> Verdict | None:
+def last_reported_ready(resource: Body) -> ConditionState | None:
     """What services said of this generation, by its Ready, before they went away; None when it was not they who did."""
     for condition in conditions_of(resource):
-        is_theirs = condition["type"] == "Ready" and condition["reason"] in SAID_BY_SERVICES
-        if is_theirs and condition["observedGeneration"] == generation_of(resource):
-            return Verdict(condition["status"], condition["reason"], condition["message"])
+        from_service = condition["type"] == "Ready" and condition["reason"] in SERVICE_REASONS
+        if from_service and condition["observedGeneration"] == generation_of(resource):
+            return ConditionState(condition["status"], condition["reason"], condition["message"])
     return None
 
 
-def malformed(resource: Body) -> str:
+def validation_errors(resource: Body) -> str:
     """What is wrong with a resource by itself, by the rules that services read it with; empty when it is sound."""
     reading = read_object(resource, lenient=True)
     return "" if reading.resource else violations_text(reading.violations)

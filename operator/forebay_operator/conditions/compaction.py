@@ -7,18 +7,18 @@ from datetime import datetime
 from forebay.api.v1alpha1 import CompactionSpec
 from forebay_operator.body import Body
 from forebay_operator.compactions import Run, Schedule, State, newest_first
-from forebay_operator.compactions.planning import PICKUP, is_not_picked_up
-from forebay_operator.compactions.run import written
-from forebay_operator.conditions.common import FALSE, TRUE, UNKNOWN, Fault, Verdict, settled
+from forebay_operator.compactions.planning import PICKUP_TIMEOUT, is_not_picked_up
+from forebay_operator.compactions.run import format_time
+from forebay_operator.conditions.common import FALSE, TRUE, UNKNOWN, ConditionState, ResourceIssue, build_status
 
-EARLIER = 10
+MAX_EARLIER_RUNS = 10
 """Runs that a status keeps beside the last."""
 
-MINUTES = int(PICKUP.total_seconds()) // 60
+MINUTES = int(PICKUP_TIMEOUT.total_seconds()) // 60
 
 
 @dataclass(frozen=True)
-class Progress:
+class CompactionProgress:
     """What is known of a Compaction's runs."""
 
     runs: Sequence[Run] = ()
@@ -26,24 +26,28 @@ class Progress:
     """None also while suspended."""
     until: datetime | None = None
     """Up to when the times of the schedule are dealt with."""
-    trouble: Fault | None = None
+    pod_issue: ResourceIssue | None = None
     """What keeps a pod of the active run from running."""
 
 
 def compaction_status(
-    compaction: Body, spec: CompactionSpec | None, progress: Progress, now: datetime, fault: Fault | None = None
+    compaction: Body,
+    spec: CompactionSpec | None,
+    progress: CompactionProgress,
+    now: datetime,
+    issue: ResourceIssue | None = None,
 ) -> Body:
     """The whole new status of a Compaction (its Body with metadata, spec and old status)."""
     runs = newest_first(progress.runs)
-    verdicts = {
-        "Ready": compaction_ready(spec, fault),
+    states = {
+        "Ready": compaction_ready(spec, issue),
         "Progressing": compaction_progressing(runs[0] if runs else None),
-        "Degraded": compaction_degraded(runs, compaction["metadata"]["namespace"], progress.trouble, now),
+        "Degraded": compaction_degraded(runs, compaction["metadata"]["namespace"], progress.pod_issue, now),
     }
-    status = settled(compaction, verdicts, now)
+    status = build_status(compaction, states, now)
     if runs:
         status["lastRun"] = runs[0].status()
-    if earlier := runs[1 : EARLIER + 1]:
+    if earlier := runs[1 : MAX_EARLIER_RUNS + 1]:
         status["earlierRuns"] = [run.status() for run in earlier]
     if spec is None:
         # It may be mended, and then goes on from there.
@@ -51,58 +55,68 @@ def compaction_status(
         status |= {name: old[name] for name in ("schedule", "scheduledUntil") if name in old}
     if progress.schedule and progress.until:
         status["schedule"] = progress.schedule.text
-        status["scheduledUntil"] = written(progress.until)
-        status["nextRun"] = written(progress.schedule.next(now))
+        status["scheduledUntil"] = format_time(progress.until)
+        status["nextRun"] = format_time(progress.schedule.next(now))
     return status
 
 
-def compaction_ready(spec: CompactionSpec | None, fault: Fault | None) -> Verdict:
+def compaction_ready(spec: CompactionSpec | None, issue: ResourceIssue | None) -> ConditionState:
     """What is in the way, or what starts runs. `spec` may be None, where it can't be read, with a fault alone."""
-    if fault or spec is None:
-        reason, message = fault or Fault("Invalid", "the spec can't be read")
-        return Verdict(FALSE, reason, message)
+    if issue or spec is None:
+        reason, message = issue or ResourceIssue("Invalid", "the spec can't be read")
+        return ConditionState(FALSE, reason, message)
     if spec.suspend:
-        return Verdict(TRUE, "Suspended", "no run is started; set spec.suspend to false to go on")
+        return ConditionState(TRUE, "Suspended", "no run is started; set spec.suspend to false to go on")
     if spec.schedule:
-        return Verdict(TRUE, "Scheduled", "runs start by the schedule")
+        return ConditionState(TRUE, "Scheduled", "runs start by the schedule")
     if spec.threshold:
-        return Verdict(TRUE, "Watching", "a run starts when what is spilled for a peer has the size of spec.threshold")
-    return Verdict(TRUE, "RunsOnce", "a run starts once for each change of the spec")
+        return ConditionState(
+            TRUE, "Watching", "a run starts when what is spilled for a peer has the size of spec.threshold"
+        )
+    return ConditionState(TRUE, "RunsOnce", "a run starts once for each change of the spec")
 
 
-def compaction_progressing(run: Run | None) -> Verdict:
+def compaction_progressing(run: Run | None) -> ConditionState:
     """`run` is the newest one; None where there was none."""
     if run is None or run.state.is_final:
-        return Verdict(FALSE, "Idle", "no run is active")
+        return ConditionState(FALSE, "Idle", "no run is active")
     if run.state is State.RUNNING:
-        return Verdict(TRUE, "Running", f"{run.name} runs")
+        return ConditionState(TRUE, "Running", f"{run.name} runs")
     if run.state in (State.RETRYING, State.SUBMISSION_FAILED):
-        return Verdict(TRUE, "Retrying", f"{run.name} is tried again")
+        return ConditionState(TRUE, "Retrying", f"{run.name} is tried again")
     if run.state is State.SUSPENDED:
-        return Verdict(FALSE, "RunSuspended", f"{run.name} was suspended by somebody; resume or delete it")
+        return ConditionState(FALSE, "RunSuspended", f"{run.name} was suspended by somebody; resume or delete it")
     if run.state is State.UNKNOWN:
-        return Verdict(UNKNOWN, "RunUnknown", f"the Spark operator can't tell how far {run.name} is")
-    return Verdict(TRUE, "RunStarting", f"{run.name} waits for its driver")
+        return ConditionState(UNKNOWN, "RunUnknown", f"the Spark operator can't tell how far {run.name} is")
+    return ConditionState(TRUE, "RunStarting", f"{run.name} waits for its driver")
 
 
-def compaction_degraded(runs: Sequence[Run], namespace: str, trouble: Fault | None, now: datetime) -> Verdict:
-    """`runs` are all that are known, the newest first; `trouble` is what keeps a pod of the active one from running."""
+def compaction_degraded(
+    runs: Sequence[Run], namespace: str, pod_issue: ResourceIssue | None, now: datetime
+) -> ConditionState:
+    """`runs` are all that are known, the newest first; `pod_issue` is what keeps a pod of the active one from running."""
     active = next((run for run in runs if not run.state.is_final), None)
-    if active and (problem := _stuck(active, namespace, trouble, now)):
-        return Verdict(TRUE, problem.reason, problem.message)
+    if active and (problem := _stuck(active, namespace, pod_issue, now)):
+        return ConditionState(TRUE, problem.reason, problem.message)
     # Whoever deletes a run knows about it.
     ended = next((run for run in runs if run.state.is_failure or run.state is State.SUCCEEDED), None)
     if ended is None or ended.state is State.SUCCEEDED:
-        return Verdict(FALSE, "AsExpected", "no run has failed since the last that went well")
+        return ConditionState(FALSE, "AsExpected", "no run has failed since the last that went well")
     if ended.state is State.OVERDUE:
-        return Verdict(TRUE, "DeadlineExceeded", f"{ended.name} {ended.message}")
-    return Verdict(TRUE, "RunFailed", f"{ended.name} failed after all its tries: {ended.message or 'no cause given'}")
+        return ConditionState(TRUE, "DeadlineExceeded", f"{ended.name} {ended.message}")
+    return ConditionState(
+        TRUE, "RunFailed", f"{ended.name} failed after all its tries: {ended.message or 'no cause given'}"
+    )
 
 
-def _stuck(run: Run, namespace: str, trouble: Fault | None, now: datetime) -> Fault | None:
+def _stuck(run: Run, namespace: str, pod_issue: ResourceIssue | None, now: datetime) -> ResourceIssue | None:
     if is_not_picked_up(run, now):
         remedy = f"have it watch the namespace {namespace} (its value spark.jobNamespaces), or set spec.engine to Job"
-        return Fault("NotPickedUp", f"no Spark operator has taken up {run.name} for {MINUTES} minutes; {remedy}")
+        return ResourceIssue(
+            "NotPickedUp", f"no Spark operator has taken up {run.name} for {MINUTES} minutes; {remedy}"
+        )
     if run.state is State.SUBMISSION_FAILED:
-        return Fault("SubmissionFailed", f"the Spark operator can't make the driver of {run.name}: {run.message}")
-    return trouble
+        return ResourceIssue(
+            "SubmissionFailed", f"the Spark operator can't make the driver of {run.name}: {run.message}"
+        )
+    return pod_issue

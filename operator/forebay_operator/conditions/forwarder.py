@@ -10,15 +10,15 @@ from forebay_operator.conditions.common import (
     FALSE,
     TRUE,
     UNKNOWN,
-    Fault,
-    Verdict,
-    answering,
-    as_before,
+    ConditionState,
+    ResourceIssue,
+    build_status,
     conditions_of,
+    find_condition,
+    previous_fields,
+    reachable_pods,
     rounded,
-    settled,
-    verdict_of,
-    word,
+    to_reason,
 )
 from forebay_operator.conditions.service import child_ready
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from forebay_operator.pods import PodView
 
 
-FIGURES = ("state", "answers", "meanMilliseconds")
+SUMMARY_FIELDS = ("state", "answers", "meanMilliseconds")
 """What stays as it was while the service is away."""
 STATES = {
     pb.FORWARDER_CONDITION_ENABLED: "Enabled",
@@ -38,57 +38,61 @@ STATES = {
 REMEDY = "mend spec.url if it is wrong; it gets announces again by `forebay announcer forwarders --enable`"
 
 
-def forwarder_status(forwarder: Body, views: Sequence["PodView"], now: datetime, fault: Fault | None = None) -> Body:
+def forwarder_status(
+    forwarder: Body, views: Sequence["PodView"], now: datetime, issue: ResourceIssue | None = None
+) -> Body:
     """The whole new status of a Forwarder (its Body with metadata, spec and old status).
 
-    `views` are the pods of its Announcer; `fault` as `Fault("ParentMissing", …)`.
+    `views` are the pods of its Announcer; `issue` as `Fault("ParentMissing", …)`.
     """
-    before, found = conditions_of(forwarder), forwarders_of(forwarder, views)
+    before, found = conditions_of(forwarder), find_forwarders(forwarder, views)
     parent = f"Announcer {forwarder['spec']['announcerRef']['name']}"
-    verdicts = {
-        "Ready": child_ready(forwarder, parent, views, is_held=bool(found), fault=fault),
-        "Disabled": forwarder_disabled(verdict_of(before, "Disabled"), found),
-        "Suspended": forwarder_suspended(found, bool(answering(views))),
+    states = {
+        "Ready": child_ready(forwarder, parent, views, is_held=bool(found), issue=issue),
+        "Disabled": forwarder_disabled(find_condition(before, "Disabled"), found),
+        "Suspended": forwarder_suspended(found, bool(reachable_pods(views))),
     }
-    return settled(forwarder, verdicts, now) | forwarder_figures(forwarder, found)
+    return build_status(forwarder, states, now) | forwarder_summary(forwarder, found)
 
 
-def forwarder_figures(forwarder: Body, found: Sequence[pb.Forwarder]) -> Body:
+def forwarder_summary(forwarder: Body, found: Sequence[pb.Forwarder]) -> Body:
     """Whether it gets announces, and how its tracker answers."""
     if not found:
-        return as_before(forwarder, FIGURES)
-    told = found[0]
-    figures: Body = {"state": STATES[told.condition]} if told.condition in STATES else {}
-    figures["answers"] = rounded(told.answers)
-    if told.HasField("mean_response"):
-        figures["meanMilliseconds"] = rounded(round(told.mean_response * 1000))
-    return figures
+        return previous_fields(forwarder, SUMMARY_FIELDS)
+    reported = found[0]
+    summary: Body = {"state": STATES[reported.condition]} if reported.condition in STATES else {}
+    summary["answers"] = rounded(reported.answers)
+    if reported.HasField("mean_response"):
+        summary["meanMilliseconds"] = rounded(round(reported.mean_response * 1000))
+    return summary
 
 
-def forwarder_disabled(before: Verdict | None, found: Sequence[pb.Forwarder]) -> Verdict:
+def forwarder_disabled(before: ConditionState | None, found: Sequence[pb.Forwarder]) -> ConditionState:
     """`found` is the forwarder in each pod that has it; without any, what was said before is still so."""
     for each in found:
         if each.condition == pb.FORWARDER_CONDITION_DISABLED:
-            return Verdict(TRUE, word(each.cause) or "Unknown", f"{each.reason}; {REMEDY}")
+            return ConditionState(TRUE, to_reason(each.cause) or "Unknown", f"{each.reason}; {REMEDY}")
     if found:
-        return Verdict(FALSE, "Enabled", "nothing but time or its own spec keeps announces from it")
-    return before or Verdict(UNKNOWN, "NotApplied", "the service does not have it yet")
+        return ConditionState(FALSE, "Enabled", "nothing but time or its own spec keeps announces from it")
+    return before or ConditionState(UNKNOWN, "NotApplied", "the service does not have it yet")
 
 
-def forwarder_suspended(found: Sequence[pb.Forwarder], is_answered: bool) -> Verdict:
+def forwarder_suspended(found: Sequence[pb.Forwarder], is_answered: bool) -> ConditionState:
     """`found` is the forwarder in each pod that has it; `is_answered`: its service answers."""
     if not is_answered:
-        return Verdict(UNKNOWN, "ServiceUnreachable", "the service that passes announces on does not answer")
+        return ConditionState(UNKNOWN, "ServiceUnreachable", "the service that passes announces on does not answer")
     for each in found:
         if each.condition == pb.FORWARDER_CONDITION_SUSPENDED:
             # How long is left would be another message at each look.
-            return Verdict(TRUE, word(each.cause) or "Unknown", f"{each.reason}; it gets announces again by itself")
+            return ConditionState(
+                TRUE, to_reason(each.cause) or "Unknown", f"{each.reason}; it gets announces again by itself"
+            )
     if found:
-        return Verdict(FALSE, "NotSuspended", "its tracker did not ask to be left alone")
-    return Verdict(UNKNOWN, "NotApplied", "the service does not have it yet")
+        return ConditionState(FALSE, "NotSuspended", "its tracker did not ask to be left alone")
+    return ConditionState(UNKNOWN, "NotApplied", "the service does not have it yet")
 
 
-def forwarders_of(forwarder: Body, views: Sequence["PodView"]) -> list[pb.Forwarder]:
+def find_forwarders(forwarder: Body, views: Sequence["PodView"]) -> list[pb.Forwarder]:
     """How a forwarder fares in each pod that answered and has it."""
     name = forwarder["metadata"]["name"]
-    return [found for view in answering(views) if (found := view.forwarder_of(name))]
+    return [found for view in reachable_pods(views) if (found := view.forwarder_of(name))]

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay_operator.body import Body
-from forebay_operator.conditions.common import answering, backlog
+from forebay_operator.conditions.common import backlog, reachable_pods
 from forebay_operator.conditions.service import service_status
 
 if TYPE_CHECKING:
@@ -15,14 +15,17 @@ if TYPE_CHECKING:
 
 def peers_text(views: Sequence["PodView"]) -> str:
     """Peers that are fed, of all, as `2/3`. One that is idle is: its connection comes with the next article."""
-    peers = [peer for view in answering(views) for peer in view.peers]
+    peers = [peer for view in reachable_pods(views) for peer in view.peers]
     fed = sum(peer.state in (outfeed_pb2.PEER_STATE_CONNECTED, outfeed_pb2.PEER_STATE_IDLE) for peer in peers)
     return f"{fed}/{len(peers)}"
 
 
-def outfeed_figures(_: Body, views: Sequence["PodView"]) -> Body:
+def outfeed_summary(_: Body, views: Sequence["PodView"]) -> Body:
     """Return the status fields `peers` and `backlog`."""
-    return {"peers": peers_text(views), "backlog": backlog([peer for view in answering(views) for peer in view.peers])}
+    return {
+        "peers": peers_text(views),
+        "backlog": backlog([peer for view in reachable_pods(views) for peer in view.peers]),
+    }
 
 
-outfeed_status = partial(service_status, outfeed_figures)
+outfeed_status = partial(service_status, outfeed_summary)

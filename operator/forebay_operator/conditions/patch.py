@@ -4,8 +4,8 @@ from datetime import datetime, timedelta
 
 from forebay_operator.body import Body
 
-FIGURES_EVERY = timedelta(minutes=1)
-FIGURES = frozenset(
+SUMMARY_INTERVAL = timedelta(minutes=1)
+THROTTLED_FIELDS = frozenset(
     {
         "answers",
         "backlog",
@@ -35,8 +35,8 @@ def status_patch(old: Body, new: Body, written: datetime | None, now: datetime) 
     if not changed:
         return None
     # A clock that was set back may show a time before that.
-    is_fresh = written is not None and timedelta() <= now - written < FIGURES_EVERY
-    return None if is_fresh and _weight(old) == _weight(new) else changed
+    is_fresh = written is not None and timedelta() <= now - written < SUMMARY_INTERVAL
+    return None if is_fresh and _urgent_part(old) == _urgent_part(new) else changed
 
 
 def _merge_patch(old: Body, new: Body) -> Body:
@@ -52,7 +52,7 @@ def _merge_patch(old: Body, new: Body) -> Body:
     return patch
 
 
-def _weight(status: Body) -> Body:
+def _urgent_part(status: Body) -> Body:
     """What of a status matters at once."""
     conditions = [{**condition, "message": ""} for condition in status.get("conditions", [])]
-    return {name: value for name, value in status.items() if name not in FIGURES} | {"conditions": conditions}
+    return {name: value for name, value in status.items() if name not in THROTTLED_FIELDS} | {"conditions": conditions}

@@ -10,13 +10,13 @@ from forebay_operator.conditions.common import (
     FALSE,
     TRUE,
     UNKNOWN,
-    Fault,
-    Verdict,
-    answering,
+    ConditionState,
+    ResourceIssue,
     backlog,
+    build_status,
     conditions_of,
-    settled,
-    verdict_of,
+    find_condition,
+    reachable_pods,
 )
 from forebay_operator.conditions.service import child_ready
 
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from forebay_operator.pods import PodView
 
 
-KNOWN = frozenset({"Reached", "NotReached"})
+CONCLUSIVE_REASONS = frozenset({"Reached", "NotReached"})
 """Reasons that say something about the peer."""
 
 _WORST_FIRST = (
@@ -39,78 +39,80 @@ _WORST_FIRST = (
 BACKLOGGED_AFTER = timedelta(minutes=1)
 """Age of the oldest waiting article that makes a backlog; a put-off article alone rests half of it."""
 
-KEEPS_UP = Verdict(FALSE, "KeepsUp", "what is meant for the peer waits on Redis for a moment at most")
+KEEPS_UP = ConditionState(FALSE, "KeepsUp", "what is meant for the peer waits on Redis for a moment at most")
 
 AUTH_FAILED = "AUTH_FAILED"
 REMEDY = "mend spec.auth or the password in its Secret, which the next connection uses"
 
 
-def peerfeed_status(peerfeed: Body, views: Sequence["PodView"], now: datetime, fault: Fault | None = None) -> Body:
+def peerfeed_status(
+    peerfeed: Body, views: Sequence["PodView"], now: datetime, issue: ResourceIssue | None = None
+) -> Body:
     """The whole new status of a Peerfeed (its Body with metadata, spec and old status).
 
-    `views` are the pods of its Outfeed; `fault` as `Fault("ParentMissing", …)`.
+    `views` are the pods of its Outfeed; `issue` as `Fault("ParentMissing", …)`.
     """
-    before, peers = conditions_of(peerfeed), peers_of(peerfeed, views)
+    before, peers = conditions_of(peerfeed), find_peers(peerfeed, views)
     parent = f"Outfeed {peerfeed['spec']['outfeedRef']['name']}"
     misconfigured = any(
         (each.reason, each.name) == ("PeerMisconfigured", peerfeed["metadata"]["name"])
         for view in views
         for each in view.degradations
     )
-    verdicts = {
-        "Ready": child_ready(peerfeed, parent, views, is_held=bool(peers) and not misconfigured, fault=fault),
-        "Connected": connected(verdict_of(before, "Connected"), peers, bool(answering(views))),
-        "Backlogged": backlogged(verdict_of(before, "Backlogged"), peers),
-        "AuthFailed": authfailed(verdict_of(before, "AuthFailed"), peers),
+    states = {
+        "Ready": child_ready(peerfeed, parent, views, is_held=bool(peers) and not misconfigured, issue=issue),
+        "Connected": connected(find_condition(before, "Connected"), peers, bool(reachable_pods(views))),
+        "Backlogged": backlogged(find_condition(before, "Backlogged"), peers),
+        "AuthFailed": authfailed(find_condition(before, "AuthFailed"), peers),
     }
-    figures = {"connections": sum(len(peer.connections) for peer in peers)}
+    summary = {"connections": sum(len(peer.connections) for peer in peers)}
     if peers:
-        figures["backlog"] = backlog(peers)
+        summary["backlog"] = backlog(peers)
     elif "backlog" in (status := peerfeed.get("status", {})):
-        figures["backlog"] = status["backlog"]
-    return settled(peerfeed, verdicts, now) | figures
+        summary["backlog"] = status["backlog"]
+    return build_status(peerfeed, states, now) | summary
 
 
-def connected(before: Verdict | None, peers: Sequence[pb.PeerStatus], is_answered: bool) -> Verdict:
+def connected(before: ConditionState | None, peers: Sequence[pb.PeerStatus], is_answered: bool) -> ConditionState:
     """`peers` is the peer in each pod that has it; `before` what this condition said; whether the service answers."""
     if not is_answered:
-        return Verdict(UNKNOWN, "ServiceUnreachable", "the service that feeds the peer does not answer")
+        return ConditionState(UNKNOWN, "ServiceUnreachable", "the service that feeds the peer does not answer")
     if not peers:
-        return Verdict(UNKNOWN, "NotApplied", "the service does not feed the peer yet")
+        return ConditionState(UNKNOWN, "NotApplied", "the service does not feed the peer yet")
     peer = min(peers, key=lambda peer: _WORST_FIRST.index(peer.state))
     if peer.state == pb.PEER_STATE_BACKING_OFF:
-        return Verdict(FALSE, "NotReached", f"{peer.reason or peer.last_error}; it is tried again")
+        return ConditionState(FALSE, "NotReached", f"{peer.reason or peer.last_error}; it is tried again")
     if peer.state == pb.PEER_STATE_PAUSED:
-        return Verdict(FALSE, "PeerPaused", f"nothing is sent: {peer.reason}")
+        return ConditionState(FALSE, "PeerPaused", f"nothing is sent: {peer.reason}")
     if peer.state == pb.PEER_STATE_CONNECTED:
-        return Verdict(TRUE, "Reached", "the peer is connected when there is something to send")
-    if before and before.reason in KNOWN:
+        return ConditionState(TRUE, "Reached", "the peer is connected when there is something to send")
+    if before and before.reason in CONCLUSIVE_REASONS:
         return before
-    return Verdict(UNKNOWN, "NotTried", "no connection was needed or made yet")
+    return ConditionState(UNKNOWN, "NotTried", "no connection was needed or made yet")
 
 
-def backlogged(before: Verdict | None, peers: Sequence[pb.PeerStatus]) -> Verdict:
+def backlogged(before: ConditionState | None, peers: Sequence[pb.PeerStatus]) -> ConditionState:
     """True once the backlog is old, False once it is empty, in between what it was; no flapping by bursts."""
     if not peers:
-        return before or Verdict(UNKNOWN, "NotApplied", "the service does not tell of the peer yet")
+        return before or ConditionState(UNKNOWN, "NotApplied", "the service does not tell of the peer yet")
     waiting = [peer for peer in peers if peer.backlog.entries]
     if not waiting:
         return KEEPS_UP
     if any(peer.oldest_queued_age.ToTimedelta() >= BACKLOGGED_AFTER for peer in waiting):
-        return Verdict(TRUE, "Behind", "the peer takes less than is meant for it; what waits for it is on Redis")
+        return ConditionState(TRUE, "Behind", "the peer takes less than is meant for it; what waits for it is on Redis")
     return before if before and before.status != UNKNOWN else KEEPS_UP
 
 
-def authfailed(before: Verdict | None, peers: Sequence[pb.PeerStatus]) -> Verdict:
+def authfailed(before: ConditionState | None, peers: Sequence[pb.PeerStatus]) -> ConditionState:
     """True after a refused login, False once a connection is up; whatever else happens says nothing about logins."""
     if failed := next((peer for peer in peers if peer.error_reason == AUTH_FAILED), None):
-        return Verdict(TRUE, "LoginRefused", f"{failed.last_error}; {REMEDY}")
+        return ConditionState(TRUE, "LoginRefused", f"{failed.last_error}; {REMEDY}")
     if any(peer.state == pb.PEER_STATE_CONNECTED for peer in peers):
-        return Verdict(FALSE, "Accepted", "the peer takes us as we come")
-    return before or Verdict(UNKNOWN, "NotTried", "no connection was made yet")
+        return ConditionState(FALSE, "Accepted", "the peer takes us as we come")
+    return before or ConditionState(UNKNOWN, "NotTried", "no connection was made yet")
 
 
-def peers_of(peerfeed: Body, views: Sequence["PodView"]) -> list[pb.PeerStatus]:
+def find_peers(peerfeed: Body, views: Sequence["PodView"]) -> list[pb.PeerStatus]:
     """How a peer fares in each pod that answered and has it."""
     uid = peerfeed["metadata"]["uid"]
-    return [peer for view in answering(views) if (peer := view.peer_of(uid))]
+    return [peer for view in reachable_pods(views) if (peer := view.peer_of(uid))]

@@ -6,43 +6,43 @@ from typing import TYPE_CHECKING
 
 from forebay.pb.router.v1 import router_pb2
 from forebay_operator.body import Body
-from forebay_operator.conditions.common import answering, as_before, rounded
+from forebay_operator.conditions.common import previous_fields, reachable_pods, rounded
 from forebay_operator.conditions.service import service_status
 
 if TYPE_CHECKING:
     from forebay_operator.pods import PodView
 
 
-FIGURES = ("threads", "processes", "links", "alarms")
+SUMMARY_FIELDS = ("threads", "processes", "links", "alarms")
 
 
-def router_figures(router: Body, views: Sequence["PodView"]) -> Body:
+def router_summary(router: Body, views: Sequence["PodView"]) -> Body:
     """Who is attached, and what is linked.
 
     Each pod knows all threads and alarms of the domain, a new one only after a moment; processes are those of its own.
     """
-    told = routers_of(views)
-    if not told:
-        return as_before(router, FIGURES)
+    reported = reported_routers(views)
+    if not reported:
+        return previous_fields(router, SUMMARY_FIELDS)
     return {
-        "threads": rounded(max(each.threads for each in told)),
-        "processes": rounded(sum(len(each.processes) for each in told)),
+        "threads": rounded(max(each.threads for each in reported)),
+        "processes": rounded(sum(len(each.processes) for each in reported)),
         "links": links_text(views),
-        "alarms": rounded(max(each.alarms for each in told)),
+        "alarms": rounded(max(each.alarms for each in reported)),
     }
 
 
 def links_text(views: Sequence["PodView"]) -> str:
     """RouterLinks that a pod at least has up, of all, as `2/3`."""
-    told = answering(views)
-    made = {result.name for view in told for result in view.results if result.kind == "RouterLink"}
-    up = {link.name for view in told if view.router for link in view.router.links if link.up}
-    return f"{len(up & made)}/{len(made)}"
+    reported = reachable_pods(views)
+    configured = {result.name for view in reported for result in view.results if result.kind == "RouterLink"}
+    up = {link.name for view in reported if view.router for link in view.router.links if link.up}
+    return f"{len(up & configured)}/{len(configured)}"
 
 
-def routers_of(views: Sequence["PodView"]) -> list[router_pb2.GetRouterResponse]:
+def reported_routers(views: Sequence["PodView"]) -> list[router_pb2.GetRouterResponse]:
     """How each pod of a Router is that answered and is configured."""
-    return [view.router for view in answering(views) if view.router]
+    return [view.router for view in reachable_pods(views) if view.router]
 
 
-router_status = partial(service_status, router_figures)
+router_status = partial(service_status, router_summary)

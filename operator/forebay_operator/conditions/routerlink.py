@@ -10,12 +10,12 @@ from forebay_operator.conditions.common import (
     FALSE,
     TRUE,
     UNKNOWN,
-    Fault,
-    Verdict,
-    answering,
-    as_before,
+    ConditionState,
+    ResourceIssue,
+    build_status,
+    previous_fields,
+    reachable_pods,
     rounded,
-    settled,
 )
 from forebay_operator.conditions.service import child_ready
 
@@ -23,46 +23,48 @@ if TYPE_CHECKING:
     from forebay_operator.pods import PodView
 
 
-FIGURES = ("state", "router", "waiting")
+SUMMARY_FIELDS = ("state", "router", "waiting")
 """What stays as it was while the routers are away."""
 
-UNREACHABLE = Verdict(UNKNOWN, "ServiceUnreachable", "the routers that make the link do not answer")
-NOT_TRIED = Verdict(UNKNOWN, "NotTried", "no router has made it yet, or tried in vain")
+UNREACHABLE = ConditionState(UNKNOWN, "ServiceUnreachable", "the routers that make the link do not answer")
+NOT_TRIED = ConditionState(UNKNOWN, "NotTried", "no router has made it yet, or tried in vain")
 
 
-def routerlink_status(link: Body, views: Sequence["PodView"], now: datetime, fault: Fault | None = None) -> Body:
+def routerlink_status(
+    link: Body, views: Sequence["PodView"], now: datetime, issue: ResourceIssue | None = None
+) -> Body:
     """The whole new status of a RouterLink (its Body with metadata, spec and old status).
 
-    `views` are the pods of its Router; `fault` as `Fault("ParentMissing", …)`.
+    `views` are the pods of its Router; `issue` as `Fault("ParentMissing", …)`.
     """
-    found, is_answered = links_of(link, views), bool(answering(views))
+    found, is_answered = find_links(link, views), bool(reachable_pods(views))
     parent = f"Router {link['spec']['routerRef']['name']}"
-    verdicts = {
-        "Ready": child_ready(link, parent, views, is_held=bool(found), fault=fault),
+    states = {
+        "Ready": child_ready(link, parent, views, is_held=bool(found), issue=issue),
         "LinkDown": link_down(found, is_answered),
         "Suspended": link_suspended(found, is_answered),
     }
-    return settled(link, verdicts, now) | routerlink_figures(link, found)
+    return build_status(link, states, now) | routerlink_summary(link, found)
 
 
-def routerlink_figures(link: Body, found: Sequence[pb.LinkStatus]) -> Body:
+def routerlink_summary(link: Body, found: Sequence[pb.LinkStatus]) -> Body:
     """Whether messages can take it, to where, and how much waits, in all pods."""
     if not found:
-        return as_before(link, FIGURES)
-    figures: Body = {"state": state_of(found), "waiting": rounded(sum(each.waiting_octets for each in found))}
+        return previous_fields(link, SUMMARY_FIELDS)
+    summary: Body = {"state": link_state(found), "waiting": rounded(sum(each.waiting_octets for each in found))}
     if routers := sorted({each.router for each in found if each.up}):
-        figures["router"] = ", ".join(routers)
-    return figures
+        summary["router"] = ", ".join(routers)
+    return summary
 
 
-def state_of(found: Sequence[pb.LinkStatus]) -> str:
+def link_state(found: Sequence[pb.LinkStatus]) -> str:
     """It is up where one pod at least has it so: all messages can take it then."""
     if any(each.up for each in found):
         return "Up"
     return "Suspended" if any(each.suspended for each in found) else "Down"
 
 
-def link_down(found: Sequence[pb.LinkStatus], is_answered: bool) -> Verdict:
+def link_down(found: Sequence[pb.LinkStatus], is_answered: bool) -> ConditionState:
     """`found` is the link in each pod that has tried it; `is_answered`: a pod of its Router answers."""
     if not is_answered:
         return UNREACHABLE
@@ -71,31 +73,31 @@ def link_down(found: Sequence[pb.LinkStatus], is_answered: bool) -> Verdict:
     if not tried:
         return _untried(is_suspended=bool(found))
     if len(down) == len(tried):
-        return Verdict(TRUE, "NotReached", f"{down[0]}; it is tried again and again")
+        return ConditionState(TRUE, "NotReached", f"{down[0]}; it is tried again and again")
     if down:
         message = f"{len(tried) - len(down)} of {len(tried)} pods have it; the others send by them: {down[0]}"
-        return Verdict(FALSE, "UpInPart", message)
-    return Verdict(FALSE, "Up", "messages can take it")
+        return ConditionState(FALSE, "UpInPart", message)
+    return ConditionState(FALSE, "Up", "messages can take it")
 
 
-def _untried(*, is_suspended: bool) -> Verdict:
+def _untried(*, is_suspended: bool) -> ConditionState:
     if is_suspended:
-        return Verdict(FALSE, "Suspended", "it is not to be up, by its own spec.suspended")
+        return ConditionState(FALSE, "Suspended", "it is not to be up, by its own spec.suspended")
     return NOT_TRIED
 
 
-def link_suspended(found: Sequence[pb.LinkStatus], is_answered: bool) -> Verdict:
+def link_suspended(found: Sequence[pb.LinkStatus], is_answered: bool) -> ConditionState:
     """`found` is the link in each pod that tells of it; `is_answered`: a pod of its Router answers."""
     if not is_answered:
         return UNREACHABLE
     if any(each.suspended for each in found):
-        return Verdict(TRUE, "Suspended", "messages take another way until spec.suspended is false")
+        return ConditionState(TRUE, "Suspended", "messages take another way until spec.suspended is false")
     if found:
-        return Verdict(FALSE, "NotSuspended", "it is to be up")
+        return ConditionState(FALSE, "NotSuspended", "it is to be up")
     return NOT_TRIED
 
 
-def links_of(link: Body, views: Sequence["PodView"]) -> list[pb.LinkStatus]:
+def find_links(link: Body, views: Sequence["PodView"]) -> list[pb.LinkStatus]:
     """How a link fares in each pod that answered and has tried it, or is not to make it."""
     name = link["metadata"]["name"]
-    return [found for view in answering(views) for found in view.links_of(name)]
+    return [found for view in reachable_pods(views) for found in view.links_of(name)]

@@ -9,14 +9,14 @@ from forebay_operator.conditions.common import (
     FALSE,
     TRUE,
     UNKNOWN,
-    Fault,
-    Verdict,
-    answering,
-    applied,
+    ConditionState,
+    ResourceIssue,
+    apply_state,
     backlog,
-    malformed,
-    said_before,
-    settled,
+    build_status,
+    last_reported_ready,
+    reachable_pods,
+    validation_errors,
 )
 from forebay_operator.conditions.workload import Workload
 
@@ -30,7 +30,7 @@ def spill_status(
     workload: Workload,
     views: Sequence["PodView"],
     now: datetime,
-    fault: Fault | None = None,
+    issue: ResourceIssue | None = None,
 ) -> Body:
     """The whole new status of a Spill (its Body with metadata, spec and old status).
 
@@ -38,51 +38,53 @@ def spill_status(
     a given one; `views` are the pods of all services that use it.
     """
     in_use = any("detachedAt" not in service for service in services)
-    verdicts = {"Ready": spill_ready(spill, in_use, workload, views, fault)}
+    states = {"Ready": spill_ready(spill, in_use, workload, views, issue)}
     if "managed" in spill["spec"]:
-        verdicts["Degraded"] = Verdict(FALSE, "AsExpected", "no problem with its volume is known")
-    figures = {"services": list(services), "serviceCount": len(services)}
-    if told := answering(views):
-        figures["backlog"] = backlog([peer for view in told for peer in view.peers])
+        states["Degraded"] = ConditionState(FALSE, "AsExpected", "no problem with its volume is known")
+    summary = {"services": list(services), "serviceCount": len(services)}
+    if reachable := reachable_pods(views):
+        summary["backlog"] = backlog([peer for view in reachable for peer in view.peers])
     elif "backlog" in (status := spill.get("status", {})):
-        figures["backlog"] = status["backlog"]
-    return settled(spill, verdicts, now) | figures
+        summary["backlog"] = status["backlog"]
+    return build_status(spill, states, now) | summary
 
 
 def spill_ready(
-    spill: Body, is_used: bool, workload: Workload, views: Sequence["PodView"], fault: Fault | None = None
-) -> Verdict:
+    spill: Body, is_used: bool, workload: Workload, views: Sequence["PodView"], issue: ResourceIssue | None = None
+) -> ConditionState:
     """The first thing that is in the way, or what the services say that use it, if any do."""
-    obstacle = fault or _malformed(spill) or _not_running(spill, workload) or _unusable(spill, views)
-    if obstacle:
-        return Verdict(FALSE, obstacle.reason, obstacle.message)
+    blocker = issue or _malformed(spill) or _not_running(spill, workload) or _unusable(spill, views)
+    if blocker:
+        return ConditionState(FALSE, blocker.reason, blocker.message)
     if not is_used:
         return _unused(spill)
-    verdict = applied(spill, views)
-    if verdict is None:
-        return said_before(spill) or Verdict(UNKNOWN, "ServiceUnreachable", "no service that uses it answers")
-    return verdict if verdict.status != TRUE else Verdict(TRUE, "Connected", "its services can use it")
+    state = apply_state(spill, views)
+    if state is None:
+        return last_reported_ready(spill) or ConditionState(
+            UNKNOWN, "ServiceUnreachable", "no service that uses it answers"
+        )
+    return state if state.status != TRUE else ConditionState(TRUE, "Connected", "its services can use it")
 
 
-def _malformed(spill: Body) -> Fault | None:
-    problem = malformed(spill)
-    return Fault("Invalid", problem) if problem else None
+def _malformed(spill: Body) -> ResourceIssue | None:
+    problem = validation_errors(spill)
+    return ResourceIssue("Invalid", problem) if problem else None
 
 
-def _not_running(spill: Body, workload: Workload) -> Fault | None:
-    return workload.lacking if "managed" in spill["spec"] else None
+def _not_running(spill: Body, workload: Workload) -> ResourceIssue | None:
+    return workload.not_ready if "managed" in spill["spec"] else None
 
 
-def _unusable(spill: Body, views: Sequence["PodView"]) -> Fault | None:
+def _unusable(spill: Body, views: Sequence["PodView"]) -> ResourceIssue | None:
     """What the services do without because of it."""
-    for view in answering(views):
+    for view in reachable_pods(views):
         for each in view.degradations:
             if each.kind == "Spill" and each.name == spill["metadata"]["name"]:
-                return Fault(each.reason, f"{view.name}: {each.message}")
+                return ResourceIssue(each.reason, f"{view.name}: {each.message}")
     return None
 
 
-def _unused(spill: Body) -> Verdict:
+def _unused(spill: Body) -> ConditionState:
     if "managed" in spill["spec"]:
-        return Verdict(TRUE, "Serving", "its server runs; no service uses it yet")
-    return Verdict(UNKNOWN, "Unused", "no service uses it yet; it is tried when one does")
+        return ConditionState(TRUE, "Serving", "its server runs; no service uses it yet")
+    return ConditionState(UNKNOWN, "Unused", "no service uses it yet; it is tried when one does")

@@ -6,19 +6,19 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
 from forebay.pb.store.v1 import store_pb2
-from forebay_operator.body import Body, is_ending, name_of
+from forebay_operator.body import Body, is_terminating, name_of
 from forebay_operator.conditions.common import (
     FALSE,
     TRUE,
-    Fault,
-    Verdict,
-    answering,
-    as_before,
+    ConditionState,
+    ResourceIssue,
     conditions_of,
-    listed,
-    malformed,
+    join_names,
+    previous_fields,
+    reachable_pods,
     rounded,
-    unconfigured,
+    unconfigured_message,
+    validation_errors,
 )
 from forebay_operator.conditions.service import readiness, service_status
 from forebay_operator.conditions.workload import Workload, is_ready
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from forebay_operator.pods import PodView
 
 
-FIGURES = ("queues", "messages")
+SUMMARY_FIELDS = ("queues", "messages")
 """What keeps its last value while there is no primary: the messages are still there."""
 
 ELECTION_TIME = timedelta(minutes=2)
@@ -40,27 +40,27 @@ def store_status(
     views: Sequence["PodView"],
     revision: int,
     now: datetime,
-    fault: Fault | None = None,
+    issue: ResourceIssue | None = None,
 ) -> Body:
     """The whole new status of a Store (its Body with metadata, spec and old status). See `service_status`.
 
     With mirrors, Ready and the figures depend on the primary alone; a missing mirror shows in Degraded.
     """
     if workload.replicas <= 1:
-        queues = [queue for view in answering(views) for queue in view.queues]
-        figures = {"queues": queues_text(queues), "messages": messages(queues)}
-        return service_status(lambda *_: figures, store, workload, views, revision, now, fault)
-    primary = primary_of(views)
-    overrides = {"Ready": _ready(store, workload, views, primary, fault)}
-    if not (fault or malformed(store)) and (progress := _progress(store, workload, views, now)):
+        queues = [queue for view in reachable_pods(views) for queue in view.queues]
+        totals = {"queues": queues_text(queues), "messages": messages(queues)}
+        return service_status(lambda *_: totals, store, workload, views, revision, now, issue)
+    primary = find_primary(views)
+    overrides = {"Ready": _ready(store, workload, views, primary, issue)}
+    if not (issue or validation_errors(store)) and (progress := _progress(store, workload, views, now)):
         overrides["Progressing"] = progress
-    summary = _figures(store, workload, primary)
-    return service_status(lambda *_: summary, store, workload, views, revision, now, fault, overrides)
+    summary = _summary(store, workload, primary)
+    return service_status(lambda *_: summary, store, workload, views, revision, now, issue, overrides)
 
 
-def _figures(store: Body, workload: Workload, primary: "PodView | None") -> Body:
+def _summary(store: Body, workload: Workload, primary: "PodView | None") -> Body:
     if primary is None:
-        return as_before(store, FIGURES)
+        return previous_fields(store, SUMMARY_FIELDS)
     return {
         "queues": queues_text(primary.queues),
         "messages": messages(primary.queues),
@@ -71,46 +71,50 @@ def _figures(store: Body, workload: Workload, primary: "PodView | None") -> Body
 
 
 def _ready(
-    store: Body, workload: Workload, views: Sequence["PodView"], primary: "PodView | None", fault: Fault | None
-) -> Verdict:
+    store: Body, workload: Workload, views: Sequence["PodView"], primary: "PodView | None", issue: ResourceIssue | None
+) -> ConditionState:
     if primary is None:
-        return readiness(store, workload, views, fault, _no_primary(store, workload, views))
+        return readiness(store, workload, views, issue, _no_primary(store, workload, views))
     # The Service has no endpoint until a pod has passed its readiness probe.
-    unavailable = None if any(map(is_ready, workload.pods)) else workload.lacking
-    return readiness(store, workload, [primary], fault, unavailable)
+    unavailable = None if any(map(is_ready, workload.pods)) else workload.not_ready
+    return readiness(store, workload, [primary], issue, unavailable)
 
 
-def _no_primary(store: Body, workload: Workload, views: Sequence["PodView"]) -> Fault | None:
+def _no_primary(store: Body, workload: Workload, views: Sequence["PodView"]) -> ResourceIssue | None:
     """Why no pod serves; None where `readiness` finds the cause: pods do not answer, or refuse their configuration."""
     reported = [each.message for view in views for each in view.degradations if each.reason == "NoPrimary"]
     if reported:
-        return Fault("NoPrimary", "; ".join(dict.fromkeys(reported)))
-    if not answering(views):
-        return workload.lacking
-    if all(unconfigured([view]) for view in answering(views)):
+        return ResourceIssue("NoPrimary", "; ".join(dict.fromkeys(reported)))
+    if not reachable_pods(views):
+        return workload.not_ready
+    if all(unconfigured_message([view]) for view in reachable_pods(views)):
         return None
-    if not as_before(store, FIGURES) and workload.lacking:
+    if not previous_fields(store, SUMMARY_FIELDS) and workload.not_ready:
         # A new Store is still starting, which is no reason for a warning.
-        return workload.lacking
-    causes = [workload.trouble.message] if workload.trouble else []
+        return workload.not_ready
+    causes = [workload.pod_issue.message] if workload.pod_issue else []
     causes += [f"{view.name}: {view.problem}" for view in views if view.problem]
-    return Fault(
+    return ResourceIssue(
         "NoPrimary", f"no pod is primary; {causes[0] if causes else 'if this lasts, see the logs of the pods'}"
     )
 
 
-def _progress(store: Body, workload: Workload, views: Sequence["PodView"], now: datetime) -> Verdict | None:
+def _progress(store: Body, workload: Workload, views: Sequence["PodView"], now: datetime) -> ConditionState | None:
     """What a rollout or a scale-down does or waits for; None if neither is under way and all pods can run."""
     step = rollout_step(store, workload, views, now)
     if step and step.delete:
-        return Verdict(TRUE, "Rolling", step.message)
+        return ConditionState(TRUE, "Rolling", step.message)
     staying = 1 + store["spec"].get("mirrors", 0)
-    waiting = Verdict(TRUE, "Rolling", step.message) if step else None
+    waiting = ConditionState(TRUE, "Rolling", step.message) if step else None
     if staying < workload.replicas and (behind := out_of_sync(workload, views, staying)):
-        waiting = Verdict(TRUE, "ScalingDown", f"waiting for {listed(behind)} to be in sync before removing mirrors")
-    if trouble := workload.trouble:
+        waiting = ConditionState(
+            TRUE, "ScalingDown", f"waiting for {join_names(behind)} to be in sync before removing mirrors"
+        )
+    if pod_issue := workload.pod_issue:
         # Ready may be True, so the cause has to be named here.
-        return Verdict(FALSE, "Blocked", f"{waiting.message}; {trouble.message}" if waiting else trouble.message)
+        return ConditionState(
+            FALSE, "Blocked", f"{waiting.message}; {pod_issue.message}" if waiting else pod_issue.message
+        )
     return waiting
 
 
@@ -123,9 +127,9 @@ class RolloutStep:
     """The pods to delete; none while it waits."""
 
 
-def primary_of(views: Sequence["PodView"]) -> "PodView | None":
+def find_primary(views: Sequence["PodView"]) -> "PodView | None":
     """The serving primary; None if there is none, or while a deposed one still claims the role."""
-    claimants = [view for view in answering(views) if view.members[:1] == (view.name,)]
+    claimants = [view for view in reachable_pods(views) if view.members[:1] == (view.name,)]
     return claimants[0] if len(claimants) == 1 else None
 
 
@@ -134,7 +138,7 @@ def out_of_sync(workload: Workload, views: Sequence["PodView"], replicas: int) -
 
     The primary's list can still name a pod that was just replaced, so the kubelet and the pod itself must agree.
     """
-    primary = primary_of(views)
+    primary = find_primary(views)
     members = set(primary.members if primary else ())
     ready = {name_of(pod) for pod in workload.pods if is_ready(pod)}
     # Pods of release 84a5cdb are always ready; only the degradation shows that they do not replicate.
@@ -148,11 +152,11 @@ def rollout_step(store: Body, workload: Workload, views: Sequence["PodView"], no
     """The next step; None if no pod is outdated, or if the StatefulSet controller replaces the pods itself."""
     if not workload.superseded:
         return None
-    outdated = sorted((pod for pod in workload.superseded if not is_ending(pod)), key=name_of, reverse=True)
+    outdated = sorted((pod for pod in workload.superseded if not is_terminating(pod)), key=name_of, reverse=True)
     if incompatible := [pod for pod in outdated if _cannot_replicate(pod, workload)]:
         return _replace(incompatible, "unable to replicate with new pods")
-    primary = primary_of(views)
-    serving = {name_of(pod) for pod in workload.pods if not is_ending(pod)}
+    primary = find_primary(views)
+    serving = {name_of(pod) for pod in workload.pods if not is_terminating(pod)}
     if primary is None or primary.name not in serving:
         return _without_primary(store, workload, views, outdated, now)
     if behind := [pod for pod in outdated if name_of(pod) not in primary.members]:
@@ -172,7 +176,7 @@ def _next_in_sync(
         # The pod's own readiness does not count: its template may be the reason why it never becomes ready.
         if set(behind) <= {name_of(pod)}:
             return _replace([pod], "a mirror" if mirrors else "the primary")
-    return RolloutStep(f"waiting for {listed(behind)} to be in sync before replacing {_names(outdated)}")
+    return RolloutStep(f"waiting for {join_names(behind)} to be in sync before replacing {_names(outdated)}")
 
 
 def _without_primary(
@@ -188,14 +192,14 @@ def _without_primary(
     # A ready pod that does not answer may be a primary that only the operator cannot reach. An updated pod that does
     # not answer may have a worse template than the old one.
     dispensable = {name_of(pod) for pod in outdated if not is_ready(pod)}
-    answered = {view.name for view in answering(views)}
+    answered = {view.name for view in reachable_pods(views)}
     if silent := [name for name in workload.pod_names if name not in answered | dispensable]:
-        return RolloutStep(f"waiting for {listed(silent)} to answer before replacing {_names(outdated)}")
+        return RolloutStep(f"waiting for {join_names(silent)} to answer before replacing {_names(outdated)}")
     return _replace(outdated[:1], "no primary was elected")
 
 
 def _termination(workload: Workload) -> RolloutStep | None:
-    terminating = [pod for pod in workload.pods if is_ending(pod)]
+    terminating = [pod for pod in workload.pods if is_terminating(pod)]
     return RolloutStep(f"waiting for {_names(terminating)} to terminate") if terminating else None
 
 
@@ -228,7 +232,7 @@ def _is_running(pod: Body) -> bool:
 
 
 def _names(pods: Sequence[Body]) -> str:
-    return listed([name_of(pod) for pod in pods])
+    return join_names([name_of(pod) for pod in pods])
 
 
 def queues_text(queues: Sequence[store_pb2.QueueStatus]) -> str:

@@ -4,18 +4,18 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from forebay_operator.body import Body, name_of
-from forebay_operator.conditions.common import Fault, clipped
+from forebay_operator.conditions.common import ResourceIssue, truncate
 
-DETAIL_LENGTH = 400
+MAX_DETAIL_LENGTH = 400
 """Characters that are quoted of a message of Kubernetes'."""
 
 _PULLING = frozenset({"ImagePullBackOff", "ErrImagePull", "InvalidImageName", "ErrImageNeverPull", "ImageInspectError"})
 _CREATING = frozenset({"CreateContainerConfigError", "CreateContainerError", "RunContainerError"})
 
 
-def trouble_of(pod: Body) -> Fault | None:
+def diagnose_pod(pod: Body) -> ResourceIssue | None:
     """Why a Pod does not run and will not by itself; None while nothing speaks against it."""
-    return _not_scheduled(pod) or _failed(pod) or next(_container_troubles(pod), None)
+    return _not_scheduled(pod) or _failed(pod) or next(_container_issues(pod), None)
 
 
 def is_ready(pod: Body) -> bool:
@@ -23,40 +23,42 @@ def is_ready(pod: Body) -> bool:
     return "deletionTimestamp" not in pod["metadata"] and _condition(pod, "Ready").get("status") == "True"
 
 
-def _not_scheduled(pod: Body) -> Fault | None:
+def _not_scheduled(pod: Body) -> ResourceIssue | None:
     condition = _condition(pod, "PodScheduled")
     if condition.get("status") != "False":
         return None
-    reason, detail = condition.get("reason", "Unschedulable"), clipped(condition.get("message", ""), DETAIL_LENGTH)
+    reason, detail = condition.get("reason", "Unschedulable"), truncate(condition.get("message", ""), MAX_DETAIL_LENGTH)
     remedy = "free or add a node, or change requests, node selector or storage class in the operator's values"
-    return Fault(reason, f"no node takes the Pod {name_of(pod)}: {detail}; {remedy}")
+    return ResourceIssue(reason, f"no node takes the Pod {name_of(pod)}: {detail}; {remedy}")
 
 
-def _failed(pod: Body) -> Fault | None:
+def _failed(pod: Body) -> ResourceIssue | None:
     status = pod.get("status", {})
     if status.get("phase") != "Failed":
         return None
-    detail = ": ".join(filter(None, (status.get("reason"), clipped(status.get("message", ""), DETAIL_LENGTH))))
-    return Fault(
+    detail = ": ".join(filter(None, (status.get("reason"), truncate(status.get("message", ""), MAX_DETAIL_LENGTH))))
+    return ResourceIssue(
         "PodFailed", f"the Pod {name_of(pod)} ended ({detail or 'no reason given'}); {_describe(pod)} tells more"
     )
 
 
-def _container_troubles(pod: Body) -> Iterator[Fault]:
+def _container_issues(pod: Body) -> Iterator[ResourceIssue]:
     status = pod.get("status", {})
     for container in (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ())):
         waiting = container.get("state", {}).get("waiting", {})
-        detail = clipped(waiting.get("message", ""), DETAIL_LENGTH)
+        detail = truncate(waiting.get("message", ""), MAX_DETAIL_LENGTH)
         if waiting.get("reason") in _PULLING:
             remedy = "check image.name and image.pullSecrets in the operator's values, and the registry"
             problem = f"the Pod {name_of(pod)} can't get its image {container.get('image')}: {detail}; {remedy}"
-            yield Fault("ImagePullFailed", problem)
+            yield ResourceIssue("ImagePullFailed", problem)
         elif waiting.get("reason") in _CREATING:
-            yield Fault(
+            yield ResourceIssue(
                 "ContainerNotCreated", f"the Pod {name_of(pod)} can't start: {detail}; {_describe(pod)} tells more"
             )
         elif crash := _crash(container):
-            yield Fault("PodCrashing", f"the Pod {name_of(pod)} ends again and again ({crash}); {_logs(pod)} tells why")
+            yield ResourceIssue(
+                "PodCrashing", f"the Pod {name_of(pod)} ends again and again ({crash}); {_logs(pod)} tells why"
+            )
 
 
 def _crash(container: Body) -> str:
@@ -161,22 +163,24 @@ class Workload:
         )
 
     @property
-    def trouble(self) -> Fault | None:
+    def pod_issue(self) -> ResourceIssue | None:
         """What keeps a Pod from running, and will until somebody acts."""
-        return next(filter(None, map(trouble_of, self.pods)), None)
+        return next(filter(None, map(diagnose_pod, self.pods)), None)
 
     @property
-    def lacking(self) -> Fault | None:
+    def not_ready(self) -> ResourceIssue | None:
         """Why it is not ready; None when it is."""
         if self.is_ready:
             return None
-        if self.trouble:
-            return self.trouble
+        if self.pod_issue:
+            return self.pod_issue
         if self.statefulset is None:
-            return Fault("Creating", "the StatefulSet is being made")
+            return ResourceIssue("Creating", "the StatefulSet is being made")
         name, namespace = self.statefulset["metadata"]["name"], self.statefulset["metadata"].get("namespace")
         if len(self.pods) < self.replicas:
             remedy = f"if it stays so, `kubectl -n {namespace} describe statefulset {name}` tells why"
-            return Fault("PodMissing", f"the StatefulSet {name} has {len(self.pods)} of {self.replicas} Pods; {remedy}")
+            return ResourceIssue(
+                "PodMissing", f"the StatefulSet {name} has {len(self.pods)} of {self.replicas} Pods; {remedy}"
+            )
         waiting = ", ".join(pod["metadata"]["name"] for pod in self.pods if not is_ready(pod))
-        return Fault("Starting", f"{waiting} is not ready yet")
+        return ResourceIssue("Starting", f"{waiting} is not ready yet")

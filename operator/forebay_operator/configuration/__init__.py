@@ -5,12 +5,12 @@ from forebay_operator.configuration.composition import (
     compose,
     next_revision,
 )
-from forebay_operator.configuration.secrets import secrets_of, texts_of
+from forebay_operator.configuration.secrets import referenced_secrets, secret_texts
 
 __all__ = [
     "Composition",
     "compose",
     "next_revision",
-    "secrets_of",
-    "texts_of",
+    "referenced_secrets",
+    "secret_texts",
 ]

@@ -14,17 +14,19 @@ from forebay_operator.body import Body
 from forebay_operator.valkeysecret import URL, valkey_name
 
 PARTS = ("apiVersion", "kind", "spec")
-REMEMBERED = 16_384
+CACHE_SIZE = 16_384
 """Resources of which it is remembered what they refer to."""
 
 
-def secrets_of(bodies: Iterable[Body]) -> frozenset[str]:
+def referenced_secrets(bodies: Iterable[Body]) -> frozenset[str]:
     """The Secrets that a configuration of these resources is made with, each as `namespace/name`.
 
     Those of references, and the one of a managed Spill. Certificates (`spec.tls` of a service) are no part of a
     configuration.
     """
-    return frozenset(title(body, reference) for body in bodies for _, reference in references_in(as_given(body)))
+    return frozenset(
+        qualified_name(body, reference) for body in bodies for _, reference in references_in(with_managed_url(body))
+    )
 
 
 def references_in(body: Body) -> Sequence[tuple[Path, SecretReference]]:
@@ -33,18 +35,18 @@ def references_in(body: Body) -> Sequence[tuple[Path, SecretReference]]:
     return _references(json.dumps({**{part: body.get(part) for part in PARTS}, "metadata": metadata}))
 
 
-@lru_cache(maxsize=REMEMBERED)
+@lru_cache(maxsize=CACHE_SIZE)
 def _references(manifest: str) -> tuple[tuple[Path, SecretReference], ...]:
     """Those in the JSON of a resource. To read thousands anew in each pass takes seconds."""
     return tuple(references(read_object(json.loads(manifest), lenient=True).resource))
 
 
-def title(body: Body, reference: SecretReference) -> str:
+def qualified_name(body: Body, reference: SecretReference) -> str:
     """`namespace/name` of a Secret that a resource refers to."""
     return f"{body['metadata'].get('namespace', 'default')}/{reference.name}"
 
 
-def texts_of(secret: Body) -> dict[str, str]:
+def secret_texts(secret: Body) -> dict[str, str]:
     """The values of a Secret's `data` by key, without those that are no UTF-8 text."""
     texts: dict[str, str] = {}
     for key, value in (secret.get("data") or {}).items():
@@ -53,7 +55,7 @@ def texts_of(secret: Body) -> dict[str, str]:
     return texts
 
 
-def as_given(spill: Body) -> Body:
+def with_managed_url(spill: Body) -> Body:
     """A Spill whose server is one that it names; a managed one names its own by the Secret of it."""
     spec = spill.get("spec")
     if not isinstance(spec, dict) or "managed" not in spec:

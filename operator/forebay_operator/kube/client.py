@@ -12,15 +12,15 @@ from tenacity import AsyncRetrying, RetryCallState, retry_if_exception_type, sto
 
 from forebay_operator.body import Body
 from forebay_operator.errors import KubeError, NotFoundError, UnavailableError
-from forebay_operator.kube.error_mapping import FAILURES, translated
+from forebay_operator.kube.error_mapping import FAILURES, to_kube_error
 from forebay_operator.kube.kinds import Kind, kind_of
 
 FIELD_MANAGER = "forebay-operator"
-PAGE = 500
+PAGE_SIZE = 500
 """Objects that a list asks for at a time."""
 TIMEOUT = aiohttp.ClientTimeout(total=30.0, sock_connect=10.0)
-TRIES = 4
-LONGEST_WAIT = 10.0
+MAX_ATTEMPTS = 4
+MAX_RETRY_SECONDS = 10.0
 """Seconds between two tries, whatever the API server asks for: a worker waits meanwhile."""
 MERGE_PATCH = "application/merge-patch+json"
 APPLY_PATCH = "application/apply-patch+yaml"
@@ -80,7 +80,7 @@ class KubeClient:
         more: str | None = None
         while True:
             page = await self._send(
-                "list", kind, namespace, limit=PAGE, label_selector=labels or None, _continue=more or None
+                "list", kind, namespace, limit=PAGE_SIZE, label_selector=labels or None, _continue=more or None
             )
             # Items of a list lack what the list says for all of them.
             items += ({"apiVersion": kind.api_version, "kind": kind.kind, **item} for item in page["items"])
@@ -153,7 +153,7 @@ class KubeClient:
     async def _request(self, method: str, path: str, **options: Any) -> Body:
         async for attempt in AsyncRetrying(
             retry=retry_if_exception_type(UnavailableError),
-            stop=stop_after_attempt(TRIES),
+            stop=stop_after_attempt(MAX_ATTEMPTS),
             wait=_wait,
             sleep=asyncio.sleep,
             reraise=True,
@@ -172,7 +172,7 @@ class KubeClient:
             )
             body: Body = await response.json()
         except FAILURES as failure:
-            error = translated(f"{method} {path}", failure)
+            error = to_kube_error(f"{method} {path}", failure)
             if not isinstance(error, UnavailableError):
                 self._answered()
             raise error from None
@@ -180,11 +180,11 @@ class KubeClient:
         return body
 
 
-_backoff = wait_random_exponential(multiplier=0.25, max=LONGEST_WAIT)
+_backoff = wait_random_exponential(multiplier=0.25, max=MAX_RETRY_SECONDS)
 
 
 def _wait(state: RetryCallState) -> float:
     """Seconds to the next try: what the API server asks for, or a growing wait."""
     error = state.outcome.exception() if state.outcome else None
     asked = error.retry_after if isinstance(error, UnavailableError) else 0.0
-    return min(LONGEST_WAIT, max(asked, _backoff(state)))
+    return min(MAX_RETRY_SECONDS, max(asked, _backoff(state)))

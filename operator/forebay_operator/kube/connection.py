@@ -7,7 +7,7 @@ from kubernetes.aio.client import ApiClient, Configuration
 
 from forebay_operator.errors import SettingsFileError
 
-CONNECTIONS = 32
+MAX_CONNECTIONS = 32
 """Requests at once."""
 
 
@@ -16,20 +16,20 @@ async def configuration() -> Configuration:
 
     The token is read again from its file each minute. Raises `SettingsFileError` where neither can be used.
     """
-    made = Configuration()
+    loaded = Configuration()
     try:
         if path := os.environ.get("KUBECONFIG"):
             await config.load_kube_config(  # type: ignore[no-untyped-call]
-                config_file=path, client_configuration=made, persist_config=False
+                config_file=path, client_configuration=loaded, persist_config=False
             )
         else:
-            config.load_incluster_config(client_configuration=made)  # type: ignore[no-untyped-call]
+            config.load_incluster_config(client_configuration=loaded)  # type: ignore[no-untyped-call]
     except config.ConfigException as error:
         raise SettingsFileError(f"{error}; run in a pod, or set KUBECONFIG to a kubeconfig file") from error
-    made.connection_pool_maxsize = CONNECTIONS
+    loaded.connection_pool_maxsize = MAX_CONNECTIONS
     # The client's own switch for what `forebay.runtime.kubeapi.allow_legacy_ca` does.
-    made.disable_strict_ssl_verification = True
-    return made
+    loaded.disable_strict_ssl_verification = True
+    return loaded
 
 
 async def connect() -> ApiClient:

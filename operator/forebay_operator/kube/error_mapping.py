@@ -8,10 +8,10 @@ from kubernetes.aio.client.exceptions import ApiException
 from forebay_operator.body import Body
 from forebay_operator.errors import (
     ConflictError,
-    EndingError,
     ForbiddenError,
     InvalidError,
     KubeError,
+    NamespaceTerminatingError,
     NotFoundError,
     UnavailableError,
 )
@@ -29,37 +29,37 @@ _ERRORS: dict[int, type[KubeError]] = {
     401: UnavailableError,
     429: UnavailableError,
 }
-LONGEST_MESSAGE = 1000
+MAX_MESSAGE_LENGTH = 1000
 NAMESPACE_TERMINATING = "NamespaceTerminating"
 """The cause that a 403 gives when its namespace is being deleted."""
 
 
-def translated(action: str, failure: Exception) -> KubeError:
+def to_kube_error(action: str, failure: Exception) -> KubeError:
     """The error of this package that a failure stands for."""
     if not isinstance(failure, ApiException):
-        return UnavailableError(action, 0, f"{type(failure).__name__} {failure}".strip()[:LONGEST_MESSAGE])
+        return UnavailableError(action, 0, f"{type(failure).__name__} {failure}".strip()[:MAX_MESSAGE_LENGTH])
     status = int(failure.status or 0)
     error = _ERRORS.get(status, UnavailableError if status >= 500 or not status else KubeError)
-    if error is ForbiddenError and NAMESPACE_TERMINATING in causes_of(failure):
-        error = EndingError
-    found = error(action, status, message_of(failure))
+    if error is ForbiddenError and NAMESPACE_TERMINATING in status_causes(failure):
+        error = NamespaceTerminatingError
+    found = error(action, status, status_message(failure))
     if isinstance(found, UnavailableError):
         found.retry_after = retry_after(failure)
     return found
 
 
-def message_of(failure: ApiException) -> str:
+def status_message(failure: ApiException) -> str:
     """The message in the Status that the API server answered with."""
-    return str(status_of(failure).get("message") or failure.reason or "")[:LONGEST_MESSAGE]
+    return str(parse_status(failure).get("message") or failure.reason or "")[:MAX_MESSAGE_LENGTH]
 
 
-def causes_of(failure: ApiException) -> list[str]:
+def status_causes(failure: ApiException) -> list[str]:
     """The reasons of the causes in that Status."""
-    causes = (status_of(failure).get("details") or {}).get("causes") or []
+    causes = (parse_status(failure).get("details") or {}).get("causes") or []
     return [str(cause.get("reason", "")) for cause in causes]
 
 
-def status_of(failure: ApiException) -> Body:
+def parse_status(failure: ApiException) -> Body:
     """The Status that the API server answered with; empty where it was something else, as from a proxy."""
     try:
         status = json.loads(failure.body or "")

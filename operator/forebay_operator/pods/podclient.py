@@ -23,7 +23,7 @@ from forebay.runtime import ClientChannel, ConfigDocument, UnavailableError, fro
 from forebay.runtime.cancellation import cancellable
 from forebay.runtime.document import encode
 from forebay.runtime.handlers import LOCAL
-from forebay_operator.pods.podview import PodView, viewed
+from forebay_operator.pods.podview import PodView, build_view
 
 STATUS_SECONDS = 5.0
 APPLY_SECONDS = 60.0
@@ -39,21 +39,21 @@ _REMEDIES = {
 class PodClient:
     """Calls the service in one pod. Never raises for a pod that can't be reached: its view tells the problem."""
 
-    def __init__(self, name: str, channel: ClientChannel, turns: Semaphore) -> None:
-        """`name` is the pod's; `turns` bounds the calls to all pods at once."""
+    def __init__(self, name: str, channel: ClientChannel, slots: Semaphore) -> None:
+        """`name` is the pod's; `slots` bounds the calls to all pods at once."""
         self.name = name
         self.channel = channel
-        self._turns = turns
+        self._slots = slots
 
     async def view(self) -> PodView:
         """Ask how the service fares: GetStatus, and what there is to tell of services of its kind, each within 5 s."""
-        async with self._turns:
+        async with self._slots:
             try:
                 with cancellable():
                     status = await self._config().GetStatus(config_pb2.GetStatusRequest(), timeout=STATUS_SECONDS)
-                    return viewed(self.name, status, **await self._children(status))
+                    return build_view(self.name, status, **await self._details(status))
             except AioRpcError as error:
-                return PodView(self.name, problem=problem_of(error, self.channel.target))
+                return PodView(self.name, problem=describe_failure(error, self.channel.target))
 
     async def apply(self, document: ConfigDocument) -> PodView:
         """Apply a configuration within 60 s, then look as `view` does.
@@ -62,27 +62,27 @@ class PodClient:
         """
         request = config_pb2.ApplyRequest(revision=document.revision, document=encode(document))
         problem = ""
-        async with self._turns:
+        async with self._slots:
             try:
                 with cancellable():
                     await self._config().Apply(request, timeout=APPLY_SECONDS)
             except AioRpcError as error:
-                problem = problem_of(error, self.channel.target)
+                problem = describe_failure(error, self.channel.target)
         view = await self.view()
         return replace(view, problem=view.problem or problem)
 
-    async def _children(self, status: config_pb2.GetStatusResponse) -> dict[str, Any]:
+    async def _details(self, status: config_pb2.GetStatusResponse) -> dict[str, Any]:
         """The peers of an outfeed; the queues of a store, and its pods in sync; the forwarders of an announcer;
         what a router knows; the peers of a node of conduit.
 
         None while it has no sound configuration, nor of a pod that only keeps a copy.
         """
-        ask = ASKED.get(status.service)
-        if ask is None or not status.revision:
+        query = DETAIL_QUERIES.get(status.service)
+        if query is None or not status.revision:
             return {}
         try:
             with cancellable():
-                return await ask(self.channel.get())
+                return await query(self.channel.get())
         except AioRpcError as error:
             if isinstance(from_rpc_error(error), UnavailableError):
                 return {}
@@ -92,13 +92,13 @@ class PodClient:
         return ConfigServiceStub(self.channel.get())
 
 
-async def of_outfeed(channel: Channel) -> dict[str, Any]:
+async def query_outfeed(channel: Channel) -> dict[str, Any]:
     """The peers."""
     answer = await OutfeedServiceStub(channel).ListPeers(outfeed_pb2.ListPeersRequest(), timeout=STATUS_SECONDS)
     return {"peers": answer.peers}
 
 
-async def of_store(channel: Channel) -> dict[str, Any]:
+async def query_store(channel: Channel) -> dict[str, Any]:
     """The queues, and the pods in sync."""
     stub = StoreServiceStub(channel)
     local = ((LOCAL, "1"),)  # a mirror must not pass the primary's answer off as its own
@@ -107,7 +107,7 @@ async def of_store(channel: Channel) -> dict[str, Any]:
     return {"queues": queues.queues, "members": store.members}
 
 
-async def of_announcer(channel: Channel) -> dict[str, Any]:
+async def query_announcer(channel: Channel) -> dict[str, Any]:
     """The forwarders, and the job queue with how much is tracked."""
     stub = AnnouncerServiceStub(channel)
     found = await stub.ListForwarders(announcer_pb2.ListForwardersRequest(), timeout=STATUS_SECONDS)
@@ -115,29 +115,29 @@ async def of_announcer(channel: Channel) -> dict[str, Any]:
     return {"forwarders": found.forwarders, "queue": queue}
 
 
-async def of_router(channel: Channel) -> dict[str, Any]:
+async def query_router(channel: Channel) -> dict[str, Any]:
     """How it is, with its links."""
     stub = RouterServiceStub(channel)
     return {"router": await stub.GetRouter(router_pb2.GetRouterRequest(), timeout=STATUS_SECONDS)}
 
 
-async def of_conduit(channel: Channel) -> dict[str, Any]:
+async def query_conduit(channel: Channel) -> dict[str, Any]:
     """How it is, with its peers."""
     stub = ConduitServiceStub(channel)
     return {"conduit": await stub.GetNode(conduit_pb2.GetNodeRequest(), timeout=STATUS_SECONDS)}
 
 
-ASKED = {
-    "outfeed": of_outfeed,
-    "store": of_store,
-    "announcer": of_announcer,
-    "router": of_router,
-    "conduitnode": of_conduit,
+DETAIL_QUERIES = {
+    "outfeed": query_outfeed,
+    "store": query_store,
+    "announcer": query_announcer,
+    "router": query_router,
+    "conduitnode": query_conduit,
 }
 """What is asked of a service, by its kind."""
 
 
-def problem_of(call_error: AioRpcError, target: str) -> str:
+def describe_failure(call_error: AioRpcError, target: str) -> str:
     """What failed and the next step, in one line; `target` as grpc names it."""
     error = from_rpc_error(call_error)
     if error.reason == "STARTING":

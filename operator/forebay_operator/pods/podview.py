@@ -87,7 +87,7 @@ class PodView:
         return {forwarder.name: forwarder for forwarder in self.forwarders}
 
 
-def viewed(
+def build_view(
     name: str,
     status: config_pb2.GetStatusResponse,
     peers: Iterable[outfeed_pb2.PeerStatus] = (),

@@ -12,13 +12,13 @@ from forebay_operator.body import Body
 from forebay_operator.certificates import Authority
 from forebay_operator.errors import AuthorityError
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile.secretstore import SecretStore, octets_of
-from forebay_operator.resources.labels import OURS
+from forebay_operator.reconcile.secretstore import SecretStore, secret_bytes
+from forebay_operator.resources.labels import MANAGED_LABELS
 
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Authorities:
+class AuthorityStore:
     """Makes, renews and hands out the authorities."""
 
     def __init__(self, secrets: SecretStore, namespace: str, now: Callable[[], datetime]) -> None:
@@ -40,9 +40,9 @@ class Authorities:
     async def _stored(self, namespace: str, known: Authority | None) -> Authority:
         """What is stored, or else what is known, since certificates of it are in use, or else a new one."""
         found = await self._secrets.find(self._namespace, secret_name(namespace))
-        kept = self._readable(namespace, found, known) or known or Authority.make(namespace, self._now())
-        kept.check(self._now())
-        wanted = kept.advance(self._now())
+        current = self._readable(namespace, found, known) or known or Authority.make(namespace, self._now())
+        current.check(self._now())
+        wanted = current.advance(self._now())
         await self._secrets.put(authority_secret(wanted, namespace, self._namespace), found)
         return wanted
 
@@ -51,7 +51,7 @@ class Authorities:
         if found is None:
             return None
         try:
-            return Authority.from_secret(namespace, octets_of(found))
+            return Authority.from_secret(namespace, secret_bytes(found))
         except AuthorityError as error:
             if known is None:
                 raise
@@ -67,5 +67,5 @@ def secret_name(namespace: str) -> str:
 def authority_secret(authority: Authority, namespace: str, own_namespace: str) -> Body:
     """The Secret of an authority: nobody's, for it outlives every resource."""
     data = {key: b64encode(value).decode() for key, value in authority.to_secret().items()}
-    metadata = {"name": secret_name(namespace), "namespace": own_namespace, "labels": OURS}
+    metadata = {"name": secret_name(namespace), "namespace": own_namespace, "labels": MANAGED_LABELS}
     return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": "Opaque", "data": data}

@@ -6,7 +6,7 @@ from typing import Any, TypeVar
 from forebay.api.manifests import read_object
 from forebay.api.v1alpha1 import Resource
 from forebay_operator.body import Body
-from forebay_operator.conditions import Fault
+from forebay_operator.conditions import ResourceIssue
 from forebay_operator.conditions.common import violations_text
 from forebay_operator.errors import ForbiddenError, InvalidError, NameTakenError, PendingError, ReconcileError
 from forebay_operator.resources.labels import MANAGED_BY, MANAGER
@@ -15,7 +15,7 @@ from forebay_operator.workers import Outcome
 
 R = TypeVar("R", bound=Resource)
 
-TELLING = (ReconcileError, ForbiddenError, InvalidError)
+REPORTED_ERRORS = (ReconcileError, ForbiddenError, InvalidError)
 """What somebody has to act upon. Other errors pass by themselves, and are tried again without a word."""
 
 
@@ -29,7 +29,7 @@ def check_allowed(resource: Body, settings: Settings) -> None:
         )
 
 
-def modelled(resource: Body, model: type[R]) -> R:
+def parse_resource(resource: Body, model: type[R]) -> R:
     """The resource as a model; fields that are unknown to this version are left aside, as services do.
 
     Raises `ReconcileError` where it does not fit, as one may that an older schema let through.
@@ -40,15 +40,15 @@ def modelled(resource: Body, model: type[R]) -> R:
     return reading.resource
 
 
-def fault_of(error: ReconcileError | ForbiddenError | InvalidError) -> Fault:
+def to_issue(error: ReconcileError | ForbiddenError | InvalidError) -> ResourceIssue:
     """What a condition says of an error."""
     if isinstance(error, ReconcileError):
-        return Fault(error.reason, str(error))
+        return ResourceIssue(error.reason, str(error))
     remedy = "compare the operator's rights and settings with those of its chart; quotas and policies refuse, too"
-    return Fault("ClusterRefused", f"the API server refused {error}; {remedy}")
+    return ResourceIssue("ClusterRefused", f"the API server refused {error}; {remedy}")
 
 
-def concluded(error: ReconcileError | ForbiddenError | InvalidError | None) -> Outcome:
+def to_outcome(error: ReconcileError | ForbiddenError | InvalidError | None) -> Outcome:
     """What a pass with this error comes to. Raises it where another try may help though nobody acts."""
     if error is None:
         return Outcome.OK
@@ -65,8 +65,8 @@ def check_ours(found: Body, wanted: Body) -> None:
     it: it raises `PendingError`.
     """
     controller, ours = controller_of(found), controller_of(wanted)
-    made_by_us = found["metadata"].get("labels", {}).get(MANAGED_BY) == MANAGER
-    if controller.get("uid") == ours.get("uid") or (not controller and made_by_us):
+    is_managed = found["metadata"].get("labels", {}).get(MANAGED_BY) == MANAGER
+    if controller.get("uid") == ours.get("uid") or (not controller and is_managed):
         return
     kind, name = wanted["kind"], wanted["metadata"]["name"]
     if controller and all(controller.get(field) == ours.get(field) for field in ("apiVersion", "kind", "name")):

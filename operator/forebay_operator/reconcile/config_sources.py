@@ -4,14 +4,14 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from forebay_operator.body import Body, identity_of, name_of, referred
+from forebay_operator.body import Body, identity_of, name_of, referenced_name
 from forebay_operator.conditions.common import violations_text
-from forebay_operator.configuration import Composition, compose, secrets_of
+from forebay_operator.configuration import Composition, compose, referenced_secrets
 from forebay_operator.errors import MissingError, ReconcileError
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import OUTFEED, PEERFEED, SPILL
 from forebay_operator.queue import Depth, Key
-from forebay_operator.reconcile.context import World
+from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.paused import Manifests, frozen, frozen_children
 
 
@@ -35,38 +35,46 @@ class ConfigSources:
         composition = compose(self.service, self.spill, self.children, self.targets, self.secrets)
         if composition.problem:
             raise ReconcileError("ConfigurationTooLarge", composition.problem)
-        if self.spill and (faults := composition.faults.get(identity_of(self.spill))):
-            raise MissingError("SecretMissing", f"Spill {name_of(self.spill)}: {violations_text(faults)}")
+        if self.spill and (missing_secrets := composition.missing_secrets.get(identity_of(self.spill))):
+            raise MissingError("SecretMissing", f"Spill {name_of(self.spill)}: {violations_text(missing_secrets)}")
         return composition
 
 
 async def gather(
-    world: World, body: Body, children: Sequence[Body], stored: Manifests, depth: Depth, *, has_secrets: bool
+    context: ReconcileContext,
+    body: Body,
+    children: Sequence[Body],
+    stored: Manifests,
+    depth: Depth,
+    *,
+    has_secrets: bool,
 ) -> ConfigSources:
     """Read the Spill, target Outfeeds and Secrets of a service. Paused resources keep their stored form.
 
     `has_secrets` is whether the service or its children can refer to Secrets; a Spill always can. Raises
     `MissingError` until the service's Spill is ready.
     """
-    key, spill_name = Key(*identity_of(body)), referred(body, "spillRef")
-    spill = frozen(await usable_spill(world, key, spill_name, body["metadata"]["uid"]), stored) if spill_name else None
+    key, spill_name = Key(*identity_of(body)), referenced_name(body, "spillRef")
+    spill = (
+        frozen(await usable_spill(context, key, spill_name, body["metadata"]["uid"]), stored) if spill_name else None
+    )
     children = frozen_children(children, stored)
-    names = targets_of(children)
-    outfeeds = await world.kube.list_all(OUTFEED, key.namespace) if names else []
+    names = target_names(children)
+    outfeeds = await context.kube.list_all(OUTFEED, key.namespace) if names else []
     targets = [frozen(each, stored) for each in outfeeds if name_of(each) in names]
     if spill is None and not has_secrets:
         return ConfigSources(body, None, children, targets, {})
     # In a thread: parsing thousands of resources would block the event loop.
-    wanted = await asyncio.to_thread(secrets_of, [each for each in (body, spill, *children) if each])
-    return ConfigSources(body, spill, children, targets, await world.secrets.texts(key, wanted, depth))
+    wanted = await asyncio.to_thread(referenced_secrets, [each for each in (body, spill, *children) if each])
+    return ConfigSources(body, spill, children, targets, await context.secrets.texts(key, wanted, depth))
 
 
 def dependencies(service: Body, children: Sequence[Body]) -> list[Key]:
     """Return the resources whose changes trigger a reconcile of a service."""
-    namespace, spill = service["metadata"]["namespace"], referred(service, "spillRef")
+    namespace, spill = service["metadata"]["namespace"], referenced_name(service, "spillRef")
     return [
         *([Key(SPILL.kind, namespace, spill)] if spill else []),
-        *(Key(OUTFEED.kind, namespace, name) for name in targets_of(children)),
+        *(Key(OUTFEED.kind, namespace, name) for name in target_names(children)),
         *(Key(*identity_of(child)) for child in children),
     ]
 
@@ -80,31 +88,31 @@ def spill_url(composition: Composition) -> str:
     return composition.secrets[f"{spill['metadata']['namespace']}/{reference['name']}"][reference["key"]].reveal()
 
 
-async def children_of(world: World, key: Key, kind: Kind, field: str) -> list[Body]:
+async def list_children(context: ReconcileContext, key: Key, kind: Kind, field: str) -> list[Body]:
     """The children of a service, which may be missing itself, by their kind and the field that names the service.
 
     They come from one consistent list: a service detaches the data of a child that its configuration lacks. For the
     same reason one that does not tell whose it is, as another version's may, raises `ReconcileError`.
     """
-    children = await world.kube.list_all(kind, key.namespace)
+    children = await context.kube.list_all(kind, key.namespace)
     for child in children:
-        if not referred(child, field):
+        if not referenced_name(child, field):
             raise ReconcileError("Invalid", f"{kind.kind} {name_of(child)} has no spec.{field}.name: mend or delete it")
-    return [child for child in children if referred(child, field) == key.name]
+    return [child for child in children if referenced_name(child, field) == key.name]
 
 
-def targets_of(children: Sequence[Body]) -> set[str]:
+def target_names(children: Sequence[Body]) -> set[str]:
     """The names of the Outfeeds that Peerfeeds target."""
-    return {referred(child, "target") for child in children if child["kind"] == PEERFEED.kind} - {""}
+    return {referenced_name(child, "target") for child in children if child["kind"] == PEERFEED.kind} - {""}
 
 
-async def usable_spill(world: World, key: Key, name: str, uid: str) -> Body:
+async def usable_spill(context: ReconcileContext, key: Key, name: str, uid: str) -> Body:
     """The Spill of a service, once it knows that the service uses it: what is left on it is cleaned up then."""
-    spill = await world.kube.find(SPILL, key.namespace, name)
+    spill = await context.kube.find(SPILL, key.namespace, name)
     if spill is None:
         raise MissingError("SpillMissing", f"there is no Spill {name}; apply one, or correct spec.spillRef.name")
     recorded = {service["uid"] for service in spill.get("status", {}).get("services", [])}
     if uid not in recorded:
-        world.put(Key("Spill", key.namespace, name))
+        context.put(Key("Spill", key.namespace, name))
         raise MissingError("SpillNotReady", f"Spill {name} is being prepared; kubectl describe spill {name} tells more")
     return spill

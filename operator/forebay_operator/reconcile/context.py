@@ -8,15 +8,15 @@ from typing import Protocol
 from forebay_operator.kube import KubeClient
 from forebay_operator.pods import PodClients
 from forebay_operator.queue import Depth, Key
-from forebay_operator.reconcile.authority_store import Authorities
+from forebay_operator.reconcile.authority_store import AuthorityStore
 from forebay_operator.reconcile.dependents import Dependents
 from forebay_operator.reconcile.objects import OwnedObjects
 from forebay_operator.reconcile.secretstore import SecretStore
-from forebay_operator.reconcile.status_writer import Statuses
+from forebay_operator.reconcile.status_writer import StatusWriter
 from forebay_operator.settings import Settings
 
 
-class Put(Protocol):
+class Enqueue(Protocol):
     """Puts a resource into the work queue."""
 
     def __call__(self, key: Key, depth: Depth = ..., delay: float | None = ...) -> None:
@@ -24,18 +24,18 @@ class Put(Protocol):
 
 
 @dataclass
-class World:
+class ReconcileContext:
     """The API server, the pods, and what is remembered of both."""
 
     kube: KubeClient
     pods: PodClients
     settings: Settings
-    put: Put
+    put: Enqueue
     now: Callable[[], datetime]
     objects: OwnedObjects
     secrets: SecretStore
-    authorities: Authorities
-    statuses: Statuses
+    authorities: AuthorityStore
+    statuses: StatusWriter
     dependents: Dependents
     known: set[Key] = field(default_factory=set)
     """The resources that are there, and those that are missing to others."""
@@ -50,12 +50,12 @@ class World:
         self.secrets.forget(key)
 
 
-def make_world(
-    kube: KubeClient, pods: PodClients, settings: Settings, namespace: str, put: Put, now: Callable[[], datetime]
-) -> World:
+def make_context(
+    kube: KubeClient, pods: PodClients, settings: Settings, namespace: str, put: Enqueue, now: Callable[[], datetime]
+) -> ReconcileContext:
     """A world of which nothing is remembered yet; `namespace` is the operator's own."""
     secrets = SecretStore(kube)
-    return World(
+    return ReconcileContext(
         kube=kube,
         pods=pods,
         settings=settings,
@@ -63,7 +63,7 @@ def make_world(
         now=now,
         objects=OwnedObjects(kube),
         secrets=secrets,
-        authorities=Authorities(secrets, namespace, now),
-        statuses=Statuses(kube, now),
+        authorities=AuthorityStore(secrets, namespace, now),
+        statuses=StatusWriter(kube, now),
         dependents=Dependents(),
     )

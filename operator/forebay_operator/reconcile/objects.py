@@ -17,7 +17,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 @dataclass(frozen=True)
-class Applied:
+class AppliedRecord:
     """How an object was last applied."""
 
     owner: Identity
@@ -33,7 +33,7 @@ class OwnedObjects:
 
     def __init__(self, kube: KubeClient) -> None:
         self._kube = kube
-        self._applied: dict[Identity, Applied] = {}
+        self._applied: dict[Identity, AppliedRecord] = {}
 
     async def ensure(self, body: Body, depth: Depth) -> None:
         """Bring an object about.
@@ -52,7 +52,7 @@ class OwnedObjects:
             if unchanged and applied is not None and applied.seen == fingerprint(found):
                 return
         seen = fingerprint(await self._kube.apply(body))
-        self._applied[identity] = Applied(owner_of(body), wanted, seen)
+        self._applied[identity] = AppliedRecord(owner_of(body), wanted, seen)
         log.info("applied", object="/".join(identity))
 
     async def remove(self, kind: Kind, owner: Resource, name: str) -> None:
@@ -63,7 +63,7 @@ class OwnedObjects:
             self.forget(found)
             log.info("deleted", object="/".join(identity_of(found)))
 
-    def notice(self, body: Mapping[str, Any], *, deleted: bool) -> bool:
+    def handle_event(self, body: Mapping[str, Any], *, deleted: bool) -> bool:
         """A watch showed an object; whether it is no longer as it was applied."""
         applied = self._applied.get(identity_of(body))
         if applied is not None and not deleted and applied.seen == fingerprint(body):

@@ -13,8 +13,8 @@ def frozen(resource: Body, stored: Manifests) -> Body:
     """A resource, or what is stored of it while it is paused; itself where nothing is, as after the Secret was lost."""
     if not is_paused(resource):
         return resource
-    kept = stored().get(identity_of(resource))
-    return kept if kept and kept["metadata"].get("uid") == resource["metadata"]["uid"] else resource
+    previous = stored().get(identity_of(resource))
+    return previous if previous and previous["metadata"].get("uid") == resource["metadata"]["uid"] else resource
 
 
 def frozen_children(children: Iterable[Body], stored: Manifests) -> list[Body]:
@@ -22,10 +22,10 @@ def frozen_children(children: Iterable[Body], stored: Manifests) -> list[Body]:
 
     All others stay in whatever happens: a service detaches the data of one that its configuration lacks.
     """
-    kept = ((child, frozen(child, stored)) for child in children)
-    return [former for child, former in kept if former is not child or not is_untouched(child)]
+    previous = ((child, frozen(child, stored)) for child in children)
+    return [former for child, former in previous if former is not child or not never_reconciled(child)]
 
 
-def is_untouched(resource: Body) -> bool:
+def never_reconciled(resource: Body) -> bool:
     """Whether a resource was paused from the start on: its status has no generation then."""
     return is_paused(resource) and "observedGeneration" not in resource.get("status", {})

@@ -6,21 +6,21 @@ from typing import Any
 
 import structlog
 
-from forebay_operator.body import referred
-from forebay_operator.errors import EndingError, ForbiddenError
+from forebay_operator.body import referenced_name
+from forebay_operator.errors import ForbiddenError, NamespaceTerminatingError
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import ANNOUNCER, COMPACTION, CONDUIT_NODE, OUTFEED, ROUTER, SPILL, STORE
 from forebay_operator.namespaces import NamespaceAccess
 from forebay_operator.pods import PodView
 from forebay_operator.queue import Depth, Key
-from forebay_operator.reconcile.certificate_manager import service_of
+from forebay_operator.reconcile.certificate_manager import service_key
 from forebay_operator.reconcile.compaction import CompactionReconciler
-from forebay_operator.reconcile.context import World
+from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.optionalkinds import OptionalKinds
 from forebay_operator.reconcile.service import ServiceReconciler
 from forebay_operator.reconcile.service_kinds import ANNOUNCERS, CONDUIT_NODES, OUTFEEDS, ROUTERS, STORES
 from forebay_operator.reconcile.spill import SpillReconciler
-from forebay_operator.reconcile.watch_event_mapper import Notices, Seen
+from forebay_operator.reconcile.watch_event_mapper import WatchedObject, WatchEventMapper
 from forebay_operator.resources.names import ServiceNames
 from forebay_operator.workers import Outcome
 
@@ -33,20 +33,20 @@ log = structlog.stdlib.get_logger(__name__)
 class Reconciler:
     """Reconciles all kinds."""
 
-    def __init__(self, world: World) -> None:
-        self._world = world
-        self._notices = Notices(world.dependents, world.objects)
-        self.outfeeds = ServiceReconciler(world, OUTFEEDS)
-        self.stores = ServiceReconciler(world, STORES)
-        self.announcers = ServiceReconciler(world, ANNOUNCERS)
-        self.routers = ServiceReconciler(world, ROUTERS)
-        self.conduitnodes = ServiceReconciler(world, CONDUIT_NODES)
-        self.spills = SpillReconciler(world, self._views)
-        self.compactions = CompactionReconciler(world, self._largest)
-        self.optional_kinds = OptionalKinds(world)
+    def __init__(self, context: ReconcileContext) -> None:
+        self._context = context
+        self._event_mapper = WatchEventMapper(context.dependents, context.objects)
+        self.outfeeds = ServiceReconciler(context, OUTFEEDS)
+        self.stores = ServiceReconciler(context, STORES)
+        self.announcers = ServiceReconciler(context, ANNOUNCERS)
+        self.routers = ServiceReconciler(context, ROUTERS)
+        self.conduitnodes = ServiceReconciler(context, CONDUIT_NODES)
+        self.spills = SpillReconciler(context, self._views)
+        self.compactions = CompactionReconciler(context, self._largest_backlog)
+        self.optional_kinds = OptionalKinds(context)
         self.watches_changed = self.optional_kinds.changed
         """Set when the watches have to restart, with other kinds or other namespaces."""
-        self.namespaces = NamespaceAccess(world.kube, world.settings.namespaces, self._access_changed)
+        self.namespaces = NamespaceAccess(context.kube, context.settings.namespaces, self._access_changed)
         self._by_kind: dict[str, ServiceReconciler[Any] | SpillReconciler | CompactionReconciler] = {
             OUTFEED.kind: self.outfeeds,
             STORE.kind: self.stores,
@@ -62,7 +62,7 @@ class Reconciler:
         if key.namespace not in self.namespaces.denied:
             try:
                 return await self._by_kind[key.kind].reconcile(key, depth)
-            except EndingError as error:
+            except NamespaceTerminatingError as error:
                 # The resource is about to go as well: there is nobody to tell, and nothing to try again.
                 log.debug("nothing is made any more", problem=str(error))
                 return Outcome.OK
@@ -75,46 +75,46 @@ class Reconciler:
 
     async def _forget(self, key: Key) -> None:
         """Drop the state, metrics and connections of a resource; nothing changes in the cluster."""
-        self._by_kind[key.kind].scenes.pop(key, None)
+        self._by_kind[key.kind].states.pop(key, None)
         self.compactions.counts.pop(key, None)
-        self._world.forget(key)
-        await self._world.pods.retain(service_of(ServiceNames(*key)), [])
+        self._context.forget(key)
+        await self._context.pods.retain(service_key(ServiceNames(*key)), [])
 
     def _access_changed(self, namespace: str) -> None:
-        self._notices.forget(namespace)
+        self._event_mapper.forget(namespace)
         self.watches_changed.set()
 
-    def notice(self, kind: Kind, body: Seen, *, deleted: bool) -> None:
+    def handle_event(self, kind: Kind, body: WatchedObject, *, deleted: bool) -> None:
         """A watch showed an object."""
-        for key in self._notices.take(kind, body, deleted=deleted):
-            self._world.put(key)
+        for key in self._event_mapper.take(kind, body, deleted=deleted):
+            self._context.put(key)
 
     async def observe(self) -> None:
         """Ask for a look at the pods of all services, again and again."""
         while True:
             await asyncio.sleep(OBSERVE_SECONDS)
             for reconciler in self._by_kind.values():
-                for key in reconciler.scenes:
-                    self._world.put(key, Depth.OBSERVE)
+                for key in reconciler.states:
+                    self._context.put(key, Depth.OBSERVE)
 
     async def verify(self) -> None:
         """Ask for a closer look at all resources, again and again."""
         while True:
             await self.optional_kinds.detect()
             await asyncio.sleep(VERIFY_SECONDS)
-            for key in self._world.known:
-                self._world.put(key, Depth.VERIFY)
+            for key in self._context.known:
+                self._context.put(key, Depth.VERIFY)
 
     def _views(self, namespace: str, spill: str) -> Sequence[PodView]:
         return [
             view
             for users in (self.outfeeds, self.announcers, self.routers, self.conduitnodes)
-            for key, scene in users.scenes.items()
-            if key.namespace == namespace and referred(scene.service, "spillRef") == spill
-            for view in scene.views
+            for key, observed in users.states.items()
+            if key.namespace == namespace and referenced_name(observed.service, "spillRef") == spill
+            for view in observed.views
         ]
 
-    def _largest(self, namespace: str, spill: str) -> int:
+    def _largest_backlog(self, namespace: str, spill: str) -> int:
         """Octets that are spilled for the peer for which there is most."""
         peers = (peer for view in self._views(namespace, spill) for peer in view.peers)
         return max((peer.backlog.bytes for peer in peers), default=0)

@@ -9,8 +9,8 @@ from forebay_operator.conditions import RolloutStep, Workload, out_of_sync
 from forebay_operator.kube.kinds import STATEFUL_SET
 from forebay_operator.pods import PodClient
 from forebay_operator.reconcile.checks import check_ours
-from forebay_operator.reconcile.config_publisher import views_of
-from forebay_operator.reconcile.context import World
+from forebay_operator.reconcile.config_publisher import poll_pods
+from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.paused import Manifests
 
 log = structlog.stdlib.get_logger(__name__)
@@ -25,12 +25,12 @@ async def with_needed_mirrors(store: Body, workload: Workload, clients: Sequence
     if not 0 < wanted < workload.replicas - 1:
         return store
     previous = stored().get(identity_of(store), store)["spec"].get("mirrors", 0)
-    if previous <= wanted or not out_of_sync(workload, await views_of(clients), wanted + 1):
+    if previous <= wanted or not out_of_sync(workload, await poll_pods(clients), wanted + 1):
         return store
     return {**store, "spec": {**store["spec"], "mirrors": previous}}
 
 
-async def clear_rolling_update(world: World, found: Body | None, objects: Sequence[Body]) -> None:
+async def clear_rolling_update(context: ReconcileContext, found: Body | None, objects: Sequence[Body]) -> None:
     """Prepare a StatefulSet for OnDelete, which the API server rejects beside `rollingUpdate` settings.
 
     Server-side apply would keep those, since the operator does not own them.
@@ -42,11 +42,11 @@ async def clear_rolling_update(world: World, found: Body | None, objects: Sequen
     if strategy["type"] == "OnDelete":
         check_ours(found, wanted)
         patch = {"spec": {"updateStrategy": {**strategy, "rollingUpdate": None}}}
-        await world.kube.patch(STATEFUL_SET, found["metadata"]["namespace"], name_of(found), patch)
+        await context.kube.patch(STATEFUL_SET, found["metadata"]["namespace"], name_of(found), patch)
 
 
-async def delete_pods(world: World, step: RolloutStep) -> None:
+async def delete_pods(context: ReconcileContext, step: RolloutStep) -> None:
     """Delete the pods of a step. Raises `ConflictError` if one was replaced in the meantime."""
     for pod in step.delete:
-        await world.kube.delete(pod, "Background")
+        await context.kube.delete(pod, "Background")
         log.info("deleted", object="/".join(identity_of(pod)), step=step.message)

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from forebay_operator.body import Body, name_of
-from forebay_operator.compactions import Run, has_to_go, observed, vanished
-from forebay_operator.conditions import Fault, trouble_of
+from forebay_operator.compactions import Run, finalize_deleted, must_be_deleted, observe_run
+from forebay_operator.conditions import ResourceIssue, diagnose_pod
 from forebay_operator.errors import NotFoundError
 from forebay_operator.kube import KubeClient
 from forebay_operator.kube.kinds import JOB, POD, SPARK_APPLICATION
@@ -14,12 +14,12 @@ from forebay_operator.resources.labels import UID
 from forebay_operator.resources.sparkpods import COMPONENT, DRIVER
 from forebay_operator.resources.sparkrun import RUN
 
-ENDED = ("Succeeded", "Failed")
+FINAL_PHASES = ("Succeeded", "Failed")
 """Phases of pods."""
 
 
 @dataclass(frozen=True)
-class Sight:
+class RunObjects:
     """What there is of a Compaction's runs."""
 
     objects: Sequence[Body]
@@ -33,33 +33,38 @@ class Sight:
         """All runs; `known` are those of the status."""
         before = {run.name: run for run in known}
         found = {
-            name_of(body): observed(body, self._drivers(body), before.get(name_of(body)), now) for body in self.objects
+            name_of(body): observe_run(body, self._drivers(body), before.get(name_of(body)), now)
+            for body in self.objects
         }
-        gone = [vanished(run, now) for run in known if run.name not in found]
-        return [*found.values(), *gone]
+        deleted = [finalize_deleted(run, now) for run in known if run.name not in found]
+        return [*found.values(), *deleted]
 
     def lingering(self, runs: Sequence[Run]) -> bool:
         """Whether a driver runs on whose run is over."""
         active = {run.name for run in runs if not run.state.is_final}
-        return any(run_of(pod) not in active for pod in self.pods if is_driver(pod) and phase_of(pod) not in ENDED)
+        return any(
+            run_name(pod) not in active for pod in self.pods if is_driver(pod) and pod_phase(pod) not in FINAL_PHASES
+        )
 
-    def trouble(self, runs: Sequence[Run]) -> Fault | None:
+    def pod_issue(self, runs: Sequence[Run]) -> ResourceIssue | None:
         """What keeps a pod of an active run from starting."""
         active = {run.name for run in runs if not run.state.is_final}
-        waiting = (pod for pod in self.pods if phase_of(pod) == "Pending" and run_of(pod) in active)
-        return next(filter(None, map(trouble_of, waiting)), None)
+        waiting = (pod for pod in self.pods if pod_phase(pod) == "Pending" and run_name(pod) in active)
+        return next(filter(None, map(diagnose_pod, waiting)), None)
 
-    def to_delete(self, known: Sequence[Run], superfluous: Sequence[Run]) -> list[Body]:
+    def to_delete(self, known: Sequence[Run], prunable: Sequence[Run]) -> list[Body]:
         """The objects of runs that are superfluous, or that we ended; `known` is what the status tells by now."""
         records = {run.name: run for run in known}
-        names = {run.name for run in superfluous}
-        return [body for body in self.objects if name_of(body) in names or has_to_go(body, records.get(name_of(body)))]
+        names = {run.name for run in prunable}
+        return [
+            body for body in self.objects if name_of(body) in names or must_be_deleted(body, records.get(name_of(body)))
+        ]
 
     def _drivers(self, body: Body) -> list[Body]:
-        return [pod for pod in self.pods if is_driver(pod) and run_of(pod) == name_of(body)]
+        return [pod for pod in self.pods if is_driver(pod) and run_name(pod) == name_of(body)]
 
 
-async def look(kube: KubeClient, compaction: Body) -> Sight:
+async def list_run_objects(kube: KubeClient, compaction: Body) -> RunObjects:
     """See what there is."""
     metadata = compaction["metadata"]
     labels = f"{UID}={metadata['uid']}"
@@ -70,17 +75,17 @@ async def look(kube: KubeClient, compaction: Body) -> Sight:
         applications, has_spark_operator = [], False
     pods = await kube.list_all(POD, metadata["namespace"], labels)
     pods.sort(key=lambda pod: str(pod["metadata"].get("creationTimestamp", "")))
-    return Sight([*applications, *jobs], pods, has_spark_operator)
+    return RunObjects([*applications, *jobs], pods, has_spark_operator)
 
 
-def recorded(compaction: Body) -> list[Run]:
+def recorded_runs(compaction: Body) -> list[Run]:
     """The runs that a status tells of."""
     status = compaction.get("status", {})
     bodies = [*filter(None, [status.get("lastRun")]), *status.get("earlierRuns", [])]
     return [Run.from_status(body) for body in bodies]
 
 
-def run_of(pod: Body) -> str:
+def run_name(pod: Body) -> str:
     """The run that a pod is of."""
     return str(pod["metadata"]["labels"].get(RUN, ""))
 
@@ -90,6 +95,6 @@ def is_driver(pod: Body) -> bool:
     return bool(pod["metadata"]["labels"].get(COMPONENT) == DRIVER)
 
 
-def phase_of(pod: Body) -> str:
+def pod_phase(pod: Body) -> str:
     """How far a pod is."""
     return str(pod.get("status", {}).get("phase", "Pending"))

@@ -5,7 +5,7 @@ from base64 import b64decode
 from collections.abc import Collection, Mapping
 
 from forebay_operator.body import Body, Identity
-from forebay_operator.configuration import texts_of
+from forebay_operator.configuration import secret_texts
 from forebay_operator.kube import KubeClient
 from forebay_operator.kube.kinds import SECRET
 from forebay_operator.queue import Depth
@@ -36,13 +36,13 @@ class SecretStore:
             await self._kube.create(body)
             return
         check_ours(found, body)
-        if holds(found, body):
+        if is_up_to_date(found, body):
             return
-        if others := data_of(found).keys() - body["data"].keys():
+        if others := secret_data(found).keys() - body["data"].keys():
             # What somebody else has put there, no apply takes away.
-            patch = {"metadata": {"resourceVersion": version_of(found)}, "data": dict.fromkeys(others)}
+            patch = {"metadata": {"resourceVersion": resource_version(found)}, "data": dict.fromkeys(others)}
             found = await self._kube.patch(SECRET, found["metadata"]["namespace"], found["metadata"]["name"], patch)
-        await self._kube.apply({**body, "metadata": {**body["metadata"], "resourceVersion": version_of(found)}})
+        await self._kube.apply({**body, "metadata": {**body["metadata"], "resourceVersion": resource_version(found)}})
 
     async def texts(self, resource: Identity, names: Collection[str], depth: Depth) -> dict[str, Texts]:
         """The values of users' Secrets that a resource is made with, by `namespace/name`, without those missing.
@@ -64,29 +64,29 @@ class SecretStore:
     async def _read(self, name: str) -> Texts | None:
         namespace, _, short = name.partition("/")
         found = await self.find(namespace, short)
-        return None if found is None else texts_of(found)
+        return None if found is None else secret_texts(found)
 
 
-def holds(found: Body, wanted: Body) -> bool:
+def is_up_to_date(found: Body, wanted: Body) -> bool:
     """Whether a Secret has exactly the wanted data, and the wanted labels, annotations and controller."""
     has, needs = found["metadata"], wanted["metadata"]
     return (
-        data_of(found) == wanted["data"]
+        secret_data(found) == wanted["data"]
         and all(needs.get(part, {}).items() <= has.get(part, {}).items() for part in ("labels", "annotations"))
         and controller_of(found).get("uid") == controller_of(wanted).get("uid")
     )
 
 
-def octets_of(secret: Body) -> dict[str, bytes]:
+def secret_bytes(secret: Body) -> dict[str, bytes]:
     """The values of a Secret's `data` by key."""
-    return {key: b64decode(value) for key, value in data_of(secret).items()}
+    return {key: b64decode(value) for key, value in secret_data(secret).items()}
 
 
-def data_of(secret: Body) -> Mapping[str, str]:
+def secret_data(secret: Body) -> Mapping[str, str]:
     """A Secret's `data`, in base64."""
     return secret.get("data") or {}
 
 
-def version_of(secret: Body) -> str:
+def resource_version(secret: Body) -> str:
     """A Secret's resourceVersion, with which a write is refused when somebody was faster."""
     return str(secret["metadata"]["resourceVersion"])

@@ -7,25 +7,25 @@ from typing import Generic
 
 from forebay.api import Violation
 from forebay.runtime.listeners import loopback_listeners
-from forebay_operator.body import Body, Identity, identity_of, is_ending
-from forebay_operator.conditions import Fault, RolloutStep, Workload, is_paused, paused_status, with_warnings
+from forebay_operator.body import Body, Identity, identity_of, is_terminating
+from forebay_operator.conditions import ResourceIssue, RolloutStep, Workload, is_paused, paused_status, with_warnings
 from forebay_operator.conditions.common import violations_text
 from forebay_operator.pods import PodClient, PodView
 from forebay_operator.queue import Depth, Key
-from forebay_operator.reconcile.certificate_manager import Certifying, service_of
-from forebay_operator.reconcile.checks import TELLING, check_allowed, concluded, fault_of, modelled
-from forebay_operator.reconcile.config_publisher import Configuring, Stored, views_of
-from forebay_operator.reconcile.config_sources import children_of, dependencies, gather, spill_url
-from forebay_operator.reconcile.context import World
+from forebay_operator.reconcile.certificate_manager import CertificateManager, service_key
+from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, parse_resource, to_issue, to_outcome
+from forebay_operator.reconcile.config_publisher import ConfigPublisher, StoredConfig, poll_pods
+from forebay_operator.reconcile.config_sources import dependencies, gather, list_children, spill_url
+from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.rollout import clear_rolling_update, delete_pods
 from forebay_operator.reconcile.service_kinds import ChildKind, S, ServiceKind
-from forebay_operator.reconcile.workloads import annotations_of, ensure_all, workload_of
+from forebay_operator.reconcile.workloads import ensure_all, read_workload, template_annotations
 from forebay_operator.resources import ServiceNames, server_digest, service_leftovers
 from forebay_operator.workers import Outcome
 
 
 @dataclass
-class Scene:
+class ObservedService:
     """A service as its last pass saw it."""
 
     service: Body
@@ -34,11 +34,11 @@ class Scene:
     clients: Sequence[PodClient] = ()
     views: Sequence[PodView] = ()
     revision: int = 0
-    fault: Fault | None = None
+    issue: ResourceIssue | None = None
     """What keeps the service from being brought about."""
-    faults: Mapping[Identity, Fault] = field(default_factory=dict)
+    child_issues: Mapping[Identity, ResourceIssue] = field(default_factory=dict)
     """What single children lack."""
-    warnings: Sequence[Fault] = ()
+    warnings: Sequence[ResourceIssue] = ()
     """Problems that make the service Degraded and block nothing."""
     is_held: bool = False
     """Whether a change of the spec is held back until it is safe."""
@@ -47,168 +47,178 @@ class Scene:
 class ServiceReconciler(Generic[S]):
     """Reconciles the services of a kind."""
 
-    def __init__(self, world: World, kind: ServiceKind[S]) -> None:
-        self.scenes: dict[Key, Scene] = {}
+    def __init__(self, context: ReconcileContext, kind: ServiceKind[S]) -> None:
+        self.states: dict[Key, ObservedService] = {}
         """Those that have been brought about, or can't be for now."""
-        self._world = world
+        self._context = context
         self._kind: ServiceKind[S] = kind
-        self._certifying = Certifying(world)
-        self._configuring = Configuring(world)
+        self._certificates = CertificateManager(context)
+        self._publisher = ConfigPublisher(context)
 
     async def reconcile(self, key: Key, depth: Depth) -> Outcome:
         """One pass over a service and its children, whether it is there or not."""
         if depth is Depth.OBSERVE:
             return await self._observe(key)
         # Before all that goes into another one: where somebody else stores one meanwhile, ours is a conflict then.
-        stored = await self._configuring.stored(key)
-        body = await self._world.kube.find(self._kind.kind, key.namespace, key.name)
+        stored = await self._publisher.stored(key)
+        body = await self._context.kube.find(self._kind.kind, key.namespace, key.name)
         child = self._kind.child
-        children = await children_of(self._world, key, child.kind, child.parent_field) if child else ()
+        children = await list_children(self._context, key, child.kind, child.parent_field) if child else ()
         if body is None:
             return await self._orphaned(key, children)
-        self._world.known.add(key)
-        if is_ending(body) or is_paused(body):
-            self.scenes.pop(key, None)
-            await tell_paused(self._world, body)
+        self._context.known.add(key)
+        if is_terminating(body) or is_paused(body):
+            self.states.pop(key, None)
+            await write_paused_status(self._context, body)
             return Outcome.OK
         return await self._present(key, self._continued(key, body, children), stored, depth)
 
-    async def _present(self, key: Key, scene: Scene, stored: Stored, depth: Depth) -> Outcome:
-        self.scenes[key] = scene
+    async def _present(self, key: Key, observed: ObservedService, stored: StoredConfig, depth: Depth) -> Outcome:
+        self.states[key] = observed
         failure = None
         try:
-            await self._bring_about(key, scene, stored, depth)
-        except TELLING as error:
+            await self._converge(key, observed, stored, depth)
+        except REPORTED_ERRORS as error:
             failure = error
-            scene.fault, scene.views = fault_of(error), await views_of(scene.clients)
-        await self._tell(scene)
-        return concluded(failure)
+            observed.issue, observed.views = to_issue(error), await poll_pods(observed.clients)
+        await self._write_status(observed)
+        return to_outcome(failure)
 
-    async def _bring_about(self, key: Key, scene: Scene, stored: Stored, depth: Depth) -> None:
-        world = self._world
-        check_allowed(scene.service, world.settings)
-        service = modelled(scene.service, self._kind.model)
-        world.dependents.depend(key, dependencies(scene.service, scene.children))
-        await self._certifying.certify(service, depth)
-        await self._look(service, scene)
-        body = scene.service
+    async def _converge(self, key: Key, observed: ObservedService, stored: StoredConfig, depth: Depth) -> None:
+        context = self._context
+        check_allowed(observed.service, context.settings)
+        service = parse_resource(observed.service, self._kind.model)
+        context.dependents.depend(key, dependencies(observed.service, observed.children))
+        await self._certificates.certify(service, depth)
+        await self._refresh_pods(service, observed)
+        body = observed.service
         if rollout := self._kind.rollout:
-            body = await rollout.admit(body, scene.workload, scene.clients, stored.manifests)
-            service, scene.is_held = modelled(body, self._kind.model), body != scene.service
-        sources = await gather(world, body, scene.children, stored.manifests, depth, has_secrets=self._kind.has_secrets)
+            body = await rollout.admit(body, observed.workload, observed.clients, stored.manifests)
+            service, observed.is_held = parse_resource(body, self._kind.model), body != observed.service
+        sources = await gather(
+            context, body, observed.children, stored.manifests, depth, has_secrets=self._kind.has_secrets
+        )
         composition = await asyncio.to_thread(sources.composition)
-        scene.faults = {identity: missing(violations) for identity, violations in composition.faults.items()}
-        scene.revision, scene.views = await self._configuring.configure(service, stored, composition, scene.clients)
+        observed.child_issues = {
+            identity: missing_secret(violations) for identity, violations in composition.missing_secrets.items()
+        }
+        observed.revision, observed.views = await self._publisher.configure(
+            service, stored, composition, observed.clients
+        )
         spill_hash = server_digest(spill_url(composition)) if sources.spill else ""
-        objects = self._kind.objects(service, spill_hash, world.settings, monitoring=world.monitoring)
-        scene.workload = replace(scene.workload, annotations=annotations_of(objects))
-        await clear_rolling_update(world, scene.workload.statefulset, objects)
-        unreachable = [Fault("LoopbackListener", str(each)) for each in loopback_listeners(service)]
-        scene.warnings = await ensure_all(world, objects, depth) + unreachable
-        await self._roll(service, scene)
+        objects = self._kind.objects(service, spill_hash, context.settings, monitoring=context.monitoring)
+        observed.workload = replace(observed.workload, annotations=template_annotations(objects))
+        await clear_rolling_update(context, observed.workload.statefulset, objects)
+        unreachable = [ResourceIssue("LoopbackListener", str(each)) for each in loopback_listeners(service)]
+        observed.warnings = await ensure_all(context, objects, depth) + unreachable
+        await self._roll(service, observed)
         if depth >= Depth.VERIFY:
-            await self._clear_away(service)
+            await self._delete_leftovers(service)
 
-    async def _roll(self, service: S, scene: Scene) -> None:
+    async def _roll(self, service: S, observed: ObservedService) -> None:
         """Delete the outdated pods whose turn it is."""
-        if not self._due_step(scene):
+        if not self._due_step(observed):
             return
         # Decide on fresh facts: this pass may have changed the StatefulSet, and configuring pods can take a minute.
-        annotations = scene.workload.annotations
-        await self._look(service, scene)
-        scene.workload = replace(scene.workload, annotations=annotations)
-        scene.views = await views_of(scene.clients)
-        if step := self._due_step(scene):
-            await delete_pods(self._world, step)
+        annotations = observed.workload.annotations
+        await self._refresh_pods(service, observed)
+        observed.workload = replace(observed.workload, annotations=annotations)
+        observed.views = await poll_pods(observed.clients)
+        if step := self._due_step(observed):
+            await delete_pods(self._context, step)
 
-    def _due_step(self, scene: Scene) -> RolloutStep | None:
+    def _due_step(self, observed: ObservedService) -> RolloutStep | None:
         """The step of a rollout, if it has pods to delete."""
         rollout = self._kind.rollout
-        step = rollout.step(scene.service, scene.workload, scene.views, self._world.now()) if rollout else None
+        step = (
+            rollout.step(observed.service, observed.workload, observed.views, self._context.now()) if rollout else None
+        )
         return step if step and step.delete else None
 
-    async def _clear_away(self, service: S) -> None:
+    async def _delete_leftovers(self, service: S) -> None:
         """Delete what the service had with other settings or another spec, and does not want any more."""
-        found = service_leftovers(service, self._world.settings, monitoring=self._world.monitoring)
+        found = service_leftovers(service, self._context.settings, monitoring=self._context.monitoring)
         for leftover in found + self._kind.leftovers(service):
-            await self._world.objects.remove(leftover[0], service, leftover[1])
+            await self._context.objects.remove(leftover[0], service, leftover[1])
 
-    async def _look(self, service: S, scene: Scene) -> None:
+    async def _refresh_pods(self, service: S, observed: ObservedService) -> None:
         """See which pods there are."""
         names = ServiceNames.of(service)
-        scene.workload = await workload_of(self._world, service, names.role, names.main)
-        await self._world.pods.retain(service_of(names), scene.workload.pods)
-        scene.clients = self._configuring.clients(service, scene.workload.pods)
+        observed.workload = await read_workload(self._context, service, names.role, names.main)
+        await self._context.pods.retain(service_key(names), observed.workload.pods)
+        observed.clients = self._publisher.clients(service, observed.workload.pods)
 
     async def _observe(self, key: Key) -> Outcome:
         """Ask the pods, and write what has changed since they were asked last."""
-        scene = self.scenes.get(key)
-        if scene is None or not scene.clients:
+        observed = self.states.get(key)
+        if observed is None or not observed.clients:
             return Outcome.OK
-        scene.views = await views_of(scene.clients)
-        is_behind = any(view.reachable and view.revision != scene.revision for view in scene.views)
+        observed.views = await poll_pods(observed.clients)
+        is_behind = any(view.reachable and view.revision != observed.revision for view in observed.views)
         # No watch reports that a mirror has caught up, which rollouts and scale-downs wait for.
-        if is_behind or (not scene.fault and (scene.is_held or self._due_step(scene))):
-            self._world.put(key)
-        await self._tell(scene)
-        return Outcome.FAULT if scene.fault else Outcome.OK
+        if is_behind or (not observed.issue and (observed.is_held or self._due_step(observed))):
+            self._context.put(key)
+        await self._write_status(observed)
+        return Outcome.FAULT if observed.issue else Outcome.OK
 
     async def _orphaned(self, key: Key, children: Sequence[Body]) -> Outcome:
         """There is no such service: tell its children, and forget it."""
-        self.scenes.pop(key, None)
-        self._world.forget(key)
-        await self._world.pods.retain(service_of(ServiceNames(*key)), [])
+        self.states.pop(key, None)
+        self._context.forget(key)
+        await self._context.pods.retain(service_key(ServiceNames(*key)), [])
         if self._kind.child is None or not children:
             return Outcome.OK
-        self._world.known.add(key)
+        self._context.known.add(key)
         problem = f"there is no {key.kind} {key.name}; apply one, or correct spec.{self._kind.child.parent_field}.name"
-        await self._tell_children(self._kind.child, children, (), {}, Fault("ParentMissing", problem))
+        await self._write_child_statuses(self._kind.child, children, (), {}, ResourceIssue("ParentMissing", problem))
         return Outcome.FAULT
 
-    def _continued(self, key: Key, service: Body, children: Sequence[Body]) -> Scene:
+    def _continued(self, key: Key, service: Body, children: Sequence[Body]) -> ObservedService:
         """A new scene, with the pods of the one before: they run on also while something is missing."""
-        former = self.scenes.get(key, Scene(service))
+        former = self.states.get(key, ObservedService(service))
         if former.service["metadata"]["uid"] != service["metadata"]["uid"]:
-            return Scene(service, children)
-        return replace(former, service=service, children=children, fault=None, faults={}, is_held=False)
+            return ObservedService(service, children)
+        return replace(former, service=service, children=children, issue=None, child_issues={}, is_held=False)
 
-    async def _tell(self, scene: Scene) -> None:
+    async def _write_status(self, observed: ObservedService) -> None:
         """Write the statuses of the service and of its children."""
         status = self._kind.status(
-            scene.service, scene.workload, scene.views, scene.revision, self._world.now(), scene.fault
+            observed.service, observed.workload, observed.views, observed.revision, self._context.now(), observed.issue
         )
-        status = with_warnings(scene.service, status, scene.warnings, self._world.now())
-        await self._world.statuses.write(scene.service, status)
+        status = with_warnings(observed.service, status, observed.warnings, self._context.now())
+        await self._context.statuses.write(observed.service, status)
         if self._kind.child is None:
             return
         # While pods run, they tell more of a child than what holds up its service.
-        shared = None if any(view.reachable for view in scene.views) else scene.fault
-        await self._tell_children(self._kind.child, scene.children, scene.views, scene.faults, shared)
+        shared = None if any(view.reachable for view in observed.views) else observed.issue
+        await self._write_child_statuses(
+            self._kind.child, observed.children, observed.views, observed.child_issues, shared
+        )
 
-    async def _tell_children(
+    async def _write_child_statuses(
         self,
         kind: ChildKind,
         children: Sequence[Body],
         views: Sequence[PodView],
-        faults: Mapping[Identity, Fault],
-        shared: Fault | None,
+        child_issues: Mapping[Identity, ResourceIssue],
+        shared: ResourceIssue | None,
     ) -> None:
-        now = self._world.now()
-        await self._world.statuses.write_all(
+        now = self._context.now()
+        await self._context.statuses.write_all(
             (child, paused_status(child, now))
             if is_paused(child)
-            else (child, kind.status(child, views, now, faults.get(identity_of(child), shared)))
+            else (child, kind.status(child, views, now, child_issues.get(identity_of(child), shared)))
             for child in children
-            if not is_ending(child)
+            if not is_terminating(child)
         )
 
 
-async def tell_paused(world: World, resource: Body) -> None:
+async def write_paused_status(context: ReconcileContext, resource: Body) -> None:
     """Write that a resource is paused; one that is being deleted is not even told that."""
-    if not is_ending(resource):
-        await world.statuses.write(resource, paused_status(resource, world.now()))
+    if not is_terminating(resource):
+        await context.statuses.write(resource, paused_status(resource, context.now()))
 
 
-def missing(found: Sequence[Violation]) -> Fault:
+def missing_secret(found: Sequence[Violation]) -> ResourceIssue:
     """Something that a resource refers to is not there."""
-    return Fault("SecretMissing", violations_text(found))
+    return ResourceIssue("SecretMissing", violations_text(found))

@@ -8,7 +8,7 @@ from typing import Generic, Protocol, TypeVar
 from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router, Store
 from forebay_operator.body import Body
 from forebay_operator.conditions import (
-    Fault,
+    ResourceIssue,
     RolloutStep,
     Workload,
     announcer_status,
@@ -69,7 +69,7 @@ class ChildKind:
     kind: Kind
     parent_field: str
     """The field of a child's spec that names its service."""
-    status: Callable[[Body, Sequence[PodView], datetime, Fault | None], Body]
+    status: Callable[[Body, Sequence[PodView], datetime, ResourceIssue | None], Body]
     """The new status of a child: by what the pods of its service say, the time, and what it lacks."""
 
 
@@ -96,7 +96,7 @@ class ServiceKind(Generic[S]):
     model: type[S]
     objects: ObjectBuilder[S]
     """All objects of a service but its Secrets, in the order to apply them."""
-    status: Callable[[Body, Workload, Sequence[PodView], int, datetime, Fault | None], Body]
+    status: Callable[[Body, Workload, Sequence[PodView], int, datetime, ResourceIssue | None], Body]
     """The new status of a service: by what runs it, what its pods say, the stored revision, the time, and what keeps it
     from being brought about."""
     has_secrets: bool = True

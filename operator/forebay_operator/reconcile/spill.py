@@ -5,18 +5,18 @@ from dataclasses import dataclass, field
 from secrets import token_urlsafe
 
 from forebay.api.v1alpha1 import Spill
-from forebay_operator.body import Body, is_ending, name_of, referred
-from forebay_operator.conditions import Fault, Workload, is_paused, paused_status, spill_status, with_warnings
-from forebay_operator.configuration import texts_of
+from forebay_operator.body import Body, is_terminating, name_of, referenced_name
+from forebay_operator.conditions import ResourceIssue, Workload, is_paused, paused_status, spill_status, with_warnings
+from forebay_operator.configuration import secret_texts
 from forebay_operator.errors import ForbiddenError, MissingError
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import ANNOUNCER, CONDUIT_NODE, OUTFEED, ROUTER, SPILL
 from forebay_operator.pods import PodView
 from forebay_operator.queue import Depth, Key
-from forebay_operator.reconcile.checks import TELLING, check_allowed, concluded, fault_of, modelled
-from forebay_operator.reconcile.context import World
-from forebay_operator.reconcile.spill_purger import DETACHED_AT, Purging
-from forebay_operator.reconcile.workloads import ensure_all, workload_of
+from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, parse_resource, to_issue, to_outcome
+from forebay_operator.reconcile.context import ReconcileContext
+from forebay_operator.reconcile.spill_purger import DETACHED_AT, SpillPurger
+from forebay_operator.reconcile.workloads import ensure_all, read_workload
 from forebay_operator.resources import SpillNames, digest, valkey_objects, valkey_secret
 from forebay_operator.valkeysecret import PASSWORD
 from forebay_operator.workers import Outcome
@@ -28,93 +28,93 @@ Views = Callable[[str, str], Sequence[PodView]]
 
 
 @dataclass
-class Scene:
+class ObservedSpill:
     """A Spill as its last pass saw it."""
 
     spill: Body
     services: list[Body] = field(default_factory=list)
     workload: Workload = field(default_factory=Workload)
-    fault: Fault | None = None
-    warnings: Sequence[Fault] = ()
+    issue: ResourceIssue | None = None
+    warnings: Sequence[ResourceIssue] = ()
 
 
 class SpillReconciler:
     """Reconciles Spills."""
 
-    def __init__(self, world: World, views: Views) -> None:
-        self.scenes: dict[Key, Scene] = {}
-        self._world = world
+    def __init__(self, context: ReconcileContext, views: Views) -> None:
+        self.states: dict[Key, ObservedSpill] = {}
+        self._context = context
         self._views = views
-        self._purging = Purging(world)
+        self._purger = SpillPurger(context)
 
     async def reconcile(self, key: Key, depth: Depth) -> Outcome:
         """One pass over a Spill, whether it is there or not."""
         if depth is Depth.OBSERVE:
             return await self._observe(key)
-        body = await self._world.kube.find(SPILL, key.namespace, key.name)
-        if body is None or is_ending(body) or is_paused(body):
-            self.scenes.pop(key, None)
+        body = await self._context.kube.find(SPILL, key.namespace, key.name)
+        if body is None or is_terminating(body) or is_paused(body):
+            self.states.pop(key, None)
             return await self._absent(key, body)
-        self._world.known.add(key)
-        return await self._present(key, Scene(body, list(recorded(body))), depth)
+        self._context.known.add(key)
+        return await self._present(key, ObservedSpill(body, list(recorded_services(body))), depth)
 
     async def _absent(self, key: Key, body: Body | None) -> Outcome:
         """There is nothing to do."""
         if body is None:
-            self._world.forget(key)
-        elif not is_ending(body):
-            await self._world.statuses.write(body, paused_status(body, self._world.now()))
+            self._context.forget(key)
+        elif not is_terminating(body):
+            await self._context.statuses.write(body, paused_status(body, self._context.now()))
         return Outcome.OK
 
-    async def _present(self, key: Key, scene: Scene, depth: Depth) -> Outcome:
-        known, failure = recorded(scene.spill), None
-        if key in self.scenes:
+    async def _present(self, key: Key, observed: ObservedSpill, depth: Depth) -> Outcome:
+        known, failure = recorded_services(observed.spill), None
+        if key in self.states:
             # A pass that ends early must not clear them.
-            scene.warnings = self.scenes[key].warnings
-        self.scenes[key] = scene
+            observed.warnings = self.states[key].warnings
+        self.states[key] = observed
         try:
-            await self._bring_about(key, scene, depth)
-        except TELLING as error:
-            scene.fault, failure = fault_of(error), error
-        await self._tell(key, scene)
-        for service in scene.services:
+            await self._converge(key, observed, depth)
+        except REPORTED_ERRORS as error:
+            observed.issue, failure = to_issue(error), error
+        await self._write_status(key, observed)
+        for service in observed.services:
             if service not in known and DETACHED_AT not in service:
                 # It waits for being known here.
-                self._world.put(Key(service["kind"], key.namespace, service["name"]))
-        return concluded(failure)
+                self._context.put(Key(service["kind"], key.namespace, service["name"]))
+        return to_outcome(failure)
 
-    async def _bring_about(self, key: Key, scene: Scene, depth: Depth) -> None:
-        check_allowed(scene.spill, self._world.settings)
-        spill = modelled(scene.spill, Spill)
+    async def _converge(self, key: Key, observed: ObservedSpill, depth: Depth) -> None:
+        check_allowed(observed.spill, self._context.settings)
+        spill = parse_resource(observed.spill, Spill)
         if spill.spec.managed:
-            scene.warnings = await self._run_valkey(spill, depth)
+            observed.warnings = await self._run_valkey(spill, depth)
             name = SpillNames.of(spill).valkey
-            scene.workload = await workload_of(self._world, spill, "valkey", name)
-        found = [each for kind in USERS for each in await self._users(kind, key, scene)]
-        users = [service_of(each) for each in found if referred(each, "spillRef") == key.name]
-        known = {service["uid"] for service in scene.services}
-        scene.services += [user for user in users if user["uid"] not in known]
+            observed.workload = await read_workload(self._context, spill, "valkey", name)
+        found = [each for kind in USERS for each in await self._users(kind, key, observed)]
+        users = [service_entry(each) for each in found if referenced_name(each, "spillRef") == key.name]
+        known = {service["uid"] for service in observed.services}
+        observed.services += [user for user in users if user["uid"] not in known]
         alive = {str(each["metadata"]["uid"]) for each in found}
-        scene.services = await self._purging.purge(spill, key, scene.services, alive)
+        observed.services = await self._purger.purge(spill, key, observed.services, alive)
         await self._check_url(spill, depth)
 
-    async def _users(self, kind: Kind, key: Key, scene: Scene) -> list[Body]:
+    async def _users(self, kind: Kind, key: Key, observed: ObservedSpill) -> list[Body]:
         """Services of a kind that may use the Spill, or another of its namespace."""
         try:
-            return await self._world.kube.list_all(kind, key.namespace)
+            return await self._context.kube.list_all(kind, key.namespace)
         except ForbiddenError:
             # The chart of an older release gives no right to look, and nothing to look for. But nobody who is known may
             # be taken for gone.
-            if kind is OUTFEED or any(service["kind"] == kind.kind for service in scene.services):
+            if kind is OUTFEED or any(service["kind"] == kind.kind for service in observed.services):
                 raise
             return []
 
-    async def _run_valkey(self, spill: Spill, depth: Depth) -> list[Fault]:
-        world, name = self._world, SpillNames.of(spill).valkey
-        found = await world.secrets.find(spill.metadata.namespace, name)
-        password = texts_of(found or {}).get(PASSWORD) or token_urlsafe(32)
-        await world.secrets.put(valkey_secret(spill, password), found)
-        return await ensure_all(world, valkey_objects(spill, digest(password), world.settings), depth)
+    async def _run_valkey(self, spill: Spill, depth: Depth) -> list[ResourceIssue]:
+        context, name = self._context, SpillNames.of(spill).valkey
+        found = await context.secrets.find(spill.metadata.namespace, name)
+        password = secret_texts(found or {}).get(PASSWORD) or token_urlsafe(32)
+        await context.secrets.put(valkey_secret(spill, password), found)
+        return await ensure_all(context, valkey_objects(spill, digest(password), context.settings), depth)
 
     async def _check_url(self, spill: Spill, depth: Depth) -> None:
         """Raise `MissingError` where there is no URL in the Secret that is to hold it."""
@@ -122,30 +122,32 @@ class SpillReconciler:
             return
         name, key = spill.spec.url_from.secret_ref.name, spill.spec.url_from.secret_ref.key
         title = f"{spill.metadata.namespace}/{name}"
-        texts = await self._world.secrets.texts(spill.identity, [title], depth)
+        texts = await self._context.secrets.texts(spill.identity, [title], depth)
         if key not in texts.get(title, {}):
             problem = f"spec.urlFrom.secretRef: the Secret {name} with a text under the key {key} is missing: add it"
             raise MissingError("SecretMissing", problem)
 
     async def _observe(self, key: Key) -> Outcome:
         """Write what the services' pods have shown since."""
-        scene = self.scenes.get(key)
-        if scene is not None:
-            await self._tell(key, scene)
-        return Outcome.FAULT if scene and scene.fault else Outcome.OK
+        observed = self.states.get(key)
+        if observed is not None:
+            await self._write_status(key, observed)
+        return Outcome.FAULT if observed and observed.issue else Outcome.OK
 
-    async def _tell(self, key: Key, scene: Scene) -> None:
-        views, now = self._views(key.namespace, key.name), self._world.now()
-        status = spill_status(scene.spill, scene.services, scene.workload, views, now, scene.fault)
-        await self._world.statuses.write(scene.spill, with_warnings(scene.spill, status, scene.warnings, now))
+    async def _write_status(self, key: Key, observed: ObservedSpill) -> None:
+        views, now = self._views(key.namespace, key.name), self._context.now()
+        status = spill_status(observed.spill, observed.services, observed.workload, views, now, observed.issue)
+        await self._context.statuses.write(
+            observed.spill, with_warnings(observed.spill, status, observed.warnings, now)
+        )
 
 
-def recorded(spill: Body) -> list[Body]:
+def recorded_services(spill: Body) -> list[Body]:
     """The services that a Spill knows to use it."""
     services: list[Body] = spill.get("status", {}).get("services", [])
     return services
 
 
-def service_of(resource: Body) -> Body:
+def service_entry(resource: Body) -> Body:
     """A service as a Spill knows it."""
     return {"kind": resource["kind"], "name": name_of(resource), "uid": resource["metadata"]["uid"]}

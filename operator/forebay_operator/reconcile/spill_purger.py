@@ -7,33 +7,33 @@ import structlog
 
 from forebay.api.v1alpha1 import Spill
 from forebay_operator.body import Body
-from forebay_operator.compactions.run import written
+from forebay_operator.compactions.run import format_time
 from forebay_operator.errors import ConflictError
 from forebay_operator.kube.kinds import JOB, POD
 from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.checks import check_ours
-from forebay_operator.reconcile.context import World
+from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.resources import SpillNames, purge_job
 from forebay_operator.resources.labels import UID
 
 DETACHED_AT = "detachedAt"
 PURGE_ANNOTATION = "forebay.dev/purge"
 """On a Spill: the UIDs of deleted services to purge now, separated by commas."""
-PODS_SECONDS = 5.0
+POD_POLL_SECONDS = 5.0
 """Between two looks whether the pods of a service have ended."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Purging:
+class SpillPurger:
     """Runs the Jobs."""
 
-    def __init__(self, world: World) -> None:
-        self._world = world
+    def __init__(self, context: ReconcileContext) -> None:
+        self._context = context
 
     async def purge(self, spill: Spill, key: Key, services: Sequence[Body], alive: Collection[str]) -> list[Body]:
         """Mark deleted services as detached, and purge those that are due. Returns those that still have keys."""
-        now, remaining = self._world.now(), []
+        now, remaining = self._context.now(), []
         for recorded in services:
             service = {name: value for name, value in recorded.items() if name != DETACHED_AT}
             if service["uid"] not in alive:
@@ -41,26 +41,26 @@ class Purging:
                     log.warning(
                         "the keys of a deleted service are retained", service=service["kind"], uid=service["uid"]
                     )
-                service[DETACHED_AT] = recorded.get(DETACHED_AT, written(now))
+                service[DETACHED_AT] = recorded.get(DETACHED_AT, format_time(now))
                 if is_due(spill, service, now) and await self._is_purged(spill, key, service["kind"], service["uid"]):
                     continue
             remaining.append(service)
         return remaining
 
     async def _is_purged(self, spill: Spill, key: Key, kind: str, uid: str) -> bool:
-        job = await self._world.kube.find(JOB, key.namespace, SpillNames.of(spill).purge(uid))
-        wanted = purge_job(spill, kind, uid, self._world.settings)
+        job = await self._context.kube.find(JOB, key.namespace, SpillNames.of(spill).purge(uid))
+        wanted = purge_job(spill, kind, uid, self._context.settings)
         if job is not None:
             check_ours(job, wanted)
             return has_succeeded(job)
-        if await self._world.kube.list_all(POD, key.namespace, f"{UID}={uid}"):
+        if await self._context.kube.list_all(POD, key.namespace, f"{UID}={uid}"):
             # A pod that ends yet may still write.
-            self._world.put(key, Depth.RECONCILE, PODS_SECONDS)
+            self._context.put(key, Depth.RECONCILE, POD_POLL_SECONDS)
             return False
         try:
-            await self._world.kube.create(wanted)
+            await self._context.kube.create(wanted)
         except ConflictError:
-            self._world.put(key)
+            self._context.put(key)
         else:
             log.info("purging what a service left that is gone", service=kind, uid=uid)
         return False

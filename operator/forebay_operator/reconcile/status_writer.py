@@ -10,26 +10,26 @@ from itertools import islice
 import structlog
 
 from forebay_operator.body import Body
-from forebay_operator.conditions import Event, status_patch, transitions
+from forebay_operator.conditions import Event, status_patch, transition_events
 from forebay_operator.errors import ConflictError, KubeError, NotFoundError
 from forebay_operator.kube import FIELD_MANAGER, KubeClient, kind_of
 
-AT_ONCE = 16
+MAX_CONCURRENT_WRITES = 16
 BATCH = 100
-LONGEST_NAME = 253
+MAX_NAME_LENGTH = 253
 """Characters of the name of an object."""
-REMEMBERED = timedelta(minutes=1)
+WRITE_TIME_RETENTION = timedelta(minutes=1)
 """How long it matters when a status was written."""
 
 log = structlog.stdlib.get_logger(__name__)
 
-MOST = 25
+MAX_EVENTS = 25
 """Events of a resource in a row; as many as Kubernetes' own clients allow."""
 REFILL = timedelta(minutes=5)
 """After which there is one more, up to the most."""
 
 
-class Statuses:
+class StatusWriter:
     """Writes statuses, and the Events of their transitions."""
 
     def __init__(self, kube: KubeClient, now: Callable[[], datetime]) -> None:
@@ -38,7 +38,7 @@ class Statuses:
         self._written: dict[str, datetime] = {}
         """By uid, the oldest first."""
         self._budget = EventBudget(now)
-        self._slots = asyncio.Semaphore(AT_ONCE)
+        self._slots = asyncio.Semaphore(MAX_CONCURRENT_WRITES)
 
     async def write_all(self, statuses: Iterable[tuple[Body, Body]]) -> None:
         """Write the new status of each resource; raises the first error after all were tried."""
@@ -65,7 +65,7 @@ class Statuses:
                 return
             self._remember(uid)
             resource["status"] = status
-            for event in transitions(old, status):
+            for event in transition_events(old, status):
                 if self._budget.take(uid):
                     await self._post(resource, event)
 
@@ -73,9 +73,9 @@ class Statuses:
         """Whether it was written. When somebody has changed the resource since it was read, its next pass knows."""
         metadata = resource["metadata"]
         body = {"metadata": {"resourceVersion": metadata["resourceVersion"]}, "status": patch}
-        place = kind_of(resource), metadata["namespace"], metadata["name"]
+        target = kind_of(resource), metadata["namespace"], metadata["name"]
         try:
-            written = await self._kube.patch(*place, body, "status")
+            written = await self._kube.patch(*target, body, "status")
         except (NotFoundError, ConflictError):
             return False
         metadata["resourceVersion"] = written["metadata"]["resourceVersion"]
@@ -91,19 +91,19 @@ class Statuses:
     def _remember(self, uid: str) -> None:
         now = self._now()
         self._written.pop(uid, None)
-        while self._written and abs(now - next(iter(self._written.values()))) > REMEMBERED:
+        while self._written and abs(now - next(iter(self._written.values()))) > WRITE_TIME_RETENTION:
             del self._written[next(iter(self._written))]
         self._written[uid] = now
 
 
 def event_body(resource: Body, event: Event, now: datetime) -> Body:
     """The Event about a resource."""
-    metadata, mark = resource["metadata"], uuid.uuid4().hex[:16]
+    metadata, suffix = resource["metadata"], uuid.uuid4().hex[:16]
     moment = now.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
     return {
         "apiVersion": "v1",
         "kind": "Event",
-        "metadata": {"name": event_name(metadata["name"], mark), "namespace": metadata["namespace"]},
+        "metadata": {"name": event_name(metadata["name"], suffix), "namespace": metadata["namespace"]},
         "involvedObject": {
             "apiVersion": resource["apiVersion"],
             "kind": resource["kind"],
@@ -124,9 +124,9 @@ def event_body(resource: Body, event: Event, now: datetime) -> Body:
     }
 
 
-def event_name(resource: str, mark: str) -> str:
+def event_name(resource: str, suffix: str) -> str:
     """A name for an Event about a resource of that name."""
-    return f"{resource[: LONGEST_NAME - len(mark) - 1].rstrip('.-')}.{mark}"
+    return f"{resource[: MAX_NAME_LENGTH - len(suffix) - 1].rstrip('.-')}.{suffix}"
 
 
 class EventBudget:
@@ -140,7 +140,7 @@ class EventBudget:
     def take(self, uid: str) -> bool:
         """Whether there may be one more about the resource of that uid."""
         now = self._now()
-        latest = now + MOST * REFILL
+        latest = now + MAX_EVENTS * REFILL
         # Not later than that, for the clock may have been set back.
         full = min(max(now, self._full.pop(uid, now)), latest)
         is_left = full + REFILL <= latest

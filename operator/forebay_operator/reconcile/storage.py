@@ -4,12 +4,12 @@ from collections.abc import Sequence
 
 from forebay.api.quantities import format_size
 from forebay_operator.body import Body, name_of
-from forebay_operator.conditions import Fault
+from forebay_operator.conditions import ResourceIssue
 from forebay_operator.errors import ForbiddenError, InvalidError, PendingError
 from forebay_operator.kube.kinds import STATEFUL_SET, VOLUME_CLAIM
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.checks import check_ours
-from forebay_operator.reconcile.context import World
+from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.resources import claim
 
 TEMPLATES = "volumeClaimTemplates"
@@ -20,32 +20,32 @@ UNITS = {"m": 0.001} | {
 }
 
 
-async def ensure_stateful_set(world: World, body: Body, depth: Depth) -> list[Fault]:
+async def ensure_stateful_set(context: ReconcileContext, body: Body, depth: Depth) -> list[ResourceIssue]:
     """Apply a StatefulSet and expand its claims. Returns warnings about claims that cannot have the requested size.
 
     A changed claim template replaces the StatefulSet and leaves its pods running. Each step can be repeated after a
     crash. Raises `PendingError` until the old StatefulSet is gone.
     """
-    found = await find_stateful_set(world, body)
+    found = await find_stateful_set(context, body)
     if TEMPLATES not in body["spec"]:
-        await world.objects.ensure(body, depth)
+        await context.objects.ensure(body, depth)
         return []
-    warnings = await resize_claims(world, body)
+    warnings = await resize_claims(context, body)
     if found is not None and volume_settings(found) != volume_settings(body):
         # Apply the other changes first, so that an invalid pod template is rejected while the StatefulSet still exists.
         if TEMPLATES in found["spec"]:
-            await world.objects.ensure({**body, "spec": {**body["spec"], TEMPLATES: found["spec"][TEMPLATES]}}, depth)
-        await world.kube.delete(found, "Orphan")
-        world.objects.forget(body)
-        await find_stateful_set(world, body)
-    await world.objects.ensure(body, depth)
+            await context.objects.ensure({**body, "spec": {**body["spec"], TEMPLATES: found["spec"][TEMPLATES]}}, depth)
+        await context.kube.delete(found, "Orphan")
+        context.objects.forget(body)
+        await find_stateful_set(context, body)
+    await context.objects.ensure(body, depth)
     return warnings
 
 
-async def find_stateful_set(world: World, body: Body) -> Body | None:
+async def find_stateful_set(context: ReconcileContext, body: Body) -> Body | None:
     """Return the existing StatefulSet, which must be ours. Raises `PendingError` while it is being deleted."""
     metadata = body["metadata"]
-    found = await world.kube.find(STATEFUL_SET, metadata["namespace"], metadata["name"])
+    found = await context.kube.find(STATEFUL_SET, metadata["namespace"], metadata["name"])
     if found is not None:
         check_ours(found, body)
         if "deletionTimestamp" in found["metadata"]:
@@ -53,40 +53,40 @@ async def find_stateful_set(world: World, body: Body) -> Body | None:
     return found
 
 
-async def resize_claims(world: World, body: Body) -> list[Fault]:
+async def resize_claims(context: ReconcileContext, body: Body) -> list[ResourceIssue]:
     """Expand the claims that are smaller than the StatefulSet's template, and return warnings about the rest."""
-    namespace, size = body["metadata"]["namespace"], storage_of(body)
+    namespace, size = body["metadata"]["namespace"], template_size(body)
     names = (claim(name_of(body), ordinal) for ordinal in range(body["spec"]["replicas"]))
-    claims = [found for name in names if (found := await world.kube.find(VOLUME_CLAIM, namespace, name))]
+    claims = [found for name in names if (found := await context.kube.find(VOLUME_CLAIM, namespace, name))]
     patch = {"spec": {"resources": body["spec"][TEMPLATES][0]["spec"]["resources"]}}
     warnings = []
     for small in (each for each in claims if requested(each) < size):
         try:
-            await world.kube.patch(VOLUME_CLAIM, namespace, name_of(small), patch)
+            await context.kube.patch(VOLUME_CLAIM, namespace, name_of(small), patch)
         except (ForbiddenError, InvalidError) as error:
             warnings.append(not_resizable(small, size, error))
     # One refusal is enough: the claims of a StatefulSet usually fail for the same reason.
     return warnings[:1] or not_shrinkable(claims, size)
 
 
-def not_resizable(volume: Body, size: int, error: ForbiddenError | InvalidError) -> Fault:
+def not_resizable(volume: Body, size: int, error: ForbiddenError | InvalidError) -> ResourceIssue:
     """Describe a rejected expansion."""
     current = format_size(requested(volume))
-    return Fault(
+    return ResourceIssue(
         "StorageNotResizable",
         f"claim {name_of(volume)} cannot be expanded from {current} to {format_size(size)}: set the storage size back "
         f"to {current}, or use a StorageClass with allowVolumeExpansion ({error})",
     )
 
 
-def not_shrinkable(claims: Sequence[Body], size: int) -> list[Fault]:
+def not_shrinkable(claims: Sequence[Body], size: int) -> list[ResourceIssue]:
     """Warn if every claim is larger than `size`. Some may be, after an expansion that succeeded in part was undone."""
     smallest = min(claims, key=requested, default=None)
     if smallest is None or requested(smallest) <= size:
         return []
     current = format_size(requested(smallest))
     problem = f"claim {name_of(smallest)} has {current} and cannot shrink to {format_size(size)}"
-    return [Fault("StorageShrunk", f"{problem}: set the storage size to {current} or more")]
+    return [ResourceIssue("StorageShrunk", f"{problem}: set the storage size to {current} or more")]
 
 
 def volume_settings(stateful_set: Body) -> list[tuple[int, str | None]]:
@@ -95,17 +95,17 @@ def volume_settings(stateful_set: Body) -> list[tuple[int, str | None]]:
     return [(requested(each), each["spec"].get("storageClassName")) for each in templates]
 
 
-def storage_of(stateful_set: Body) -> int:
+def template_size(stateful_set: Body) -> int:
     """Return the bytes that each new pod of a StatefulSet claims."""
     return requested(stateful_set["spec"][TEMPLATES][0])
 
 
 def requested(volume: Body) -> int:
     """Return the bytes that a claim or claim template requests."""
-    return octets(volume["spec"]["resources"]["requests"]["storage"])
+    return parse_quantity(volume["spec"]["resources"]["requests"]["storage"])
 
 
-def octets(quantity: str) -> int:
+def parse_quantity(quantity: str) -> int:
     """Convert a Kubernetes quantity, such as `20Gi`, to bytes."""
     number = quantity.rstrip("mkKMGTPEi")
     return int(float(number) * UNITS.get(quantity[len(number) :], 1))

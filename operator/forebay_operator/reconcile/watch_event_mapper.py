@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from forebay_operator.body import Identity, identity_of, referred
+from forebay_operator.body import Identity, identity_of, referenced_name
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import (
     ANNOUNCER,
@@ -28,7 +28,7 @@ from forebay_operator.reconcile.dependents import Dependents
 from forebay_operator.reconcile.objects import OwnedObjects, fingerprint
 from forebay_operator.resources.labels import INSTANCE, NAME
 
-Seen = Mapping[str, Any]
+WatchedObject = Mapping[str, Any]
 OWNERS = {
     "outfeed": OUTFEED.kind,
     "store": STORE.kind,
@@ -40,7 +40,7 @@ OWNERS = {
     "compaction": COMPACTION.kind,
 }
 """Whose object it is, by its label `app.kubernetes.io/name`."""
-TELLING = {STATEFUL_SET.kind, POD.kind, JOB.kind, SPARK_APPLICATION.kind}
+STATUS_KINDS = {STATEFUL_SET.kind, POD.kind, JOB.kind, SPARK_APPLICATION.kind}
 """Kinds whose statuses say how their resource fares."""
 CHILDREN = {PEERFEED.kind, STORE_QUEUE.kind, FORWARDER.kind, ROUTER_LINK.kind}
 """Kinds that are reconciled with their parents."""
@@ -57,7 +57,7 @@ PARENTS = {
 """The field of a spec that names the resource that a kind has its effect through, and the kind of that."""
 
 
-class Notices:
+class WatchEventMapper:
     """Turns what was seen into keys."""
 
     def __init__(self, dependents: Dependents, objects: OwnedObjects) -> None:
@@ -65,18 +65,18 @@ class Notices:
         self._objects = objects
         self._seen: dict[Identity, str] = {}
 
-    def take(self, kind: Kind, body: Seen, *, deleted: bool) -> set[Key]:
+    def take(self, kind: Kind, body: WatchedObject, *, deleted: bool) -> set[Key]:
         """The resources to look at, since an object was added, changed or deleted."""
         if kind in RESOURCES:
-            return self._concerned(body) if self._is_new(body, deleted) else set()
-        changed = self._objects.notice(body, deleted=deleted)
-        return set(owner_of(body)) if changed or kind.kind in TELLING else set()
+            return self._affected(body) if self._is_new(body, deleted) else set()
+        changed = self._objects.handle_event(body, deleted=deleted)
+        return set(owner_keys(body)) if changed or kind.kind in STATUS_KINDS else set()
 
     def forget(self, namespace: str) -> None:
         """Treat every resource of a namespace as new the next time that a watch shows it."""
         self._seen = {each: seen for each, seen in self._seen.items() if Key(*each).namespace != namespace}
 
-    def _is_new(self, body: Seen, deleted: bool) -> bool:
+    def _is_new(self, body: WatchedObject, deleted: bool) -> bool:
         """Whether more than the status has changed: that comes from us."""
         before, now = self._seen.get(identity_of(body)), fingerprint(body)
         self._seen[identity_of(body)] = now
@@ -84,22 +84,22 @@ class Notices:
             del self._seen[identity_of(body)]
         return deleted or before != now
 
-    def _concerned(self, body: Seen) -> set[Key]:
+    def _affected(self, body: WatchedObject) -> set[Key]:
         key = Key(*identity_of(body))
         own = {key} if key.kind not in CHILDREN else set()
-        return own | set(parents_of(body)) | self._dependents.of(key)
+        return own | set(parent_keys(body)) | self._dependents.of(key)
 
 
-def parents_of(body: Seen) -> Iterator[Key]:
+def parent_keys(body: WatchedObject) -> Iterator[Key]:
     """The resources that a resource has its effect through."""
     kind, namespace, _ = identity_of(body)
     if kind in PARENTS:
         field, parent = PARENTS[kind]
-        if name := referred(body, field):
+        if name := referenced_name(body, field):
             yield Key(parent.kind, namespace, name)
 
 
-def owner_of(body: Seen) -> Iterator[Key]:
+def owner_keys(body: WatchedObject) -> Iterator[Key]:
     """The resource that an object was made for, by its labels."""
     labels = body["metadata"].get("labels") or {}
     if (kind := OWNERS.get(labels.get(NAME, ""))) and (name := labels.get(INSTANCE)):

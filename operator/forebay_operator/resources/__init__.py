@@ -8,7 +8,7 @@ from forebay_operator.resources.outfeed import outfeed_objects
 from forebay_operator.resources.ownership import owner_reference
 from forebay_operator.resources.purge import purge_job
 from forebay_operator.resources.router import router_leftovers, router_objects
-from forebay_operator.resources.secrets import config_secret, noted_clients, server_secret, tls_secret, valkey_secret
+from forebay_operator.resources.secrets import config_secret, recorded_clients, server_secret, tls_secret, valkey_secret
 from forebay_operator.resources.service import service_leftovers
 from forebay_operator.resources.sparkapplication import spark_application
 from forebay_operator.resources.sparkjob import spark_job
@@ -30,10 +30,10 @@ __all__ = [
     "conduitnode_objects",
     "config_secret",
     "digest",
-    "noted_clients",
     "outfeed_objects",
     "owner_reference",
     "purge_job",
+    "recorded_clients",
     "router_leftovers",
     "router_objects",
     "server_digest",

@@ -7,7 +7,7 @@ from forebay_operator.resources.ownership import owned
 GROUP = "rbac.authorization.k8s.io"
 
 
-def lease_rights(owner: Resource, role: str, name: str) -> list[Body]:
+def lease_rbac(owner: Resource, role: str, name: str) -> list[Body]:
     """A Role and its binding to the service account of that name; the Lease has it too."""
     leases = {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"]}
     rules = [

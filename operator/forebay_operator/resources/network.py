@@ -6,12 +6,12 @@ from typing import Any
 from forebay.api.v1alpha1 import Resource
 from forebay.api.v1alpha1.workload import ServiceOptions, ServiceType
 from forebay_operator.body import Body
-from forebay_operator.resources.body import given
-from forebay_operator.resources.labels import OURS, labels, selector
+from forebay_operator.resources.body import non_empty
+from forebay_operator.resources.labels import MANAGED_LABELS, labels, selector
 from forebay_operator.resources.ownership import owned
 
 TCP, UDP = "TCP", "UDP"
-OUR_PODS = {"podSelector": {"matchLabels": OURS}}
+MANAGED_PODS = {"podSelector": {"matchLabels": MANAGED_LABELS}}
 """Pods of the same namespace that the operator made."""
 ANY_POD: Body = {"namespaceSelector": {}}
 """Every pod of the cluster."""
@@ -26,7 +26,7 @@ def service(owner: Resource, role: str, name: str, ports: Sequence[Body], **more
 def configured_service(body: Body, options: ServiceOptions | None, default: ServiceType) -> Body:
     """Return a Service with the type and annotations that its resource asks for."""
     options = options or ServiceOptions()
-    metadata = body["metadata"] | given(annotations=options.annotations)
+    metadata = body["metadata"] | non_empty(annotations=options.annotations)
     return body | {"metadata": metadata, "spec": body["spec"] | {"type": (options.type or default).value}}
 
 
@@ -37,10 +37,10 @@ def headless_service(owner: Resource, role: str, name: str, ports: Sequence[Body
 
 def service_port(name: str, port: int, application: str = "", protocol: str = TCP) -> Body:
     """A port of a Service, and the pods' port of the same name; `application` is the protocol above."""
-    return {"name": name, "port": port, "protocol": protocol, "targetPort": name, **given(appProtocol=application)}
+    return {"name": name, "port": port, "protocol": protocol, "targetPort": name, **non_empty(appProtocol=application)}
 
 
-def outside_service(
+def external_service(
     owner: Resource, role: str, name: str, ports: Sequence[Body], options: ServiceOptions | None
 ) -> Body:
     """A Service for clients outside the cluster, of whichever IP versions the cluster has.
@@ -69,9 +69,9 @@ def network_policy(owner: Resource, role: str, name: str, ingress: Sequence[Body
     return owned(owner, role, "networking.k8s.io/v1", "NetworkPolicy", name, spec=spec)
 
 
-def admission(port: int, *peers: Body, protocol: str = TCP) -> Body:
+def ingress_rule(port: int, *peers: Body, protocol: str = TCP) -> Body:
     """Lets peers in to a port; without any, everybody, from outside the cluster too."""
-    return {"ports": [{"port": port, "protocol": protocol}], **given(**{"from": list(peers)})}
+    return {"ports": [{"port": port, "protocol": protocol}], **non_empty(**{"from": list(peers)})}
 
 
 def service_monitor(owner: Resource, role: str, name: str, more_labels: Mapping[str, str]) -> Body:

@@ -2,7 +2,7 @@
 
 from forebay.api.v1alpha1 import Outfeed
 from forebay_operator.body import Body
-from forebay_operator.resources.network import OUR_PODS
+from forebay_operator.resources.network import MANAGED_PODS
 from forebay_operator.resources.service import Listener, grpc_listener, health_listener, service_objects
 from forebay_operator.settings import Settings
 
@@ -27,5 +27,5 @@ def outfeed_objects(outfeed: Outfeed, spill_hash: str, settings: Settings, *, mo
 def listeners(outfeed: Outfeed) -> list[Listener]:
     """The ways into an Outfeed. NNTP knows nobody, so that only our own pods may come in by it."""
     feeding = outfeed.spec.listeners.nntp
-    nntp = [Listener("nntp", feeding.port, callers=(OUR_PODS,))] if feeding else []
+    nntp = [Listener("nntp", feeding.port, callers=(MANAGED_PODS,))] if feeding else []
     return [grpc_listener(outfeed), *nntp, health_listener(outfeed)]

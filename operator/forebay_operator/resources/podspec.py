@@ -7,8 +7,8 @@ from typing import NamedTuple
 from forebay.api.v1alpha1 import Resource
 from forebay.api.v1alpha1.workload import PodOptions, PodSecurityContext
 from forebay_operator.body import Body
-from forebay_operator.resources.body import given
-from forebay_operator.resources.labels import kindred, labels, selector
+from forebay_operator.resources.body import non_empty
+from forebay_operator.resources.labels import labels, role_selector, selector
 from forebay_operator.resources.network import TCP
 from forebay_operator.settings import Placement, PodSettings, Settings
 
@@ -39,7 +39,7 @@ class Volume:
     """Where its files come from, as a pod has it. Empty: a claim of the StatefulSet."""
 
     @property
-    def is_given(self) -> bool:
+    def is_read_only(self) -> bool:
         """Whether its files come from elsewhere, and are only read."""
         return bool(self.source) and "emptyDir" not in self.source
 
@@ -52,7 +52,7 @@ class Port(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Process:
+class ContainerSpec:
     """What a pod runs."""
 
     name: str
@@ -71,13 +71,13 @@ class Process:
 def secret_volume(name: str, path: str, secret: str, items: Mapping[str, str] | None = None) -> Volume:
     """A Secret as files, followed as it changes; `items` are the names of its files by key, else there are all keys."""
     files = [{"key": key, "path": file} for key, file in (items or {}).items()]
-    return Volume(name, path, {"secret": {"secretName": secret, "defaultMode": SECRET_MODE, **given(items=files)}})
+    return Volume(name, path, {"secret": {"secretName": secret, "defaultMode": SECRET_MODE, **non_empty(items=files)}})
 
 
 def pod_template(
     owner: Resource,
     role: str,
-    process: Process,
+    process: ContainerSpec,
     settings: Settings,
     pods: PodSettings,
     options: PodOptions,
@@ -88,7 +88,7 @@ def pod_template(
     `digests`, as annotations of our domain, roll it when what it depends on has changed.
     """
     annotations = {f"forebay.dev/{name}": digest for name, digest in digests.items()}
-    identity = identity_of_pod(options, settings)
+    identity = pod_identity(options, settings)
     return {
         "metadata": pod_metadata(options, labels(owner, role), annotations),
         "spec": {
@@ -98,7 +98,7 @@ def pod_template(
             # Services reach nothing of the API server, nor do they need an environment that lists all Services.
             "automountServiceAccountToken": False,
             "enableServiceLinks": False,
-            **given(imagePullSecrets=[{"name": name} for name in settings.image.pull_secrets]),
+            **non_empty(imagePullSecrets=[{"name": name} for name in settings.image.pull_secrets]),
             **placement(owner, role, pods, options),
         },
     }
@@ -107,15 +107,15 @@ def pod_template(
 def pod_metadata(options: PodOptions, own_labels: Mapping[str, str], own_annotations: Mapping[str, str]) -> Body:
     """Return the metadata of a pod template. The operator's labels and annotations take precedence."""
     annotations = {**(options.annotations or {}), **own_annotations}
-    return {"labels": {**(options.labels or {}), **own_labels}, **given(annotations=annotations)}
+    return {"labels": {**(options.labels or {}), **own_labels}, **non_empty(annotations=annotations)}
 
 
-def identity_of_pod(options: PodOptions, settings: Settings) -> PodSecurityContext:
+def pod_identity(options: PodOptions, settings: Settings) -> PodSecurityContext:
     """Return the user and groups that a pod runs as."""
     return options.security_context or settings.pod_security_context or DEFAULT_IDENTITY
 
 
-def container(process: Process, settings: Settings) -> Body:
+def container(process: ContainerSpec, settings: Settings) -> Body:
     """The container of a process."""
     return {
         "name": process.name,
@@ -124,12 +124,12 @@ def container(process: Process, settings: Settings) -> Body:
         "command": list(process.command),
         "volumeMounts": [mount(volume) for volume in process.volumes] + [{"name": "tmp", "mountPath": "/tmp"}],  # noqa: S108 a volume of the pod alone
         "securityContext": CONTAINER_SECURITY,
-        **given(ports=container_ports(process), resources=process.resources),
+        **non_empty(ports=container_ports(process), resources=process.resources),
         **process.probes,
     }
 
 
-def container_ports(process: Process) -> list[Body]:
+def container_ports(process: ContainerSpec) -> list[Body]:
     """The ports of a process. The protocol is part of their key in server-side apply, so it is given."""
     ports = process.ports.items()
     return [{"name": name, "containerPort": port.number, "protocol": port.protocol} for name, port in ports]
@@ -137,7 +137,7 @@ def container_ports(process: Process) -> list[Body]:
 
 def mount(volume: Volume) -> Body:
     """Where a volume is seen."""
-    return {"name": volume.name, "mountPath": volume.path, **given(readOnly=volume.is_given)}
+    return {"name": volume.name, "mountPath": volume.path, **non_empty(readOnly=volume.is_read_only)}
 
 
 def volume_source(volume: Volume, identity: PodSecurityContext) -> Body:
@@ -147,7 +147,7 @@ def volume_source(volume: Volume, identity: PodSecurityContext) -> Body:
     return {"name": volume.name, **volume.source}
 
 
-def volumes(process: Process, identity: PodSecurityContext) -> list[Body]:
+def volumes(process: ContainerSpec, identity: PodSecurityContext) -> list[Body]:
     """The volumes of a pod beside its claims; /tmp is the one place of it that can be written to."""
     sources = [volume_source(volume, identity) for volume in process.volumes if volume.source]
     return [*sources, {"name": "tmp", "emptyDir": {"sizeLimit": TEMPORARY_SIZE}}]
@@ -164,7 +164,7 @@ def pod_security(identity: PodSecurityContext, ports: Iterable[int] = ()) -> Bod
         # Without it every start walks through all files of the volume.
         "fsGroupChangePolicy": "OnRootMismatch",
         "seccompProfile": {"type": "RuntimeDefault"},
-        **given(sysctls=sysctls),
+        **non_empty(sysctls=sysctls),
     }
 
 
@@ -180,9 +180,9 @@ def placement(owner: Resource, role: str, defaults: Placement, options: PodOptio
     own = {name: value for name, value in options.given().items() if name in fields}
     fields |= own
     # The operator's constraints count all pods of the role, because many resources have only one.
-    counted = selector(owner, role) if SPREAD in own else kindred(role)
+    counted = selector(owner, role) if SPREAD in own else role_selector(role)
     fields[SPREAD] = [{"labelSelector": {"matchLabels": counted}, **each} for each in fields[SPREAD]]
-    return given(**fields)
+    return non_empty(**fields)
 
 
 def prefer_separate_nodes(pod: Body, owner: Resource, role: str, options: PodOptions) -> None:

@@ -10,9 +10,9 @@ def http_probes() -> Body:
     than a full disk or a busy node takes.
     """
     return {
-        "startupProbe": probe(page("/healthz"), period=2, failures=300),
-        "livenessProbe": probe(page("/healthz"), period=10, failures=3),
-        "readinessProbe": probe(page("/readyz"), period=5, failures=2),
+        "startupProbe": probe(http_get("/healthz"), period=2, failures=300),
+        "livenessProbe": probe(http_get("/healthz"), period=10, failures=3),
+        "readinessProbe": probe(http_get("/readyz"), period=5, failures=2),
     }
 
 
@@ -29,11 +29,11 @@ def tcp_probes(port: str) -> Body:
     }
 
 
-def page(path: str) -> Body:
+def http_get(path: str) -> Body:
     """A page that has to answer with success."""
     return {"httpGet": {"path": path, "port": "health", "scheme": "HTTP"}}
 
 
-def probe(how: Body, period: int, failures: int) -> Body:
+def probe(action: Body, period: int, failures: int) -> Body:
     """A probe each `period` seconds; so many failures in a row count."""
-    return {**how, "periodSeconds": period, "failureThreshold": failures, "timeoutSeconds": 5}
+    return {**action, "periodSeconds": period, "failureThreshold": failures, "timeoutSeconds": 5}

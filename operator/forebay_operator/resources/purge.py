@@ -9,16 +9,16 @@ from forebay.api.v1alpha1.workload import PodOptions
 from forebay_operator.body import Body
 from forebay_operator.resources.names import SpillNames
 from forebay_operator.resources.ownership import owned
-from forebay_operator.resources.podspec import Process, Volume, pod_template, secret_volume
+from forebay_operator.resources.podspec import ContainerSpec, Volume, pod_template, secret_volume
 from forebay_operator.settings import Settings
 from forebay_operator.valkeysecret import URL
 
 ROLE = "purge"
 SECRET = "/etc/forebay/spill"  # noqa: S105 a folder
 RESOURCES = {"requests": {"cpu": "10m", "memory": "64Mi"}, "limits": {"memory": "256Mi"}}
-TRIES = 5
-LONGEST_SECONDS = 900
-KEPT_SECONDS = 600
+MAX_ATTEMPTS = 5
+DEADLINE_SECONDS = 900
+TTL_SECONDS = 600
 """How long a Job that ended stays to be looked at. One that failed is made again then."""
 
 
@@ -27,24 +27,24 @@ def purge_job(spill: Spill, kind: str, uid: str, settings: Settings) -> Body:
     template = pod_template(spill, ROLE, process(spill, kind, uid, settings), settings, settings.service, PodOptions())
     template["spec"]["restartPolicy"] = "Never"
     spec: dict[str, Any] = {
-        "backoffLimit": TRIES - 1,
-        "activeDeadlineSeconds": LONGEST_SECONDS,
-        "ttlSecondsAfterFinished": KEPT_SECONDS,
-        "podFailurePolicy": {"rules": [spare_disruptions()]},
+        "backoffLimit": MAX_ATTEMPTS - 1,
+        "activeDeadlineSeconds": DEADLINE_SECONDS,
+        "ttlSecondsAfterFinished": TTL_SECONDS,
+        "podFailurePolicy": {"rules": [ignore_disruptions()]},
         "template": template,
     }
     return owned(spill, ROLE, "batch/v1", "Job", SpillNames.of(spill).purge(uid), spec=spec)
 
 
-def spare_disruptions() -> Body:
+def ignore_disruptions() -> Body:
     """A drained node is no failure of the Job."""
     return {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]}
 
 
-def process(spill: Spill, kind: str, uid: str, settings: Settings) -> Process:
+def process(spill: Spill, kind: str, uid: str, settings: Settings) -> ContainerSpec:
     """What the pod runs."""
     url, volumes = server(spill)
-    return Process(
+    return ContainerSpec(
         name=ROLE,
         image=settings.image.name,
         command=("forebay", "spill", "purge", kind.lower(), uid, *url),

@@ -39,7 +39,7 @@ def server_secret(
     return body
 
 
-def noted_clients(secret: Body) -> set[str]:
+def recorded_clients(secret: Body) -> set[str]:
     """The clients that such a Secret names."""
     return set(filter(None, secret["metadata"].get("annotations", {}).get(CLIENTS, "").split(",")))
 
@@ -57,10 +57,10 @@ def valkey_secret(spill: Spill, password: str) -> Body:
 
 def quoted(text: str) -> str:
     """A text in Valkey's configuration, each octet as a number, so that none can end the line."""
-    return '"' + "".join(f"\\x{octet:02x}" for octet in text.encode()) + '"'
+    return '"' + "".join(f"\\x{byte:02x}" for byte in text.encode()) + '"'
 
 
-def secret(owner: Resource, role: str, name: str, form: str, data: Mapping[str, bytes]) -> Body:
-    """A Secret of a resource; `form` is its type."""
+def secret(owner: Resource, role: str, name: str, secret_type: str, data: Mapping[str, bytes]) -> Body:
+    """A Secret of a resource; `secret_type` is its type."""
     encoded = {key: b64encode(value).decode() for key, value in data.items()}
-    return owned(owner, role, "v1", "Secret", name, type=form, data=encoded)
+    return owned(owner, role, "v1", "Secret", name, type=secret_type, data=encoded)

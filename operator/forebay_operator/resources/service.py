@@ -9,21 +9,28 @@ from forebay_operator.body import Body
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import SERVICE_MONITOR
 from forebay_operator.principals import OPERATOR
-from forebay_operator.resources.lease import lease_rights
+from forebay_operator.resources.lease import lease_rbac
 from forebay_operator.resources.names import ServiceNames
 from forebay_operator.resources.network import (
     ANY_POD,
     TCP,
-    admission,
     configured_service,
     headless_service,
+    ingress_rule,
     network_policy,
     service,
     service_monitor,
     service_port,
 )
 from forebay_operator.resources.ownership import owned
-from forebay_operator.resources.podspec import Port, Process, Volume, pod_template, prefer_separate_nodes, secret_volume
+from forebay_operator.resources.podspec import (
+    ContainerSpec,
+    Port,
+    Volume,
+    pod_template,
+    prefer_separate_nodes,
+    secret_volume,
+)
 from forebay_operator.resources.probes import http_probes
 from forebay_operator.resources.workload import VOLUME, disruption_budget, stateful_set
 from forebay_operator.settings import Settings
@@ -75,27 +82,35 @@ def service_objects(
     monitoring: bool,
     storage: int,
     replicas: int = 1,
-    is_led: bool = False,
+    uses_lease: bool = False,
     host_network: bool = False,
     **digests: str,
 ) -> list[Body]:
     """All objects of a service but its Secrets, in the order to apply them.
 
     `resources` are its pods' requests and limits; `digests` roll the pods; `monitoring` tells whether the cluster knows
-    ServiceMonitors. `storage` are the octets of each pod's volume; 0: what it writes goes with it. `is_led`: one of the
+    ServiceMonitors. `storage` are the octets of each pod's volume; 0: what it writes goes with it. `uses_lease`: one of the
     `replicas` is primary, by a Lease that they may keep. `host_network`: pods have the addresses of their hosts.
     """
     names = ServiceNames.of(resource)
-    made = process(names, listeners, resources, settings, volatile=not storage)
+    container = process(names, listeners, resources, settings, volatile=not storage)
     objects = [
         account(resource, names),
-        *(lease_rights(resource, names.role, names.main) if is_led else ()),
+        *(lease_rbac(resource, names.role, names.main) if uses_lease else ()),
         client_service(resource, names, listeners),
-        headless_service(resource, names.role, names.pods, [port_of(grpc_listener(resource))]),
+        headless_service(resource, names.role, names.pods, [listener_port(grpc_listener(resource))]),
         service_policy(resource, names, listeners),
         disruption_budget(resource, names.role, names.main),
         service_set(
-            resource, names, made, settings, storage, replicas, is_led=is_led, host_network=host_network, **digests
+            resource,
+            names,
+            container,
+            settings,
+            storage,
+            replicas,
+            uses_lease=uses_lease,
+            host_network=host_network,
+            **digests,
         ),
     ]
     if monitoring and settings.monitoring.service_monitor:
@@ -116,45 +131,45 @@ def account(resource: Service, names: ServiceNames) -> Body:
 
 def client_service(resource: Service, names: ServiceNames, listeners: Sequence[Listener]) -> Body:
     """The Service that clients and Prometheus use."""
-    body = service(resource, names.role, names.main, [port_of(each) for each in listeners if not each.outside])
+    body = service(resource, names.role, names.main, [listener_port(each) for each in listeners if not each.outside])
     return configured_service(body, resource.spec.service, ServiceType.CLUSTER_IP)
 
 
-def port_of(listener: Listener) -> Body:
+def listener_port(listener: Listener) -> Body:
     """The port of a Service for a listener."""
     return service_port(listener.name, listener.port, listener.application, listener.protocol)
 
 
 def service_policy(resource: Service, names: ServiceNames, listeners: Sequence[Listener]) -> Body:
     """Who may connect. Policies add up: one more lets in others."""
-    ingress = [admission(each.port, *each.callers, protocol=each.protocol) for each in listeners]
+    ingress = [ingress_rule(each.port, *each.callers, protocol=each.protocol) for each in listeners]
     return network_policy(resource, names.role, names.main, ingress)
 
 
 def service_set(
     resource: Service,
     names: ServiceNames,
-    made: Process,
+    container: ContainerSpec,
     settings: Settings,
     storage: int,
     replicas: int,
     *,
-    is_led: bool,
+    uses_lease: bool,
     host_network: bool,
     **digests: str,
 ) -> Body:
     """The StatefulSet."""
     options = resource.spec.pod or PodOptions()
-    template = pod_template(resource, names.role, made, settings, settings.service, options, **digests)
+    template = pod_template(resource, names.role, container, settings, settings.service, options, **digests)
     template["spec"] |= {
         "serviceAccountName": names.main,
         "terminationGracePeriodSeconds": GRACE_SECONDS,
-        "automountServiceAccountToken": is_led,
+        "automountServiceAccountToken": uses_lease,
     }
     if isinstance(resource, Store) and resource.spec.mirrors:
         prefer_separate_nodes(template["spec"], resource, names.role, options)
     if host_network:
-        on_host(template["spec"])
+        use_host_network(template["spec"])
     own_class = None if isinstance(resource, Router | ConduitNode) else resource.spec.storage.storage_class_name
     return stateful_set(
         resource,
@@ -168,7 +183,7 @@ def service_set(
     )
 
 
-def on_host(pod: Body) -> None:
+def use_host_network(pod: Body) -> None:
     """Give a pod the network of its host, where it still finds names of the cluster.
 
     Its own name is not that of the host, so the pod is told.
@@ -182,9 +197,9 @@ def on_host(pod: Body) -> None:
 
 def process(
     names: ServiceNames, listeners: Sequence[Listener], resources: Body, settings: Settings, *, volatile: bool
-) -> Process:
+) -> ContainerSpec:
     """What the pod runs. volatile: what it writes goes with the pod."""
-    return Process(
+    return ContainerSpec(
         name=names.role,
         image=settings.image.name,
         command=command(names),

@@ -2,9 +2,9 @@
 
 from forebay.api.v1alpha1 import SparkDriver, SparkExecutor
 from forebay_operator.body import Body
-from forebay_operator.resources.body import given
+from forebay_operator.resources.body import non_empty
 from forebay_operator.resources.sparkpods import DRIVER, EXECUTOR, pod_template
-from forebay_operator.resources.sparkrun import MAIN_FILE, SparkRun, image_of, mebibytes, run_object
+from forebay_operator.resources.sparkrun import MAIN_FILE, SparkRun, mebibytes, run_image, run_object
 from forebay_operator.settings import Settings
 
 API_VERSION, KIND = "sparkoperator.k8s.io/v1beta2", "SparkApplication"
@@ -34,8 +34,8 @@ def spark_application(run: SparkRun, settings: Settings) -> Body:
         "type": "Python",
         "pythonVersion": "3",
         "mode": "cluster",
-        "image": image_of(run, settings),
-        **given(
+        "image": run_image(run, settings),
+        **non_empty(
             imagePullPolicy=pull.pull_policy if pull else "", imagePullSecrets=list(pull.pull_secrets) if pull else []
         ),
         "sparkVersion": spec.spark_version or spark.version,

@@ -6,16 +6,16 @@ from forebay.api.v1alpha1 import Job, Outfeed, Spill
 from forebay.api.v1alpha1.compaction import OUTFEED_DATA
 from forebay.api.v1alpha1.workload import PodOptions
 from forebay_operator.body import Body
-from forebay_operator.resources.body import given
+from forebay_operator.resources.body import non_empty
 from forebay_operator.resources.labels import labels
 from forebay_operator.resources.names import ServiceNames
 from forebay_operator.resources.podspec import (
     CONTAINER_SECURITY,
     USER,
     Volume,
-    identity_of_pod,
     mount,
     placement,
+    pod_identity,
     pod_metadata,
     pod_security,
     same_node,
@@ -41,11 +41,11 @@ def pod_template(run: SparkRun, component: str, settings: Settings, container: B
 
     The name of that container is what Spark expects.
     """
-    claims = volumes_of(run)
+    claims = run_volumes(run)
     secrets = server(run.target)[1] if isinstance(run.target, Spill) else ()
     scratch = [{"name": name, "mountPath": path} for name, path in SCRATCH]
-    options = options_of(run)
-    identity = identity_of_pod(options, settings)
+    options = run_pod_options(run)
+    identity = pod_identity(options, settings)
     template: Body = {
         "metadata": pod_metadata(options, {**labels(run.compaction, ROLE), RUN: run.name, COMPONENT: component}, {}),
         "spec": {
@@ -74,7 +74,7 @@ def pod_template(run: SparkRun, component: str, settings: Settings, container: B
     return template
 
 
-def options_of(run: SparkRun) -> PodOptions:
+def run_pod_options(run: SparkRun) -> PodOptions:
     """Return the pod options of a run. To share an Outfeed's volume, it needs that pod's node and user."""
     options = run.compaction.spec.pod or PodOptions()
     if not isinstance(run.target, Outfeed) or run.target.spec.pod is None:
@@ -92,7 +92,7 @@ def add_passwd(template: Body, entry: str) -> None:
     template["spec"]["containers"][0]["volumeMounts"].append(mounted)
 
 
-def volumes_of(run: SparkRun) -> list[tuple[Body, Body]]:
+def run_volumes(run: SparkRun) -> list[tuple[Body, Body]]:
     """The claims that pods see, each as a volume and as a mount."""
     wanted = [(each.claim, each.path, each.read_only) for each in run.compaction.spec.volumes]
     if isinstance(run.target, Outfeed):
@@ -102,7 +102,7 @@ def volumes_of(run: SparkRun) -> list[tuple[Body, Body]]:
     for number, (name, path, read_only) in enumerate(wanted):
         volume = Volume(f"{VOLUME}-{number}", path)
         source = {"name": volume.name, "persistentVolumeClaim": {"claimName": name}}
-        found.append((source, {**mount(volume), **given(readOnly=read_only)}))
+        found.append((source, {**mount(volume), **non_empty(readOnly=read_only)}))
     return found
 
 

@@ -9,7 +9,7 @@ from forebay.api.v1alpha1 import Compaction, Job, Outfeed, Spill
 from forebay.api.v1alpha1.compaction import OUTFEED_DATA
 from forebay_operator.body import Body
 from forebay_operator.compactions import Trigger
-from forebay_operator.compactions.run import DUE, GENERATION, TRIGGER, written
+from forebay_operator.compactions.run import DUE, GENERATION, TRIGGER, format_time
 from forebay_operator.resources.names import CompactionNames
 from forebay_operator.resources.ownership import owned
 from forebay_operator.resources.purge import server
@@ -20,7 +20,7 @@ RUN = "forebay.dev/run"
 """Label of the pods of a run, beside those of its Compaction."""
 MAIN_FILE = "local:///opt/forebay/jobs.py"
 """The jobs, in the image."""
-FIGURES = "/dev/termination-log"
+RESULT_FILE = "/dev/termination-log"
 """Where a job leaves its figures: Kubernetes keeps them with the pod."""
 MEBIBYTE = 1024**2
 
@@ -45,7 +45,7 @@ class SparkRun:
     @property
     def arguments(self) -> list[str]:
         """What the job is told."""
-        return [self.compaction.spec.job.value, *_WORDS[self.compaction.spec.job](self), "--figures", FIGURES]
+        return [self.compaction.spec.job.value, *_ARGUMENTS[self.compaction.spec.job](self), "--figures", RESULT_FILE]
 
     def configuration(self, needed: Mapping[str, str]) -> dict[str, str]:
         """Of Spark: what is needed by who runs it, and what the user gives, which counts."""
@@ -56,22 +56,26 @@ class SparkRun:
 def run_object(run: SparkRun, api_version: str, kind: str, spec: Body) -> Body:
     """The object of a run. It never changes: a Spark operator would begin the run anew."""
     body = owned(run.compaction, ROLE, api_version, kind, run.name, spec=spec)
-    notes = {DUE: written(run.due), TRIGGER: run.trigger.value, GENERATION: str(run.compaction.metadata.generation)}
-    body["metadata"] |= {"annotations": notes}
+    annotations = {
+        DUE: format_time(run.due),
+        TRIGGER: run.trigger.value,
+        GENERATION: str(run.compaction.metadata.generation),
+    }
+    body["metadata"] |= {"annotations": annotations}
     return body
 
 
-def image_of(run: SparkRun, settings: Settings) -> str:
+def run_image(run: SparkRun, settings: Settings) -> str:
     """The image of all its pods."""
     return run.compaction.spec.image or (settings.spark.image.name if settings.spark.image else "")
 
 
-def mebibytes(octets: int) -> str:
+def mebibytes(size: int) -> str:
     """An amount of memory as Java has it."""
-    return f"{octets // MEBIBYTE}m"
+    return f"{size // MEBIBYTE}m"
 
 
-def _spill_words(run: SparkRun) -> Iterator[str]:
+def _spill_arguments(run: SparkRun) -> Iterator[str]:
     assert isinstance(run.target, Spill)  # noqa: S101 the rules of the spec
     yield from server(run.target)[0]
     for service in run.services:
@@ -83,16 +87,16 @@ def _spill_words(run: SparkRun) -> Iterator[str]:
         yield from ("--max-bytes", format_size(limits.max_size))
 
 
-def _outcomes_words(run: SparkRun) -> Iterator[str]:
+def _outcomes_arguments(run: SparkRun) -> Iterator[str]:
     yield from ("--outcomes", f"{_data(run)}/outcomes", "--to", f"{run.compaction.spec.output}/outcomes")
 
 
-def _report_words(run: SparkRun) -> Iterator[str]:
+def _report_arguments(run: SparkRun) -> Iterator[str]:
     output = run.compaction.spec.output
     yield from ("--outcomes", f"{output}/outcomes", "--to", f"{output}/{run.target.metadata.name}.html")
 
 
-def _verify_words(run: SparkRun) -> Iterator[str]:
+def _verify_arguments(run: SparkRun) -> Iterator[str]:
     yield from ("--data", _data(run))
 
 
@@ -102,9 +106,9 @@ def _data(run: SparkRun) -> str:
     return f"{OUTFEED_DATA}/outfeed/{metadata.namespace}.{metadata.name}"
 
 
-_WORDS = {
-    Job.COMPACT_SPILL: _spill_words,
-    Job.COMPACT_OUTCOMES: _outcomes_words,
-    Job.FEED_REPORT: _report_words,
-    Job.VERIFY_MESSAGES: _verify_words,
+_ARGUMENTS = {
+    Job.COMPACT_SPILL: _spill_arguments,
+    Job.COMPACT_OUTCOMES: _outcomes_arguments,
+    Job.FEED_REPORT: _report_arguments,
+    Job.VERIFY_MESSAGES: _verify_arguments,
 }

@@ -6,8 +6,8 @@ from forebay.runtime.aofrepair import STRICT_LOADING, with_repair
 from forebay_operator.body import Body
 from forebay_operator.resources.body import with_memory
 from forebay_operator.resources.names import VALKEY_PORT, SpillNames
-from forebay_operator.resources.network import OUR_PODS, admission, network_policy, service, service_port
-from forebay_operator.resources.podspec import Port, Process, Volume, pod_template, secret_volume
+from forebay_operator.resources.network import MANAGED_PODS, ingress_rule, network_policy, service, service_port
+from forebay_operator.resources.podspec import ContainerSpec, Port, Volume, pod_template, secret_volume
 from forebay_operator.resources.probes import tcp_probes
 from forebay_operator.resources.workload import VOLUME, stateful_set
 from forebay_operator.settings import Settings
@@ -32,7 +32,7 @@ def valkey_objects(spill: Spill, password_hash: str, settings: Settings) -> list
     name = SpillNames.of(spill).valkey
     return [
         service(spill, ROLE, name, [service_port("valkey", VALKEY_PORT, "redis")]),
-        network_policy(spill, ROLE, name, [admission(VALKEY_PORT, OUR_PODS)]),
+        network_policy(spill, ROLE, name, [ingress_rule(VALKEY_PORT, MANAGED_PODS)]),
         valkey_set(spill, spill.spec.managed, password_hash, settings),
     ]
 
@@ -54,10 +54,10 @@ def valkey_set(spill: Spill, managed: ManagedSpill, password_hash: str, settings
     )
 
 
-def process(spill: Spill, managed: ManagedSpill, settings: Settings) -> Process:
+def process(spill: Spill, managed: ManagedSpill, settings: Settings) -> ContainerSpec:
     """What the pod runs."""
     secret = SpillNames.of(spill).valkey
-    return Process(
+    return ContainerSpec(
         name=ROLE,
         image=managed.image or settings.image.name,
         command=command(spill, managed),

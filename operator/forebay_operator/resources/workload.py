@@ -2,7 +2,7 @@
 
 from forebay.api.v1alpha1 import Resource
 from forebay_operator.body import Body
-from forebay_operator.resources.body import given, quantity
+from forebay_operator.resources.body import non_empty, quantity
 from forebay_operator.resources.labels import selector
 from forebay_operator.resources.ownership import owned
 
@@ -47,7 +47,7 @@ def claim_template(storage: int, storage_class: str) -> Body:
         "spec": {
             "accessModes": ["ReadWriteOnce"],
             "resources": {"requests": {"storage": quantity(storage)}},
-            **given(storageClassName=storage_class),
+            **non_empty(storageClassName=storage_class),
         },
     }
 

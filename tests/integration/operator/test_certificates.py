@@ -8,7 +8,7 @@ import pytest
 
 from forebay.runtime import CertificateFolder, ChannelSettings, ClientChannel, GrpcSettings, HostSettings
 from forebay_operator.certificates import Authority, renewed
-from forebay_operator.pods.podclients import write
+from forebay_operator.pods.podclients import write_certificates
 from forebay_operator.principals import OPERATOR, server_name, server_names
 from integration.runtime.echo import EchoService, hosted
 
@@ -39,7 +39,7 @@ async def served(folder):
 
 def issue(authority, folder, names, now):
     certificates = authority.issue(names, now)
-    write(folder, certificates)
+    write_certificates(folder, certificates)
     return certificates
 
 
@@ -77,7 +77,7 @@ async def test_nobody_is_shut_out_while_the_authority_changes(tmp_path, now):
             assert await call(b"new client", timeout=10) == b"new client"
         # And the other way round.
         issue(promoted, tmp_path / "server", SERVER, now)
-        write(tmp_path / "client", client)
+        write_certificates(tmp_path / "client", client)
         async with calling(port, tmp_path / "client") as call:
             assert await call(b"new server", timeout=10) == b"new server"
     assert renewed(server, promoted, SERVER, now).chain == server.chain

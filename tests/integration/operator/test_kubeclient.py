@@ -5,7 +5,7 @@ from aiohttp import web
 
 from forebay_operator.errors import ConflictError, ForbiddenError, InvalidError, NotFoundError, UnavailableError
 from forebay_operator.kube import KubeClient, connect
-from forebay_operator.kube.client import PAGE, TRIES
+from forebay_operator.kube.client import MAX_ATTEMPTS, PAGE_SIZE
 from forebay_operator.kube.kinds import OUTFEED, POD, SECRET, SERVICE_MONITOR
 from support.common.ports import free_port
 from support.kube.access import Access
@@ -98,7 +98,7 @@ async def test_what_is_wrong_is_told(client, secret):
 
 
 async def test_a_long_list_is_read_to_its_end(client, namespace, secret):
-    names = {f"secret-{number}" for number in range(PAGE + 20)}
+    names = {f"secret-{number}" for number in range(PAGE_SIZE + 20)}
     for name in names:
         await client.create(secret(name))
     before = client.requests["list", "secrets"]
@@ -184,7 +184,7 @@ async def test_a_server_that_stays_busy_is_given_up(busy):
     client, heard = await busy(server)
     with pytest.raises(UnavailableError, match="busy"):
         await client.get(SECRET, "news", "one")
-    assert server.asked == TRIES
+    assert server.asked == MAX_ATTEMPTS
     assert heard == []
 
 

@@ -21,7 +21,7 @@ from forebay.store.queueing.hub import open_hub
 from forebay.store.service import StoreService
 from forebay_operator.certificates import Authority
 from forebay_operator.pods import PodClients
-from forebay_operator.pods.podclients import write
+from forebay_operator.pods.podclients import write_certificates
 from forebay_operator.principals import OPERATOR, server_name, server_names
 from integration.runtime.echo import EchoService, hosted
 from support.common.eventually import eventually
@@ -56,7 +56,7 @@ def authority(now):
 
 @pytest.fixture
 def tls(tmp_path, authority, now):
-    write(tmp_path / "tls", authority.issue(server_names("main-outfeed", "news"), now))
+    write_certificates(tmp_path / "tls", authority.issue(server_names("main-outfeed", "news"), now))
     return tmp_path / "tls"
 
 

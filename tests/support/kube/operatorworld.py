@@ -7,8 +7,8 @@ from forebay.runtime.document import decode
 from forebay_operator.handlers import OPTIONAL, OWNED
 from forebay_operator.kube.kinds import POD, RESOURCES, SECRET, SPILL, STATEFUL_SET, kind_of
 from forebay_operator.queue import Depth, Key, WorkQueue
-from forebay_operator.reconcile import Reconciler, make_world
-from forebay_operator.reconcile.secretstore import octets_of
+from forebay_operator.reconcile import Reconciler, make_context
+from forebay_operator.reconcile.secretstore import secret_bytes
 from forebay_operator.resources.labels import MANAGED_BY, MANAGER, UID
 from support.common.fakeclock import FakeClock
 from support.kube.fakekube import FakeKube, key_of
@@ -87,7 +87,7 @@ class OperatorWorld:
     def restart(self) -> None:
         """The operator ends and begins anew: it has forgotten everything, and the watches tell it all again."""
         self.queue = WorkQueue(self.clock, Random(0))
-        self.world = make_world(self.kube, self.pods, self.settings, OWN, self.queue.put, self.now)
+        self.world = make_context(self.kube, self.pods, self.settings, OWN, self.queue.put, self.now)
         self.reconciler = Reconciler(self.world)
         self.outcomes: dict[Key, str] = {}
         for body in list(self.kube.objects.values()):
@@ -130,7 +130,7 @@ class OperatorWorld:
         if kind in RESOURCES or (
             kind in (*OWNED, *OPTIONAL) and body["metadata"].get("labels", {}).get(MANAGED_BY) == MANAGER
         ):
-            self.reconciler.notice(kind, body, deleted=deleted)
+            self.reconciler.handle_event(kind, body, deleted=deleted)
 
     async def settle(self, passes: int = 50) -> None:
         """Reconcile until nothing is due any more, with the node running what there is to run."""
@@ -195,7 +195,7 @@ class OperatorWorld:
 
 def stored(world, name: str = "hub-outfeed-config", child: str = "Peerfeed"):
     """The revision in a Secret, and the names of the Peerfeeds, or other children, that its document has."""
-    data = octets_of(world.kube.get(SECRET, name))
+    data = secret_bytes(world.kube.get(SECRET, name))
     manifests = decode(1, data["document"]).manifests
     return int(data["revision"]), {each["metadata"]["name"] for each in manifests if each["kind"] == child}
 

@@ -8,7 +8,7 @@ import yaml
 from forebay.announcer.forwarding.failurepolicy import DISABLING
 from forebay.announcer.forwarding.outcome import Cause
 from forebay.store.servicemetrics import KINDS
-from forebay_operator.conditions.common import word
+from forebay_operator.conditions.common import to_reason
 from support.common.environment import CHECKOUT
 from support.kube.helmchart import CHART
 
@@ -19,7 +19,7 @@ GIVEN = re.compile(
 KUBERNETES_OWN = {"Unschedulable"}
 ALARMS = {f"{kind.capitalize()}Alarm" for kind in KINDS}
 
-CAUSES = {word(cause) for cause in (*DISABLING, Cause.TOO_MANY_FAILURES, Cause.TOO_MANY_REQUESTS)}
+CAUSES = {to_reason(cause) for cause in (*DISABLING, Cause.TOO_MANY_FAILURES, Cause.TOO_MANY_REQUESTS)}
 """Why a forwarder is disabled or suspended."""
 
 

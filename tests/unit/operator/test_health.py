@@ -3,7 +3,7 @@ import pytest
 from prometheus_client import CollectorRegistry, Counter
 
 from forebay.runtime import AddressError, parse_address
-from forebay_operator.health import LONGEST_SILENCE, HealthPages, Pulse
+from forebay_operator.health import MAX_SILENCE_SECONDS, HealthServer, Heartbeat
 from support.common.fakeclock import FakeClock
 from support.common.ports import free_port
 
@@ -15,14 +15,14 @@ def clock():
 
 @pytest.fixture
 def pulse(clock):
-    return Pulse(clock)
+    return Heartbeat(clock)
 
 
 @pytest.fixture
 async def get(pulse):
     registry = CollectorRegistry()
     Counter("turns", "Turns.", registry=registry).inc()
-    pages, port = HealthPages({"API server": pulse}, registry), free_port()
+    pages, port = HealthServer({"API server": pulse}, registry), free_port()
     await pages.start(parse_address(f"127.0.0.1:{port}"))
 
     async def get(path):
@@ -34,7 +34,7 @@ async def get(pulse):
 
 
 async def test_it_is_healthy_as_long_as_the_api_server_is_heard_of(get, pulse, clock):
-    clock.advance(LONGEST_SILENCE)
+    clock.advance(MAX_SILENCE_SECONDS)
     assert (await get("/healthz"))[0] == 200
     clock.advance(1)
     assert (await get("/healthz"))[0] == 503
@@ -50,7 +50,7 @@ async def test_metrics_are_shown(get):
 
 async def test_a_port_that_is_taken_is_told(get, pulse):
     port = free_port()
-    first, second = HealthPages({}, CollectorRegistry()), HealthPages({}, CollectorRegistry())
+    first, second = HealthServer({}, CollectorRegistry()), HealthServer({}, CollectorRegistry())
     await first.start(parse_address(f"127.0.0.1:{port}"))
     try:
         with pytest.raises(AddressError, match="give another by --http"):

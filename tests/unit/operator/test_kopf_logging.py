@@ -6,7 +6,7 @@ import pytest
 from kopf._cogs.clients.errors import APIForbiddenError
 
 from forebay.runtime import configure_logs
-from forebay_operator.kopf_logging import Persistent, quieten_kopf
+from forebay_operator.kopf_logging import RetryLogFilter, quieten_kopf
 
 
 def record(message):
@@ -16,7 +16,7 @@ def record(message):
 @pytest.mark.parametrize(("attempt", "told"), [(1, False), (2, False), (3, True), (4, False), (12, True), (24, True)])
 def test_a_request_that_is_tried_again_is_told_of_when_that_lasts(attempt, told):
     line = record(f"Request attempt #{attempt} failed; will retry: GET https://k/pods -> TimeoutError()")
-    assert Persistent().filter(line) is told
+    assert RetryLogFilter().filter(line) is told
     assert line.levelname == "WARNING"
 
 
@@ -24,13 +24,13 @@ def test_a_request_that_is_tried_again_is_told_of_when_that_lasts(attempt, told)
 def test_a_forbidden_request_is_logged_only_if_it_outlasts_the_namespace_probe(attempt, logged):
     error = APIForbiddenError({"message": "pods is forbidden"}, status=403, headers={})
     line = record(f"Request attempt #{attempt} failed; will retry: GET https://k/pods -> {error!r}")
-    assert Persistent().filter(line) is logged
+    assert RetryLogFilter().filter(line) is logged
 
 
 @pytest.mark.parametrize("message", ["Request attempt #9 failed; escalating: GET https://k -> x", "anything"])
 def test_all_else_passes_as_it_is(message):
     line = record(message)
-    assert Persistent().filter(line)
+    assert RetryLogFilter().filter(line)
     assert line.levelname == "ERROR"
 
 

@@ -3,7 +3,7 @@ from datetime import UTC, datetime
 import pytest
 
 from forebay_operator.errors import SettingsFileError
-from forebay_operator.login import VALID, login
+from forebay_operator.login import TOKEN_REFRESH, login
 from support.kube.access import Access
 
 
@@ -13,7 +13,7 @@ async def test_a_kubeconfig_is_used_and_read_again(tmp_path, monkeypatch):
     monkeypatch.setenv("KUBECONFIG", str(access.kubeconfig))
     found = await login()
     assert (found.server, found.scheme, found.token) == ("https://127.0.0.1:1", "Bearer", "token")
-    assert datetime.now(UTC) < found.expiration <= datetime.now(UTC) + VALID
+    assert datetime.now(UTC) < found.expiration <= datetime.now(UTC) + TOKEN_REFRESH
 
 
 async def test_neither_a_pod_nor_a_kubeconfig_is_told(monkeypatch):

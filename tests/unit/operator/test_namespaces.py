@@ -60,7 +60,7 @@ async def test_resources_of_a_denied_namespace_are_forgotten_without_a_request(w
     await world.verify()
     assert not world.kube.requests
     assert not world.known
-    assert not world.reconciler.outfeeds.scenes
+    assert not world.reconciler.outfeeds.states
 
 
 async def test_a_pass_that_meets_the_loss_first_is_not_retried(world):
@@ -84,5 +84,5 @@ async def test_unchanged_resources_are_reconciled_again_when_access_returns(worl
     for body in list(world.kube.objects.values()):
         world.told(body)
     await world.settle()
-    assert world.reconciler.outfeeds.scenes.keys() == {HUB}
+    assert world.reconciler.outfeeds.states.keys() == {HUB}
     assert world.known == {HUB, MAIN}

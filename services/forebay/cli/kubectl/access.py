@@ -7,8 +7,8 @@ from typing import NamedTuple
 from forebay.api.v1alpha1 import AccessRule, Service
 from forebay.backup.archive import BACKUP_KINDS
 from forebay.cli.errors import InputError, UndoneError
-from forebay.cli.kubectl.cluster import likely, the_service
-from forebay.cli.kubectl.credentials import clients_of, principal_of
+from forebay.cli.kubectl.cluster import resolve_service, suggest
+from forebay.cli.kubectl.credentials import client_names, client_principal
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
@@ -33,8 +33,8 @@ FILES = {
 """Files that describe the methods of each kind of service."""
 OPERATOR = "operator.forebay"
 """The name in the operator's certificate."""
-OPEN = "spec.access is empty: whoever has a certificate of the authority may call everything, but Apply."
-APPLIES = f"Configuration is applied by {OPERATOR} alone; health checks are open to everybody."
+NO_RULES_NOTE = "spec.access is empty: whoever has a certificate of the authority may call everything, but Apply."
+APPLY_NOTE = f"Configuration is applied by {OPERATOR} alone; health checks are open to everybody."
 
 
 class Grant(NamedTuple):
@@ -48,45 +48,45 @@ class Grant(NamedTuple):
     """Those of the service's clients that the rule is about."""
 
 
-def show_access(kubectl: Kubectl, title: str, output: Output) -> None:
+def show_access(kubectl: Kubectl, reference: str, output: Output) -> None:
     """Print the rules of a service. Raises `CliError`."""
-    found = grants(the_service(kubectl, title))
+    found = grants(resolve_service(kubectl, reference))
     if output is Output.JSON:
         print_json({"open": not found, "rules": [grant._asdict() for grant in found]})
         return
     if found:
         rows = [(each.principal, " ".join(each.clients) or "none", " ".join(each.methods)) for each in found]
         print_table("", ("principal", "clients", "methods"), rows)
-    print(*([] if found else [OPEN]), APPLIES, sep="\n")
+    print(*([] if found else [NO_RULES_NOTE]), APPLY_NOTE, sep="\n")
 
 
 def grants(service: Service) -> list[Grant]:
     """The rules of a service, each with the clients that it is about."""
-    return [Grant(rule.principal, rule.methods, covered(rule, service)) for rule in service.spec.access]
+    return [Grant(rule.principal, rule.methods, matching_clients(rule, service)) for rule in service.spec.access]
 
 
-def covered(rule: AccessRule, service: Service) -> tuple[str, ...]:
+def matching_clients(rule: AccessRule, service: Service) -> tuple[str, ...]:
     """The clients of a service that a rule is about."""
     namespace = service.metadata.namespace
-    names = {client: principal_of(client, namespace) for client in clients_of(service)}
+    names = {client: client_principal(client, namespace) for client in client_names(service)}
     return tuple(client for client, principal in names.items() if fnmatchcase(principal, rule.principal))
 
 
-def check_access(kubectl: Kubectl, title: str, who: str, method: str, output: Output) -> None:
+def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, output: Output) -> None:
     """Print whether somebody may call a method. Raises `UndoneError` when not, and `CliError`."""
-    service = the_service(kubectl, title)
-    principal = principal_of(who, service.metadata.namespace) if who in clients_of(service) else who
+    service = resolve_service(kubectl, reference)
+    principal = client_principal(caller, service.metadata.namespace) if caller in client_names(service) else caller
     full = full_method(service.kind, method)
-    refusal = why_not(service.spec.access, principal, full)
+    denial = denial_reason(service.spec.access, principal, full)
     if output is Output.JSON:
-        print_json({"principal": principal, "method": full, "allowed": not refusal, "reason": refusal})
-    elif not refusal:
+        print_json({"principal": principal, "method": full, "allowed": not denial, "reason": denial})
+    elif not denial:
         print(f"yes: {principal} may call {full}")
-    if refusal:
-        raise UndoneError(refusal)
+    if denial:
+        raise UndoneError(denial)
 
 
-def why_not(rules: Sequence[AccessRule], principal: str, method: str) -> str:
+def denial_reason(rules: Sequence[AccessRule], principal: str, method: str) -> str:
     """Why a principal may not call `package.Service/Method`; empty when it may."""
     try:
         Authorizer(lambda: rules, OPERATOR).check(Caller((principal,), secure=True, loopback=False), method)
@@ -103,7 +103,7 @@ def full_method(kind: str, text: str) -> str:
     known = {form: method for method in methods(kind) for form in forms(method)}
     if text not in known:
         names = [method.rpartition("/")[2] for method in methods(kind)]
-        raise InputError(f"{kind} has no method {text}", likely(text, names))
+        raise InputError(f"{kind} has no method {text}", suggest(text, names))
     return known[text]
 
 

@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from cryptography import x509
 
-from forebay.cli.kubectl.cluster import the_service
-from forebay.cli.kubectl.credentials import certificate_files, clients_of, files_of, secret_name, write_files
+from forebay.cli.kubectl.cluster import resolve_service
+from forebay.cli.kubectl.credentials import certificate_files, client_names, secret_files, secret_name, write_files
 from forebay.cli.kubectl.errors import KubectlError
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import Object
@@ -30,14 +30,14 @@ class Client(NamedTuple):
     """When it ends (UTC); the operator renews it long before."""
 
 
-def show_clients(kubectl: Kubectl, title: str, output: Output) -> None:
+def show_clients(kubectl: Kubectl, reference: str, output: Output) -> None:
     """Print the clients of a service. Raises `CliError`."""
-    service = the_service(kubectl, title)
-    names = {client: secret_name(service, client) for client in clients_of(service)}
+    service = resolve_service(kubectl, reference)
+    names = {client: secret_name(service, client) for client in client_names(service)}
     secrets = [Object(body) for body in kubectl.items("secrets", *names.values())]
     found = clients(names, {secret.name: secret for secret in secrets})
     if output is Output.JSON:
-        print_json([plain(client) for client in found])
+        print_json([client_json(client) for client in found])
         return
     rows = [(each.name, each.secret, " ".join(each.principals) or "not issued yet", expiry(each)) for each in found]
     print_table("", ("client", "secret", "principal", "expires"), rows)
@@ -54,7 +54,7 @@ def clients(names: Mapping[str, str], secrets: Mapping[str, Object]) -> list[Cli
 def issued(name: str, secret: Object) -> Client:
     """A client whose Secret is there. Raises `KubectlError` when that holds no certificate."""
     try:
-        certificate = x509.load_pem_x509_certificate(files_of(secret)["tls.crt"])
+        certificate = x509.load_pem_x509_certificate(secret_files(secret)["tls.crt"])
     except ValueError:
         raise KubectlError(
             f"Secret {secret.name}: tls.crt is no certificate", "Delete it: the operator makes it anew."
@@ -71,11 +71,11 @@ def principals(certificate: x509.Certificate) -> tuple[str, ...]:
     return (*names.get_values_for_type(x509.DNSName), *names.get_values_for_type(x509.UniformResourceIdentifier))
 
 
-def save_client(kubectl: Kubectl, title: str, client: str, folder: Path) -> None:
+def save_client(kubectl: Kubectl, reference: str, client: str, directory: Path) -> None:
     """Write the files of a client's certificate. Raises `CliError` or `OSError`."""
-    files = certificate_files(kubectl, the_service(kubectl, title), client)
-    write_files(folder, files)
-    print(f"{folder}: {', '.join(files)} of client {client}. Use them by `forebay ... --tls {folder}`.")
+    files = certificate_files(kubectl, resolve_service(kubectl, reference), client)
+    write_files(directory, files)
+    print(f"{directory}: {', '.join(files)} of client {client}. Use them by `forebay ... --tls {directory}`.")
 
 
 def expiry(client: Client) -> str:
@@ -83,7 +83,7 @@ def expiry(client: Client) -> str:
     return f"{client.expires:{TIME}}" if client.expires else ""
 
 
-def plain(client: Client) -> dict[str, object]:
+def client_json(client: Client) -> dict[str, object]:
     """A client as JSON has it."""
     return {
         "client": client.name,

@@ -58,26 +58,26 @@ def inventory(kubectl: Kubectl) -> Inventory:
     return Inventory(resources, pods)
 
 
-def the_service(kubectl: Kubectl, text: str) -> Service:
+def resolve_service(kubectl: Kubectl, text: str) -> Service:
     """The Outfeed of a name, or the service that `KIND/NAME` means, as it reads itself.
 
     Raises `KubectlError`, or `InputError` when there is none.
     """
     word, _, name = text.rpartition("/")
-    kind = kind_of(word) if word else "Outfeed"
+    kind = parse_kind(word) if word else "Outfeed"
     if kind not in SERVICES:
         raise InputError(f"{text}: {kind} is no kind of service", f"Give one of {', '.join(SERVICES)}, as store/main.")
-    return service_of(kubectl, SERVICES[kind], name)
+    return get_service(kubectl, SERVICES[kind], name)
 
 
-def service_of(kubectl: Kubectl, model: type[S], name: str) -> S:
+def get_service(kubectl: Kubectl, model: type[S], name: str) -> S:
     """A service by its kind and name, as it reads itself. Raises `KubectlError`, or `InputError` when there is none."""
     kind = model.__name__
     found = [Resource(body) for body in kubectl.items(PLURALS[kind])]
     for each in found:
         if each.name == name:
             return as_model(model, each)
-    raise missing(kind, name, [each.name for each in found])
+    raise not_found(kind, name, [each.name for each in found])
 
 
 def as_model(model: type[S], found: Resource) -> S:
@@ -89,23 +89,23 @@ def as_model(model: type[S], found: Resource) -> S:
     return reading.resource
 
 
-def kind_of(word: str) -> str:
+def parse_kind(word: str) -> str:
     """The kind that a word stands for as kubectl takes it: its name, plural or short name. Raises `InputError`."""
     words = {form: kind for kind, forms in KINDS.items() for form in (kind.lower(), *forms)}
     plain = word.lower().partition(".")[0]
     if plain not in words:
-        raise InputError(f"{word} is no kind of Forebay", likely(plain, [*words]))
+        raise InputError(f"{word} is no kind of Forebay", suggest(plain, [*words]))
     return words[plain]
 
 
-def missing(kind: str, name: str, known: Sequence[str]) -> InputError:
+def not_found(kind: str, name: str, known: Sequence[str]) -> InputError:
     """The error that tells of a name that is not there, with those that are."""
     if not known:
         return InputError(f"there is no {kind} {name}: the namespace has none", "Is another meant? Name it by -n.")
-    return InputError(f"there is no {kind} {name}", likely(name, sorted(known)))
+    return InputError(f"there is no {kind} {name}", suggest(name, sorted(known)))
 
 
-def likely(word: str, known: Sequence[str]) -> str:
+def suggest(word: str, known: Sequence[str]) -> str:
     """The remedy for a word that is not known, as a sentence."""
     remedy = suggestion(word, known)
     return f"{remedy[0].upper()}{remedy[1:]}"

@@ -9,10 +9,10 @@ import typer
 from forebay.cli.backup.commands import NewArchiveArgument
 from forebay.cli.errors import InputError
 from forebay.cli.kubectl.options import (
+    AllNamespacesOption,
     AnnouncerArgument,
     ClientOption,
     ContextOption,
-    EverywhereOption,
     FileArgument,
     KubeconfigOption,
     NamespaceOption,
@@ -37,7 +37,7 @@ def status(
     resource: Annotated[
         str, typer.Argument(metavar="[KIND/NAME]", help="One resource with what belongs to it; all if left out.")
     ] = "",
-    everywhere: EverywhereOption = False,
+    all_namespaces: AllNamespacesOption = False,
     namespace: NamespaceOption = "",
     context: ContextOption = "",
     kubeconfig: KubeconfigOption = "",
@@ -51,7 +51,7 @@ def status(
     from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.treeview import show_status
 
-    show_status(Kubectl(namespace, context, kubeconfig, everywhere), resource, output)
+    show_status(Kubectl(namespace, context, kubeconfig, all_namespaces), resource, output)
 
 
 def forwarders(
@@ -70,10 +70,10 @@ def forwarders(
     from forebay.api.v1alpha1 import Announcer
     from forebay.cli.announcer.views import show_forwarders
     from forebay.cli.kubectl.kubectl import Kubectl
-    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.kubectl.service_connection import call, prepare_connection
 
-    line = line_to(Kubectl(namespace, context, kubeconfig), announcer, client, Announcer)
-    call(line, lambda address, tls: show_forwarders(enable or [], address, tls, output))
+    connection = prepare_connection(Kubectl(namespace, context, kubeconfig), announcer, client, Announcer)
+    call(connection, lambda address, tls: show_forwarders(enable or [], address, tls, output))
 
 
 def queue(
@@ -88,10 +88,10 @@ def queue(
     from forebay.api.v1alpha1 import Announcer
     from forebay.cli.announcer.views import show_queue
     from forebay.cli.kubectl.kubectl import Kubectl
-    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.kubectl.service_connection import call, prepare_connection
 
-    line = line_to(Kubectl(namespace, context, kubeconfig), announcer, client, Announcer)
-    call(line, lambda address, tls: show_queue(address, tls, output))
+    connection = prepare_connection(Kubectl(namespace, context, kubeconfig), announcer, client, Announcer)
+    call(connection, lambda address, tls: show_queue(address, tls, output))
 
 
 def swarms(
@@ -109,10 +109,10 @@ def swarms(
     from forebay.api.v1alpha1 import Announcer
     from forebay.cli.announcer.views import show_swarms
     from forebay.cli.kubectl.kubectl import Kubectl
-    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.kubectl.service_connection import call, prepare_connection
 
-    line = line_to(Kubectl(namespace, context, kubeconfig), announcer, client, Announcer)
-    call(line, lambda address, tls: show_swarms(limit, address, tls, output))
+    connection = prepare_connection(Kubectl(namespace, context, kubeconfig), announcer, client, Announcer)
+    call(connection, lambda address, tls: show_swarms(limit, address, tls, output))
 
 
 def threads(
@@ -131,11 +131,11 @@ def threads(
     """Show the threads of a Router's domain, whichever of its pods they are attached to, with their groups."""
     from forebay.api.v1alpha1 import Router
     from forebay.cli.kubectl.kubectl import Kubectl
-    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.kubectl.service_connection import call, prepare_connection
     from forebay.cli.router.views import show_threads
 
-    line = line_to(Kubectl(namespace, context, kubeconfig), router, client, Router)
-    call(line, lambda address, tls: show_threads(prefix, address, tls, output, routers=routers))
+    connection = prepare_connection(Kubectl(namespace, context, kubeconfig), router, client, Router)
+    call(connection, lambda address, tls: show_threads(prefix, address, tls, output, routers=routers))
 
 
 def alarms(
@@ -153,11 +153,11 @@ def alarms(
     """Show the alarms that are on in a Router's domain, the oldest first."""
     from forebay.api.v1alpha1 import Router
     from forebay.cli.kubectl.kubectl import Kubectl
-    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.kubectl.service_connection import call, prepare_connection
     from forebay.cli.router.views import show_alarms
 
-    line = line_to(Kubectl(namespace, context, kubeconfig), router, client, Router)
-    call(line, lambda address, tls: show_alarms(clear or [], address, tls, output))
+    connection = prepare_connection(Kubectl(namespace, context, kubeconfig), router, client, Router)
+    call(connection, lambda address, tls: show_alarms(clear or [], address, tls, output))
 
 
 def clients(
@@ -213,7 +213,7 @@ def access(
 
 
 def purges(
-    everywhere: EverywhereOption = False,
+    all_namespaces: AllNamespacesOption = False,
     namespace: NamespaceOption = "",
     context: ContextOption = "",
     kubeconfig: KubeconfigOption = "",
@@ -226,7 +226,7 @@ def purges(
     from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.purges import show_purges
 
-    show_purges(Kubectl(namespace, context, kubeconfig, everywhere), output)
+    show_purges(Kubectl(namespace, context, kubeconfig, all_namespaces), output)
 
 
 def peers(
@@ -240,11 +240,11 @@ def peers(
 ) -> None:
     """Show the peers of an Outfeed as its service sees them now."""
     from forebay.cli.kubectl.kubectl import Kubectl
-    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.kubectl.service_connection import call, prepare_connection
     from forebay.cli.outfeed.views import show_peers
 
-    line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
-    call(line, lambda address, tls: show_peers(names or [], address, tls, output))
+    connection = prepare_connection(Kubectl(namespace, context, kubeconfig), outfeed, client)
+    call(connection, lambda address, tls: show_peers(names or [], address, tls, output))
 
 
 def top(
@@ -265,11 +265,11 @@ def top(
     When the pod is replaced, the new one is called.
     """
     from forebay.cli.kubectl.kubectl import Kubectl
-    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.kubectl.service_connection import call, prepare_connection
     from forebay.cli.outfeed.topview import Watch, watch_peers
 
-    line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
-    call(line, lambda address, tls: watch_peers(Watch(names or [], interval, output, once), [address], tls))
+    connection = prepare_connection(Kubectl(namespace, context, kubeconfig), outfeed, client)
+    call(connection, lambda address, tls: watch_peers(Watch(names or [], interval, output, once), [address], tls))
 
 
 def explain(
@@ -283,11 +283,11 @@ def explain(
 ) -> None:
     """Tell which peers of an Outfeed would get an article, and why the others would not. Nothing is stored or sent."""
     from forebay.cli.kubectl.kubectl import Kubectl
-    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.kubectl.service_connection import call, prepare_connection
     from forebay.cli.outfeed.views import explain_article
 
-    line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
-    call(line, lambda address, tls: explain_article(file, address, tls, output))
+    connection = prepare_connection(Kubectl(namespace, context, kubeconfig), outfeed, client)
+    call(connection, lambda address, tls: explain_article(file, address, tls, output))
 
 
 def refusals(
@@ -301,11 +301,11 @@ def refusals(
 ) -> None:
     """Show what peers of an Outfeed say when they do not take articles, and how often, since its service started."""
     from forebay.cli.kubectl.kubectl import Kubectl
-    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.kubectl.service_connection import call, prepare_connection
     from forebay.cli.outfeed.views import show_refusals
 
-    line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
-    call(line, lambda address, tls: show_refusals(names or [], address, tls, output))
+    connection = prepare_connection(Kubectl(namespace, context, kubeconfig), outfeed, client)
+    call(connection, lambda address, tls: show_refusals(names or [], address, tls, output))
 
 
 def dead_letters(
@@ -322,12 +322,12 @@ def dead_letters(
 ) -> None:
     """Show the articles that were given up for a peer of an Outfeed, and why."""
     from forebay.cli.kubectl.kubectl import Kubectl
-    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.kubectl.service_connection import call, prepare_connection
     from forebay.cli.outfeed.views import Chosen, show_dead_letters
 
-    line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
+    connection = prepare_connection(Kubectl(namespace, context, kubeconfig), outfeed, client)
     chosen = Chosen(message_ids or [], reason)
-    call(line, lambda address, tls: show_dead_letters(peer, chosen, limit, address, tls, output))
+    call(connection, lambda address, tls: show_dead_letters(peer, chosen, limit, address, tls, output))
 
 
 def replay(
@@ -343,12 +343,12 @@ def replay(
 ) -> None:
     """Queue given-up articles for their peer of an Outfeed again."""
     from forebay.cli.kubectl.kubectl import Kubectl
-    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.kubectl.service_connection import call, prepare_connection
     from forebay.cli.outfeed.views import Chosen, replay_dead_letters
 
-    line = line_to(Kubectl(namespace, context, kubeconfig), outfeed, client)
+    connection = prepare_connection(Kubectl(namespace, context, kubeconfig), outfeed, client)
     chosen = Chosen(message_ids or [], reason)
-    call(line, lambda address, tls: replay_dead_letters(peer, chosen, address, tls, output))
+    call(connection, lambda address, tls: replay_dead_letters(peer, chosen, address, tls, output))
 
 
 def backup(
@@ -363,16 +363,16 @@ def backup(
     """Take a consistent, checksummed backup of a running Store or Outfeed, and save it on this machine."""
     from forebay.backup.archive import BACKUP_KINDS
     from forebay.cli.backup.save import back_up
-    from forebay.cli.kubectl.cluster import the_service
+    from forebay.cli.kubectl.cluster import resolve_service
     from forebay.cli.kubectl.kubectl import Kubectl
-    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.kubectl.service_connection import call, prepare_connection
 
     kubectl = Kubectl(namespace, context, kubeconfig)
-    found = the_service(kubectl, service)
+    found = resolve_service(kubectl, service)
     if found.kind not in BACKUP_KINDS:
         raise InputError(f"{service} cannot be backed up", "Specify a Store or an Outfeed, e.g. store/main.")
-    line = line_to(kubectl, found.metadata.name, client, type(found))
-    call(line, lambda address, tls: back_up(found.kind, file, address, tls, output))
+    connection = prepare_connection(kubectl, found.metadata.name, client, type(found))
+    call(connection, lambda address, tls: back_up(found.kind, file, address, tls, output))
 
 
 def restore(
@@ -418,17 +418,17 @@ def promote(
 ) -> None:
     """Make a pod the primary of a Store that cannot elect one safely. By default, only show what that may lose."""
     from forebay.api.v1alpha1 import Store
-    from forebay.cli.kubectl.cluster import the_service
+    from forebay.cli.kubectl.cluster import resolve_service
     from forebay.cli.kubectl.kubectl import Kubectl
-    from forebay.cli.kubectl.service_connection import call, line_to, main_name
+    from forebay.cli.kubectl.service_connection import call, main_name, prepare_connection
     from forebay.cli.store import promote as promoting
 
     kubectl = Kubectl(namespace, context, kubeconfig)
-    found = the_service(kubectl, store if "/" in store else f"store/{store}")
+    found = resolve_service(kubectl, store if "/" in store else f"store/{store}")
     if not (isinstance(found, Store) and found.spec.mirrors):
         raise InputError(f"{store} is not a Store with mirrors", "Only such a Store has a primary.")
     pods = [f"{main_name(found)}-{ordinal}" for ordinal in range(found.spec.mirrors + 1)]
     if pod not in pods:
         raise InputError(f"{pod} is not a pod of {store}", f"Specify one of {', '.join(pods)}.")
-    line = line_to(kubectl, found.metadata.name, client, Store, pod)
-    call(line, partial(promoting.promote, accept_data_loss, output=output))
+    connection = prepare_connection(kubectl, found.metadata.name, client, Store, pod)
+    call(connection, partial(promoting.promote, accept_data_loss, output=output))

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from forebay.api.v1alpha1 import Service
-from forebay.cli.kubectl.cluster import missing
+from forebay.cli.kubectl.cluster import not_found
 from forebay.cli.kubectl.errors import KubectlError
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import Object
@@ -19,7 +19,7 @@ OWN_CLIENT = "kubectl"
 FILES = ("tls.crt", "tls.key", "ca.crt")
 
 
-def clients_of(service: Service) -> list[str]:
+def client_names(service: Service) -> list[str]:
     """Names for which certificates are issued."""
     return sorted({OWN_CLIENT, *service.spec.clients})
 
@@ -29,7 +29,7 @@ def secret_name(service: Service, client: str) -> str:
     return f"{service.metadata.name}-{service.kind.lower()}-client-{client}"
 
 
-def principal_of(client: str, namespace: str) -> str:
+def client_principal(client: str, namespace: str) -> str:
     """Who a client is to the services of its namespace."""
     return f"{client}.{namespace}.client.forebay"
 
@@ -39,21 +39,21 @@ def certificate_files(kubectl: Kubectl, service: Service, client: str) -> dict[s
 
     Raises `InputError` when the service has no such client, and `KubectlError` when its Secret cannot be had.
     """
-    known = clients_of(service)
+    known = client_names(service)
     if client not in known:
-        raise missing("client", client, known)
+        raise not_found("client", client, known)
     name = secret_name(service, client)
     found = kubectl.items("secrets", name)
     if not found:
-        place = f"{service.kind.lower()}/{service.metadata.name} -n {service.metadata.namespace}"
+        reference = f"{service.kind.lower()}/{service.metadata.name} -n {service.metadata.namespace}"
         raise KubectlError(
             f"the certificate of client {client} is not issued yet: there is no Secret {name}",
-            f"See why: kubectl forebay status {place}",
+            f"See why: kubectl forebay status {reference}",
         )
-    return files_of(Object(found[0]))
+    return secret_files(Object(found[0]))
 
 
-def files_of(secret: Object) -> dict[str, bytes]:
+def secret_files(secret: Object) -> dict[str, bytes]:
     """The files that a Secret holds. Raises `KubectlError` when one is missing."""
     data: Mapping[str, str] = secret.body.get("data") or {}
     try:
@@ -65,21 +65,21 @@ def files_of(secret: Object) -> dict[str, bytes]:
 
 
 @contextmanager
-def private_folder(files: Mapping[str, bytes]) -> Iterator[Path]:
+def private_directory(files: Mapping[str, bytes]) -> Iterator[Path]:
     """A folder of files that only this user can read, and that is removed at the end."""
     with tempfile.TemporaryDirectory(prefix="kubectl-forebay-") as name:
-        folder = Path(name)
-        write_files(folder, files)
-        yield folder
+        directory = Path(name)
+        write_files(directory, files)
+        yield directory
 
 
-def write_files(folder: Path, files: Mapping[str, bytes]) -> None:
+def write_files(directory: Path, files: Mapping[str, bytes]) -> None:
     """Write files that only this user can read, in the place of those that are there. Raises `OSError`."""
-    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     for name, content in files.items():
-        new = folder / f".{name}.new"
+        new = directory / f".{name}.new"
         # Renamed into its place: a process that uses the folder never sees half of a file.
         with os.fdopen(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
             os.fchmod(file.fileno(), 0o600)
             file.write(content)
-        new.replace(folder / name)
+        new.replace(directory / name)

@@ -67,12 +67,12 @@ def purge(
 
 
 def _call(service: str, client: str, namespace: str, context: str, kubeconfig: str, work: "Work") -> None:
-    from forebay.cli.kubectl.cluster import the_service
+    from forebay.cli.kubectl.cluster import resolve_service
     from forebay.cli.kubectl.kubectl import Kubectl
-    from forebay.cli.kubectl.service_connection import call, line_to
+    from forebay.cli.kubectl.service_connection import call, prepare_connection
 
     kubectl = Kubectl(namespace, context, kubeconfig)
-    found = the_service(kubectl, service)
+    found = resolve_service(kubectl, service)
     if found.kind not in ("Store", "Outfeed"):
         raise InputError(f"{service} has no queues or peers", "Specify a Store or an Outfeed, e.g. store/main.")
-    call(line_to(kubectl, found.metadata.name, client, type(found)), work)
+    call(prepare_connection(kubectl, found.metadata.name, client, type(found)), work)

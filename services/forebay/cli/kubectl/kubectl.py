@@ -7,13 +7,13 @@ import subprocess
 from dataclasses import dataclass
 from typing import Any
 
-from forebay.cli.kubectl.errors import KubectlError, refusal
+from forebay.cli.kubectl.errors import KubectlError, parse_failure
 
 Body = dict[str, Any]
 """An object of the API server."""
 PROGRAM = "KUBECTL"
 """Environment variable that names the program."""
-PATIENCE = "--request-timeout=30s"
+REQUEST_TIMEOUT = "--request-timeout=30s"
 
 
 @dataclass(frozen=True)
@@ -24,13 +24,13 @@ class Kubectl:
     """Empty: that of the context."""
     context: str = ""
     kubeconfig: str = ""
-    everywhere: bool = False
+    all_namespaces: bool = False
     """Whether lists are of all namespaces."""
 
     def get(self, *arguments: str) -> Body:
         """What `kubectl get` finds, as JSON. Raises `KubectlError`."""
-        scope = ["--all-namespaces"] if self.everywhere else []
-        found: Body = json.loads(self.run("get", *arguments, *scope, PATIENCE, "--output=json") or "{}")
+        scope = ["--all-namespaces"] if self.all_namespaces else []
+        found: Body = json.loads(self.run("get", *arguments, *scope, REQUEST_TIMEOUT, "--output=json") or "{}")
         return found
 
     def items(self, *arguments: str) -> list[Body]:
@@ -52,7 +52,7 @@ class Kubectl:
         except OSError as error:
             raise KubectlError(f"{command[0]}: {error.strerror}", f"See what {PROGRAM} names.") from error
         if done.returncode:
-            raise refusal(done.stderr)
+            raise parse_failure(done.stderr)
         return done.stdout
 
 

@@ -13,7 +13,7 @@ MANAGED = "app.kubernetes.io/managed-by=forebay-operator"
 """Label of all that the operator makes."""
 INSTANCE = "app.kubernetes.io/instance"
 NAME = "app.kubernetes.io/name"
-RUN_FIGURES = {"entriesIn": "entries in", "entriesOut": "entries out", "messages": "messages"}
+RUN_STATS = {"entriesIn": "entries in", "entriesOut": "entries out", "messages": "messages"}
 """What is shown of the figures of a run, and under what name."""
 PARENTS = {
     "Peerfeed": ("Outfeed", "outfeedRef"),
@@ -22,7 +22,7 @@ PARENTS = {
     "RouterLink": ("Router", "routerRef"),
 }
 """The kind that a kind belongs to, and the field of its spec that names the resource."""
-FIGURES = (
+SUMMARY_FIELDS = (
     "peers",
     "connections",
     "queues",
@@ -125,7 +125,7 @@ class Object:
 
     def age(self, now: datetime) -> timedelta:
         """Time since it was created."""
-        return now - moment(str(self.metadata["creationTimestamp"]))
+        return now - parse_time(str(self.metadata["creationTimestamp"]))
 
 
 class Resource(Object):
@@ -167,21 +167,21 @@ class Resource(Object):
     def figures(self) -> dict[str, Any]:
         """The figures of its status, by name; those that are not there are left out."""
         status = self.status
-        found = {name: status.get(name) for name in FIGURES}
+        found = {name: status.get(name) for name in SUMMARY_FIELDS}
         if self.kind == "Spill":
             found["services"] = len(status.get("services") or ())
         if run := status.get("lastRun"):
-            found |= _run_figures(run)
+            found |= _run_summary(run)
         found["next run"] = status.get("nextRun")
         return {name: value for name, value in found.items() if value is not None}
 
 
-def _run_figures(run: Mapping[str, Any]) -> dict[str, Any]:
+def _run_summary(run: Mapping[str, Any]) -> dict[str, Any]:
     """How a run of a Compaction ended, or how far it is, and what it did."""
     figures = run.get("figures", {})
     return {
         "last run": f"{run['state']} {run.get('ended') or run.get('started') or run['created']}",
-        **{shown: figures[name] for name, shown in RUN_FIGURES.items() if name in figures},
+        **{shown: figures[name] for name, shown in RUN_STATS.items() if name in figures},
         "not done": (len(run.get("failures", ())) + run.get("failuresLeft", 0)) or None,
     }
 
@@ -241,15 +241,15 @@ class Pod(Object):
         return [*(self.status.get("containerStatuses") or ()), *(self.status.get("initContainerStatuses") or ())]
 
 
-def moment(text: str) -> datetime:
+def parse_time(text: str) -> datetime:
     """A time as the API server writes it."""
     return datetime.strptime(text, "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=UTC)
 
 
-def shortly(span: timedelta) -> str:
+def format_age(span: timedelta) -> str:
     """A span as kubectl tells ages: `45s`, `12m`, `5h`, `3d`."""
     seconds = max(0, int(span.total_seconds()))
-    for unit, size, least in (("d", 86_400, 2 * 86_400), ("h", 3600, 2 * 3600), ("m", 60, 120)):
-        if seconds >= least:
+    for unit, size, minimum in (("d", 86_400, 2 * 86_400), ("h", 3600, 2 * 3600), ("m", 60, 120)):
+        if seconds >= minimum:
             return f"{seconds // size}{unit}"
     return f"{seconds}s"

@@ -13,7 +13,7 @@ ContextOption = Annotated[
 KubeconfigOption = Annotated[
     str, typer.Option("--kubeconfig", metavar="FILE", help="Kubeconfig; left out: the one that kubectl uses.")
 ]
-EverywhereOption = Annotated[bool, typer.Option("--all-namespaces", "-A", help="Look at all namespaces.")]
+AllNamespacesOption = Annotated[bool, typer.Option("--all-namespaces", "-A", help="Look at all namespaces.")]
 OutfeedArgument = Annotated[str, typer.Argument(metavar="OUTFEED", help="Name of the Outfeed.")]
 AnnouncerArgument = Annotated[str, typer.Argument(metavar="ANNOUNCER", help="Name of the Announcer.")]
 RouterArgument = Annotated[str, typer.Argument(metavar="ROUTER", help="Name of the Router.")]

@@ -10,14 +10,14 @@ from contextlib import asynccontextmanager
 from random import Random
 from typing import Any, Self
 
-from forebay.cli.kubectl.errors import ClusterError, KubectlError, refusal
+from forebay.cli.kubectl.errors import ClusterError, KubectlError, parse_failure
 from forebay.runtime import Backoff, BackoffSettings, SystemClock
 
 START_SECONDS = 30.0
 """For kubectl to reach the pod."""
 STOP_SECONDS = 5.0
 """For kubectl to end when it is asked to."""
-LINES = 20
+STDERR_LINES = 20
 """Of its last words that are kept."""
 FORWARDING = re.compile(rb"Forwarding from 127\.0\.0\.1:(\d+) -> ")
 
@@ -33,10 +33,10 @@ class PortForward:
 
     def __init__(self, process: Process, output: StreamReader, errors: StreamReader) -> None:
         self._process = process
-        self._words: deque[str] = deque(maxlen=LINES)
+        self._stderr: deque[str] = deque(maxlen=STDERR_LINES)
         self._port: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         # Read to their ends: a child whose pipe is full would stand still.
-        self._reading = asyncio.gather(self._listen(output), self._hear(errors))
+        self._reading = asyncio.gather(self._read_stdout(output), self._read_stderr(errors))
 
     @classmethod
     async def start(cls, command: Sequence[str]) -> Self:
@@ -68,7 +68,7 @@ class PortForward:
         """Wait until it ended by itself; why it did."""
         await self._process.wait()
         await asyncio.wait({self._reading})
-        return refusal("\n".join(self._words))
+        return parse_failure("\n".join(self._stderr))
 
     async def end(self) -> None:
         """End it."""
@@ -97,15 +97,15 @@ class PortForward:
             ended.cancel()
             await asyncio.gather(ended, return_exceptions=True)
 
-    async def _listen(self, output: StreamReader) -> None:
+    async def _read_stdout(self, output: StreamReader) -> None:
         async for line in output:
             found = FORWARDING.match(line)
             if found and not self._port.done():
                 self._port.set_result(int(found[1]))
 
-    async def _hear(self, errors: StreamReader) -> None:
+    async def _read_stderr(self, errors: StreamReader) -> None:
         async for line in errors:
-            self._words.append(line.decode(errors="replace"))
+            self._stderr.append(line.decode(errors="replace"))
 
 
 @asynccontextmanager
@@ -113,15 +113,15 @@ async def tunnel(command: Command) -> AsyncIterator[int]:
     """A port of 127.0.0.1 that leads into a pod. Raises `KubectlError` when the first try to open it fails."""
     forward = await PortForward.start(command(ANY_PORT))
     port = forward.port
-    keeping = asyncio.create_task(_keep(forward, command(port)))
+    keeper = asyncio.create_task(_keep_open(forward, command(port)))
     try:
         yield port
     finally:
-        keeping.cancel()
-        await asyncio.gather(keeping, return_exceptions=True)
+        keeper.cancel()
+        await asyncio.gather(keeper, return_exceptions=True)
 
 
-async def _keep(forward: PortForward, command: Sequence[str]) -> None:
+async def _keep_open(forward: PortForward, command: Sequence[str]) -> None:
     while True:
         try:
             await forward.ended()

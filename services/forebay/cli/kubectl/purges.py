@@ -7,17 +7,17 @@ from forebay.api.quantities import parse_duration
 from forebay.api.v1alpha1 import SpillSpec
 from forebay.cli.kubectl.cluster import PLURALS
 from forebay.cli.kubectl.kubectl import Kubectl
-from forebay.cli.kubectl.objects import INSTANCE, MANAGED, TRUE, Object, Resource, moment
+from forebay.cli.kubectl.objects import INSTANCE, MANAGED, TRUE, Object, Resource, parse_time
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 
 PURGES = f"{MANAGED},app.kubernetes.io/name=purge"
-USED = ("Spill", "Outfeed", "Announcer", "Router", "ConduitNode")
+LISTED_KINDS = ("Spill", "Outfeed", "Announcer", "Router", "ConduitNode")
 """Spills, and the kinds of services that use them."""
 IN_USE = "in use"
 
 
-class User(NamedTuple):
+class SpillUser(NamedTuple):
     """A service that has entries on a Spill."""
 
     namespace: str
@@ -33,7 +33,7 @@ class User(NamedTuple):
 
 def show_purges(kubectl: Kubectl, output: Output) -> None:
     """Print the services of all Spills. Raises `KubectlError`."""
-    resources = [Resource(body) for body in kubectl.items(",".join(map(PLURALS.__getitem__, USED)))]
+    resources = [Resource(body) for body in kubectl.items(",".join(map(PLURALS.__getitem__, LISTED_KINDS)))]
     jobs = [Object(body) for body in kubectl.items("jobs.batch", f"--selector={PURGES}")]
     found = [*users(resources, jobs)]
     if output is Output.JSON:
@@ -44,27 +44,27 @@ def show_purges(kubectl: Kubectl, output: Output) -> None:
     print_table("" if rows else "No Spill here has entries of a service.", columns if rows else (), rows)
 
 
-def users(resources: Sequence[Resource], jobs: Sequence[Object]) -> Iterator[User]:
+def users(resources: Sequence[Resource], jobs: Sequence[Object]) -> Iterator[SpillUser]:
     """All services that have entries on Spills."""
-    living = {each.uid for each in resources}
+    existing = {each.uid for each in resources}
     for spill in resources:
         for service in spill.status.get("services") or () if spill.kind == "Spill" else ():
             kind, name, uid = service["kind"], service["name"], service["uid"]
-            told = (IN_USE, "") if uid in living else purge_state(spill, uid, jobs, service.get("detachedAt", ""))
-            yield User(spill.namespace, spill.name, kind, name, uid, *told)
+            state = (IN_USE, "") if uid in existing else purge_state(spill, uid, jobs, service.get("detachedAt", ""))
+            yield SpillUser(spill.namespace, spill.name, kind, name, uid, *state)
 
 
 def purge_state(spill: Resource, uid: str, jobs: Sequence[Object], detached_at: str = "") -> tuple[str, str]:
     """How far the purge of a service that is gone is, and where more is told."""
     for job in jobs:
-        place = job.namespace, job.labels.get(INSTANCE)
-        if place == (spill.namespace, spill.name) and job.name.startswith(f"purge-{uid}-"):
+        owner = job.namespace, job.labels.get(INSTANCE)
+        if owner == (spill.namespace, spill.name) and job.name.startswith(f"purge-{uid}-"):
             return job_state(job)
     if detached_at:
         given = spill.spec.get("detachedRetention")
         retention = parse_duration(given) if given else SpillSpec.model_fields["detached_retention"].default
         purge_now = f"kubectl annotate --overwrite spill {spill.name} forebay.dev/purge={uid} -n {spill.namespace}"
-        return f"gone, retained until {moment(detached_at) + retention:%Y-%m-%dT%H:%M:%SZ}", purge_now
+        return f"gone, retained until {parse_time(detached_at) + retention:%Y-%m-%dT%H:%M:%SZ}", purge_now
     return "gone, no purge yet", f"kubectl describe spill {spill.name} -n {spill.namespace}"
 
 

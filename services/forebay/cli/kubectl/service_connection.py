@@ -11,8 +11,8 @@ import uvloop
 
 from forebay.api.v1alpha1 import Outfeed, Service, Store
 from forebay.cli.errors import AwayError, CliError
-from forebay.cli.kubectl.cluster import PLURALS, service_of
-from forebay.cli.kubectl.credentials import certificate_files, private_folder
+from forebay.cli.kubectl.cluster import PLURALS, get_service
+from forebay.cli.kubectl.credentials import certificate_files, private_directory
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import Pod, Resource
 from forebay.cli.kubectl.portforward import tunnel
@@ -20,7 +20,7 @@ from forebay.cli.kubectl.problems import pod_step
 from forebay.runtime import PermissionDeniedError, UnavailableError, configure_logs
 
 LOOPBACK = "127.0.0.1"
-SIGNALLED = 128
+SIGNAL_EXIT_BASE = 128
 """The exit status of what a signal ended is this more than the signal's number."""
 
 Work = Callable[[str, Path], Awaitable[None]]
@@ -28,7 +28,7 @@ Work = Callable[[str, Path], Awaitable[None]]
 
 
 @dataclass(frozen=True)
-class Line:
+class ServiceConnection:
     """A service that can be called, and who calls."""
 
     kubectl: Kubectl
@@ -39,9 +39,9 @@ class Line:
     """The pod to call, of a Store with mirrors."""
 
     @property
-    def place(self) -> str:
+    def reference(self) -> str:
         """Kind, name and namespace, as this plugin takes them."""
-        return place_of(self.service)
+        return cli_reference(self.service)
 
     @property
     def pod(self) -> str:
@@ -59,15 +59,17 @@ class Line:
         return self.kubectl.command("port-forward", f"pod/{self.pod}", ports, f"--address={LOOPBACK}")
 
 
-def line_to(kubectl: Kubectl, name: str, client: str, kind: type[Service] = Outfeed, pod: str = "") -> Line:
+def prepare_connection(
+    kubectl: Kubectl, name: str, client: str, kind: type[Service] = Outfeed, pod: str = ""
+) -> ServiceConnection:
     """Check that a service can be called, in `pod` or else in its primary. Raises `CliError` with the remedy."""
-    service = service_of(kubectl, kind, name)
-    primary = pod or primary_of(kubectl, service)
+    service = get_service(kubectl, kind, name)
+    primary = pod or primary_pod(kubectl, service)
     check_pod(kubectl, service, primary)
-    return Line(kubectl, service, certificate_files(kubectl, service, client), primary)
+    return ServiceConnection(kubectl, service, certificate_files(kubectl, service, client), primary)
 
 
-def primary_of(kubectl: Kubectl, service: Service) -> str:
+def primary_pod(kubectl: Kubectl, service: Service) -> str:
     """Return the primary pod of a Store with mirrors, as its status reports it; otherwise an empty string."""
     if not (isinstance(service, Store) and service.spec.mirrors):
         return ""
@@ -79,13 +81,13 @@ def check_pod(kubectl: Kubectl, service: Service, primary: str = "") -> None:
     name = primary or pod_name(service)
     found = kubectl.items("pods", name)
     if not found:
-        raise AwayError(f"there is no pod {name}", f"See why: kubectl forebay status {place_of(service)}")
+        raise AwayError(f"there is no pod {name}", f"See why: kubectl forebay status {cli_reference(service)}")
     pod = Pod(found[0])
     if not pod.running:
         raise AwayError(f"pod {name} does not run ({pod.phase}): {pod.ready.message}", f"See: {pod_step(pod)}")
 
 
-def place_of(service: Service) -> str:
+def cli_reference(service: Service) -> str:
     """Kind, name and namespace, as this plugin takes them."""
     return f"{service.kind.lower()}/{service.metadata.name} -n {service.metadata.namespace}"
 
@@ -100,44 +102,44 @@ def pod_name(service: Service) -> str:
     return f"{main_name(service)}-0"
 
 
-def call(line: Line, work: Work) -> None:
+def call(connection: ServiceConnection, work: Work) -> None:
     """Do something with a service, and leave nothing behind, whatever ends it. Raises `CliError`, `ServiceError`."""
     configure_logs("warning")
-    uvloop.run(_signalled(_call(line, work)))
+    uvloop.run(_cancel_on_signal(_call(connection, work)))
 
 
-async def _call(line: Line, work: Work) -> None:
-    with private_folder(line.files) as folder, _explained(line):
-        async with tunnel(line.forward) as port:
-            await work(f"{line.server}@{LOOPBACK}:{port}", folder)
+async def _call(connection: ServiceConnection, work: Work) -> None:
+    with private_directory(connection.files) as directory, _with_remedies(connection):
+        async with tunnel(connection.forward) as port:
+            await work(f"{connection.server}@{LOOPBACK}:{port}", directory)
 
 
-async def _signalled(work: Awaitable[None]) -> None:
+async def _cancel_on_signal(work: Awaitable[None]) -> None:
     """Await work; SIGTERM and SIGHUP cancel it, as Ctrl-C does. By themselves they would run no `finally`."""
     task = asyncio.ensure_future(work)
     received: list[signal.Signals] = []
 
-    def end(number: signal.Signals) -> None:
+    def cancel(number: signal.Signals) -> None:
         received.append(number)
         task.cancel()
 
     for number in (signal.SIGTERM, signal.SIGHUP):
-        asyncio.get_running_loop().add_signal_handler(number, end, number)
+        asyncio.get_running_loop().add_signal_handler(number, cancel, number)
     try:
         await task
     except asyncio.CancelledError:
         if not received:
             raise
-        raise SystemExit(SIGNALLED + received[0]) from None
+        raise SystemExit(SIGNAL_EXIT_BASE + received[0]) from None
 
 
 @contextmanager
-def _explained(line: Line) -> Iterator[None]:
+def _with_remedies(connection: ServiceConnection) -> Iterator[None]:
     """Errors of a call with the next step in a cluster."""
     try:
         yield
     except UnavailableError as error:
-        step = f"See: kubectl logs {line.pod} -n {line.service.metadata.namespace}"
+        step = f"See: kubectl logs {connection.pod} -n {connection.service.metadata.namespace}"
         raise AwayError(error.message, step) from error
     except PermissionDeniedError as error:
-        raise CliError(error.message, f"See who may: kubectl forebay access {line.place}") from error
+        raise CliError(error.message, f"See who may: kubectl forebay access {connection.reference}") from error

@@ -1,7 +1,7 @@
 import pytest
 
 from forebay.cli.errors import InputError
-from forebay.cli.kubectl.access import full_method, grants, why_not
+from forebay.cli.kubectl.access import denial_reason, full_method, grants
 
 from .bodies import outfeed_model, store_model
 
@@ -22,18 +22,18 @@ def test_a_rule_is_about_the_clients_that_its_principal_fits():
 
 def test_a_rule_lets_its_principal_call_its_methods():
     rules = outfeed_model(access=[INN]).spec.access
-    assert why_not(rules, "inn.news.client.forebay", OFFER) == ""
-    assert "add a rule" in why_not(rules, "inn.news.client.forebay", full_method("Outfeed", "Pause"))
-    assert "add a rule" in why_not(rules, "other", OFFER)
+    assert denial_reason(rules, "inn.news.client.forebay", OFFER) == ""
+    assert "add a rule" in denial_reason(rules, "inn.news.client.forebay", full_method("Outfeed", "Pause"))
+    assert "add a rule" in denial_reason(rules, "other", OFFER)
 
 
 def test_without_rules_everybody_may_call_everything_but_apply():
-    assert why_not((), "anybody", OFFER) == ""
-    assert "only the operator may" in why_not((), "anybody", APPLY)
+    assert denial_reason((), "anybody", OFFER) == ""
+    assert "only the operator may" in denial_reason((), "anybody", APPLY)
 
 
 def test_the_operator_applies():
-    assert why_not(outfeed_model(access=[INN]).spec.access, "operator.forebay", APPLY) == ""
+    assert denial_reason(outfeed_model(access=[INN]).spec.access, "operator.forebay", APPLY) == ""
 
 
 @pytest.mark.parametrize("text", ["Offer", "OutfeedService/Offer", OFFER])

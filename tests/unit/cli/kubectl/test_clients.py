@@ -1,7 +1,7 @@
 import pytest
 from cryptography.x509 import DNSName, UniformResourceIdentifier
 
-from forebay.cli.kubectl.clients import clients, expiry, plain
+from forebay.cli.kubectl.clients import client_json, clients, expiry
 from forebay.cli.kubectl.errors import KubectlError
 from support.common.authority import Authority
 
@@ -34,5 +34,5 @@ def test_what_is_no_certificate_is_told():
 
 
 def test_the_plain_form_has_no_key():
-    found = plain(clients(NAMES, {})[1])
+    found = client_json(clients(NAMES, {})[1])
     assert found == {"client": "kubectl", "secret": NAMES["kubectl"], "principals": [], "expires": None}

@@ -1,7 +1,7 @@
 import pytest
 
 from forebay.cli.errors import InputError
-from forebay.cli.kubectl.cluster import PLURALS, the_service
+from forebay.cli.kubectl.cluster import PLURALS, resolve_service
 
 from .bodies import outfeed, store
 
@@ -15,12 +15,12 @@ class Cluster:
 
 @pytest.mark.parametrize("text", ["hub", "outfeed/hub", "of/hub", "Outfeeds/hub"])
 def test_a_name_alone_is_that_of_an_outfeed(text):
-    assert the_service(Cluster(), text).identity == ("Outfeed", "news", "hub")
+    assert resolve_service(Cluster(), text).identity == ("Outfeed", "news", "hub")
 
 
 @pytest.mark.parametrize("text", ["store/shop", "st/shop"])
 def test_a_store_is_named_by_its_kind(text):
-    assert the_service(Cluster(), text).identity == ("Store", "news", "shop")
+    assert resolve_service(Cluster(), text).identity == ("Store", "news", "shop")
 
 
 @pytest.mark.parametrize(
@@ -34,5 +34,5 @@ def test_a_store_is_named_by_its_kind(text):
 )
 def test_what_is_no_service_is_told_with_what_is(text, problem, remedy):
     with pytest.raises(InputError, match=problem) as caught:
-        the_service(Cluster(), text)
+        resolve_service(Cluster(), text)
     assert remedy in caught.value.remedy

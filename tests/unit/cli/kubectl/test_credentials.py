@@ -3,7 +3,14 @@ import stat
 import pytest
 
 from forebay.cli.errors import InputError
-from forebay.cli.kubectl.credentials import FILES, certificate_files, clients_of, files_of, private_folder, write_files
+from forebay.cli.kubectl.credentials import (
+    FILES,
+    certificate_files,
+    client_names,
+    private_directory,
+    secret_files,
+    write_files,
+)
 from forebay.cli.kubectl.errors import KubectlError
 
 from .bodies import outfeed_model, secret, store_model
@@ -27,8 +34,8 @@ def mode(path):
 
 
 def test_this_command_is_always_a_client():
-    assert clients_of(outfeed_model(clients=["inn"])) == ["inn", "kubectl"]
-    assert clients_of(outfeed_model()) == ["kubectl"]
+    assert client_names(outfeed_model(clients=["inn"])) == ["inn", "kubectl"]
+    assert client_names(outfeed_model()) == ["kubectl"]
 
 
 def test_the_files_of_a_client_are_in_its_secret():
@@ -61,12 +68,12 @@ def test_a_secret_that_holds_something_else_is_told_without_its_content(data):
     broken = secret("broken")
     broken.body["data"] = data
     with pytest.raises(KubectlError, match="Secret broken does not hold") as caught:
-        files_of(broken)
+        secret_files(broken)
     assert "eA==" not in str(caught.value)
 
 
 def test_a_private_folder_is_for_this_user_alone_and_goes():
-    with private_folder(CONTENT) as folder:
+    with private_directory(CONTENT) as folder:
         assert mode(folder) == 0o700
         assert {path.name: path.read_bytes() for path in folder.iterdir()} == CONTENT
         assert {mode(path) for path in folder.iterdir()} == {0o600}

@@ -2,7 +2,7 @@ from datetime import timedelta
 
 import pytest
 
-from forebay.cli.kubectl.objects import shortly
+from forebay.cli.kubectl.objects import format_age
 
 from .bodies import (
     NOW,
@@ -114,4 +114,4 @@ def test_age_counts_from_the_creation():
     [(-5, "0s"), (119, "119s"), (120, "2m"), (7199, "119m"), (7200, "2h"), (172_799, "47h"), (172_800, "2d")],
 )
 def test_spans_are_told_shortly(seconds, text):
-    assert shortly(timedelta(seconds=seconds)) == text
+    assert format_age(timedelta(seconds=seconds)) == text

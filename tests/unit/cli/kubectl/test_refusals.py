@@ -1,6 +1,6 @@
 import pytest
 
-from forebay.cli.kubectl.errors import ClusterError, ForbiddenError, KubectlError, NotFoundError, refusal
+from forebay.cli.kubectl.errors import ClusterError, ForbiddenError, KubectlError, NotFoundError, parse_failure
 
 UNHANDLED = 'E1128 01:34:27.698718   10957 memcache.go:265] "Unhandled Error" err="connection refused"\n'
 
@@ -62,9 +62,9 @@ UNHANDLED = 'E1128 01:34:27.698718   10957 memcache.go:265] "Unhandled Error" er
     ],
 )
 def test_what_kubectl_says_becomes_an_error(words, kind, message):
-    error = refusal(words)
+    error = parse_failure(words)
     assert (type(error), error.message) == (kind, message)
 
 
 def test_a_kind_that_is_not_there_is_remedied_by_an_installation():
-    assert "helm install" in refusal('error: the server doesn\'t have a resource type "spills"').remedy
+    assert "helm install" in parse_failure('error: the server doesn\'t have a resource type "spills"').remedy

@@ -6,9 +6,9 @@ import pytest
 
 from forebay.backup.errors import ArchiveError
 from forebay.cli.errors import CliError
-from forebay.cli.kubectl.cluster import the_service
+from forebay.cli.kubectl.cluster import resolve_service
 from forebay.cli.kubectl.restore import RestoreOptions, restore_volume
-from forebay.cli.kubectl.service_connection import primary_of
+from forebay.cli.kubectl.service_connection import primary_pod
 from forebay.cli.options import Output
 
 from ...backup.test_restore import archive
@@ -114,4 +114,4 @@ def test_an_unconfirmed_restore_removes_what_it_created(kubectl, restore, progra
 def test_a_mirrored_store_is_called_at_its_primary(kubectl):
     store = resource("Store", "main", condition("Ready"), spec={"mirrors": 2}, primary="main-store-2")
     kubectl.objects["stores.forebay.dev"] = [store.body]
-    assert primary_of(kubectl, the_service(kubectl, "store/main")) == "main-store-2"
+    assert primary_pod(kubectl, resolve_service(kubectl, "store/main")) == "main-store-2"

@@ -1,8 +1,8 @@
 import pytest
 
 from forebay.cli.errors import InputError
-from forebay.cli.kubectl.cluster import Inventory, kind_of
-from forebay.cli.kubectl.tree import tree_of, trees
+from forebay.cli.kubectl.cluster import Inventory, parse_kind
+from forebay.cli.kubectl.tree import find_trees, trees
 
 from .bodies import (
     announcer,
@@ -86,8 +86,8 @@ def test_stores_have_their_queues():
     )
     queues = [("StoreQueue/orders", [], []), ("StoreQueue/returns", [], [])]
     assert shapes(trees(found)) == [("Store/shop", ["shop-store-0"], queues), ("StoreQueue/lost", [], [])]
-    assert shapes(tree_of(found, "st/shop")) == [("Store/shop", ["shop-store-0"], queues)]
-    assert shapes(tree_of(found, "sq/orders")) == [queues[0]]
+    assert shapes(find_trees(found, "st/shop")) == [("Store/shop", ["shop-store-0"], queues)]
+    assert shapes(find_trees(found, "sq/orders")) == [queues[0]]
 
 
 def test_announcers_have_their_forwarders():
@@ -100,8 +100,8 @@ def test_announcers_have_their_forwarders():
         ("Announcer/swarm", ["swarm-announcer-0"], forwarders),
         ("Forwarder/lost", [], []),
     ]
-    assert shapes(tree_of(found, "an/swarm")) == [("Announcer/swarm", ["swarm-announcer-0"], forwarders)]
-    assert shapes(tree_of(found, "fw/west")) == [forwarders[1]]
+    assert shapes(find_trees(found, "an/swarm")) == [("Announcer/swarm", ["swarm-announcer-0"], forwarders)]
+    assert shapes(find_trees(found, "fw/west")) == [forwarders[1]]
 
 
 def test_routers_have_their_links_and_several_pods():
@@ -109,19 +109,19 @@ def test_routers_have_their_links_and_several_pods():
     found = Inventory([routerlink("west"), router(), routerlink("lost", parent="gone")], pods)
     chat = ("Router/chat", [each.name for each in pods], [("RouterLink/west", [], [])])
     assert shapes(trees(found)) == [chat, ("RouterLink/lost", [], [])]
-    assert shapes(tree_of(found, "rt/chat")) == [chat]
-    assert shapes(tree_of(found, "rl/west")) == [("RouterLink/west", [], [])]
+    assert shapes(find_trees(found, "rt/chat")) == [chat]
+    assert shapes(find_trees(found, "rl/west")) == [("RouterLink/west", [], [])]
 
 
 def test_a_conduitnode_has_its_pods_alone():
     pods = [pod(f"press-conduitnode-{number}", "conduitnode", "press") for number in range(2)]
     found = Inventory([conduitnode()], pods)
-    assert shapes(tree_of(found, "cn/press")) == [("ConduitNode/press", [each.name for each in pods], [])]
+    assert shapes(find_trees(found, "cn/press")) == [("ConduitNode/press", [each.name for each in pods], [])]
 
 
 def test_one_resource_comes_with_what_belongs_to_it():
-    assert shapes(tree_of(HUB, "spl/main")) == [("Spill/main", ["main-valkey-0"], [])]
-    assert shapes(tree_of(HUB, "Peerfeed/west")) == [("Peerfeed/west", [], [])]
+    assert shapes(find_trees(HUB, "spl/main")) == [("Spill/main", ["main-valkey-0"], [])]
+    assert shapes(find_trees(HUB, "Peerfeed/west")) == [("Peerfeed/west", [], [])]
 
 
 @pytest.mark.parametrize(
@@ -136,15 +136,15 @@ def test_one_resource_comes_with_what_belongs_to_it():
 )
 def test_a_wrong_name_is_told_with_a_right_one(text, message, remedy):
     with pytest.raises(InputError, match=message) as caught:
-        tree_of(HUB, text)
+        find_trees(HUB, text)
     assert caught.value.remedy == remedy
 
 
 def test_a_namespace_without_any_is_told():
     with pytest.raises(InputError, match="there is no Outfeed hub: the namespace has none"):
-        tree_of(Inventory([]), "outfeed/hub")
+        find_trees(Inventory([]), "outfeed/hub")
 
 
 @pytest.mark.parametrize("word", ["outfeed", "Outfeed", "outfeeds", "of", "outfeeds.forebay.dev"])
 def test_a_kind_has_the_names_that_kubectl_takes(word):
-    assert kind_of(word) == "Outfeed"
+    assert parse_kind(word) == "Outfeed"

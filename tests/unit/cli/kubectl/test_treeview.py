@@ -2,7 +2,7 @@ import pytest
 
 from forebay.cli.kubectl.cluster import Inventory
 from forebay.cli.kubectl.tree import trees
-from forebay.cli.kubectl.treeview import figures, plain, print_trees, rows
+from forebay.cli.kubectl.treeview import figures, print_trees, rows, tree_json
 
 from .bodies import NOW, condition, outfeed, peerfeed, pod, resource
 
@@ -51,7 +51,7 @@ def test_where_all_is_well_the_tree_is_all(capsys):
 
 
 def test_the_plain_form_has_everything():
-    found = plain(hub(peerfeed("west", READY))[1], NOW)
+    found = tree_json(hub(peerfeed("west", READY))[1], NOW)
     assert (found["kind"], found["name"], found["age"]) == ("Outfeed", "hub", 10800)
     assert found["ready"]["status"] == "True"
     assert found["figures"] == {"peers": "2/2", "revision": 4}

@@ -8,8 +8,8 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 from cryptography.x509.verification import PolicyBuilder, Store, VerificationError
 
 from forebay_operator.certificates import Authority
-from forebay_operator.certificates.issuing import AUTHORITY_LIFE, LEAF_LIFE
-from forebay_operator.certificates.renewal import due
+from forebay_operator.certificates.issuing import AUTHORITY_LIFETIME, LEAF_LIFETIME
+from forebay_operator.certificates.renewal import needs_renewal
 from forebay_operator.errors import AuthorityError
 
 START = datetime(2026, 1, 1, tzinfo=UTC)
@@ -42,7 +42,7 @@ def test_a_certificate_is_believed_by_the_bundle(authority):
     verify(issued.chain, issued.authorities, START)
     verify(issued.chain, issued.authorities, START, "localhost")
     assert issued.authorities == authority.bundle
-    assert issued.expires == START + LEAF_LIFE
+    assert issued.expires == START + LEAF_LIFETIME
 
 
 def test_another_authority_is_not_believed(authority):
@@ -63,7 +63,7 @@ def test_an_authority_may_sign_certificates_and_no_other_authorities(authority):
     usage = extension(certificate, x509.KeyUsage)
     assert usage.critical
     assert (usage.value.key_cert_sign, usage.value.digital_signature) == (True, False)
-    assert certificate.not_valid_after_utc == START + AUTHORITY_LIFE
+    assert certificate.not_valid_after_utc == START + AUTHORITY_LIFETIME
 
 
 def test_a_leaf_is_for_servers_and_clients_and_no_authority(authority):
@@ -141,8 +141,8 @@ def test_another_authority_is_introduced_for_a_day_before_it_signs():
 
 def test_the_former_authority_is_forgotten_when_all_that_it_signed_has_ended():
     promoted = Authority.make("news", START).advance(START + 2500 * DAY).advance(START + 2501 * DAY)
-    assert promoted.advance(START + 2501 * DAY + LEAF_LIFE) is promoted
-    assert promoted.advance(START + 2502 * DAY + LEAF_LIFE).former == ()
+    assert promoted.advance(START + 2501 * DAY + LEAF_LIFETIME) is promoted
+    assert promoted.advance(START + 2502 * DAY + LEAF_LIFETIME).former == ()
 
 
 def test_an_authority_that_ended_while_nobody_looked_is_replaced_at_once(authority):
@@ -153,15 +153,15 @@ def test_an_authority_that_ended_while_nobody_looked_is_replaced_at_once(authori
 
 
 def test_an_introduction_is_cut_short_when_the_old_authority_ends():
-    late = START + AUTHORITY_LIFE - timedelta(hours=4)
+    late = START + AUTHORITY_LIFETIME - timedelta(hours=4)
     introduced = Authority.make("news", START).advance(late)
-    after = introduced.advance(START + AUTHORITY_LIFE)
+    after = introduced.advance(START + AUTHORITY_LIFETIME)
     assert after.signer == introduced.upcoming
 
 
 def test_a_leaf_does_not_outlive_its_authority(authority):
-    leaf = leaf_of(authority, now=START + AUTHORITY_LIFE - 10 * DAY)
-    assert leaf.not_valid_after_utc == START + AUTHORITY_LIFE
+    leaf = leaf_of(authority, now=START + AUTHORITY_LIFETIME - 10 * DAY)
+    assert leaf.not_valid_after_utc == START + AUTHORITY_LIFETIME
 
 
 def test_for_25_years_every_certificate_is_believed_by_the_bundle_of_three_days_before():
@@ -171,7 +171,7 @@ def test_for_25_years_every_certificate_is_believed_by_the_bundle_of_three_days_
     for day in range(0, 25 * 365, 3):
         now = START + day * DAY
         authority = authority.advance(now)
-        if due(issued.chain, authority, (NAME,), now):
+        if needs_renewal(issued.chain, authority, (NAME,), now):
             issued, renewals = authority.issue((NAME,), now), renewals + 1
         assert now + 20 * DAY < issued.expires
         # What was distributed last may still be in use in one place, and the newest in another.

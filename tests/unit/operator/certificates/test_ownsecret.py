@@ -3,7 +3,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from cryptography import x509
 
-from forebay_operator.certificates import Authority, combined, problem_of
+from forebay_operator.certificates import Authority, secret_problem, with_operator_ca
 from support.common.authority import Authority as Stranger
 
 NAME = "hub-outfeed.news.svc"
@@ -30,46 +30,46 @@ def issued(stranger, *names):
 
 
 def test_a_sound_secret_has_no_problem(data):
-    assert problem_of(data, NAME, now()) == ""
+    assert secret_problem(data, NAME, now()) == ""
 
 
 @pytest.mark.parametrize("key", ["tls.crt", "tls.key", "ca.crt"])
 def test_a_missing_key_is_named(data, key):
     lacking = {name: value for name, value in data.items() if name != key}
-    assert problem_of(lacking, NAME, now()).startswith(f"has no {key}; it needs tls.crt, tls.key and ca.crt")
+    assert secret_problem(lacking, NAME, now()).startswith(f"has no {key}; it needs tls.crt, tls.key and ca.crt")
 
 
 @pytest.mark.parametrize("key", ["tls.crt", "ca.crt"])
 def test_what_is_no_certificate_is_told(data, key):
-    assert problem_of(data | {key: b"nonsense"}, NAME, now()) == "tls.crt or ca.crt is no certificate in PEM"
+    assert secret_problem(data | {key: b"nonsense"}, NAME, now()) == "tls.crt or ca.crt is no certificate in PEM"
 
 
 def test_what_is_no_key_is_told_and_not_quoted(data):
-    problem = problem_of(data | {"tls.key": b"hunter2"}, NAME, now())
+    problem = secret_problem(data | {"tls.key": b"hunter2"}, NAME, now())
     assert "tls.key is no key in PEM" in problem
     assert "hunter2" not in problem
 
 
 def test_a_key_of_another_certificate_is_told(data, stranger):
     other = issued(stranger, NAME)["tls.key"]
-    assert "tls.key is not the key of tls.crt" in problem_of(data | {"tls.key": other}, NAME, now())
+    assert "tls.key is not the key of tls.crt" in secret_problem(data | {"tls.key": other}, NAME, now())
 
 
 def test_a_certificate_that_ended_is_told(data):
-    assert problem_of(data, NAME, now(days=31)).endswith("UTC: renew it")
+    assert secret_problem(data, NAME, now(days=31)).endswith("UTC: renew it")
 
 
 def test_a_certificate_that_has_not_begun_is_told(data):
-    assert "begins on" in problem_of(data, NAME, now(days=-1))
+    assert "begins on" in secret_problem(data, NAME, now(days=-1))
 
 
 def test_a_certificate_for_other_names_is_told_with_the_one_to_add(stranger):
-    problem = problem_of(issued(stranger, "other.example"), NAME, now())
+    problem = secret_problem(issued(stranger, "other.example"), NAME, now())
     assert problem == f"its certificate is for other.example: add {NAME} to its dnsNames"
 
 
 def test_a_certificate_without_a_dns_name_is_told(stranger):
-    assert "is for no DNS name" in problem_of(issued(stranger), NAME, now())
+    assert "is for no DNS name" in secret_problem(issued(stranger), NAME, now())
 
 
 @pytest.mark.parametrize(
@@ -82,12 +82,12 @@ def test_a_certificate_without_a_dns_name_is_told(stranger):
     ],
 )
 def test_names_are_compared_as_tls_does(stranger, pattern, covers):
-    assert (problem_of(issued(stranger, pattern), NAME, now()) == "") is covers
+    assert (secret_problem(issued(stranger, pattern), NAME, now()) == "") is covers
 
 
 def test_a_combined_one_believes_the_users_authorities_and_ours(data, stranger):
     ours = Authority.make("news", now())
-    certificates = combined(data, ours)
+    certificates = with_operator_ca(data, ours)
     assert (certificates.chain, certificates.key) == (data["tls.crt"], data["tls.key"])
     assert len(x509.load_pem_x509_certificates(certificates.authorities)) == 2
     assert certificates.authorities.endswith(ours.bundle)

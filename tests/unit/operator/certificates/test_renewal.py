@@ -3,7 +3,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from forebay_operator.certificates import Authority, certificates_in, renewed
-from forebay_operator.certificates.renewal import due
+from forebay_operator.certificates.renewal import needs_renewal
 
 START = datetime(2026, 1, 1, tzinfo=UTC)
 DAY = timedelta(days=1)
@@ -25,33 +25,33 @@ def data_of(certificates):
 
 
 def test_a_fresh_certificate_is_not_due(issued, authority):
-    assert not due(issued.chain, authority, NAMES, START + 59 * DAY)
+    assert not needs_renewal(issued.chain, authority, NAMES, START + 59 * DAY)
 
 
 def test_one_is_due_when_two_thirds_of_its_life_are_over(issued, authority):
-    assert due(issued.chain, authority, NAMES, START + 61 * DAY)
+    assert needs_renewal(issued.chain, authority, NAMES, START + 61 * DAY)
 
 
 def test_one_is_due_that_has_not_begun_since_a_clock_was_wrong(issued, authority):
-    assert due(issued.chain, authority, NAMES, START - DAY)
+    assert needs_renewal(issued.chain, authority, NAMES, START - DAY)
 
 
 def test_one_is_due_when_it_has_other_names(issued, authority):
-    assert due(issued.chain, authority, NAMES[:1], START)
+    assert needs_renewal(issued.chain, authority, NAMES[:1], START)
 
 
 def test_one_is_due_when_its_authority_is_gone(issued):
-    assert due(issued.chain, Authority.make("news", START), NAMES, START)
+    assert needs_renewal(issued.chain, Authority.make("news", START), NAMES, START)
 
 
 def test_one_of_a_former_authority_is_not(issued, authority):
     promoted = authority.advance(START + 2500 * DAY).advance(START + 2501 * DAY)
-    assert not due(issued.chain, promoted, NAMES, START + DAY)
+    assert not needs_renewal(issued.chain, promoted, NAMES, START + DAY)
 
 
 @pytest.mark.parametrize("chain", [b"", b"nonsense"])
 def test_one_that_can_not_be_read_is_due(authority, chain):
-    assert due(chain, authority, NAMES, START)
+    assert needs_renewal(chain, authority, NAMES, START)
 
 
 def test_certificates_come_back_from_a_secret(issued):

@@ -2,7 +2,7 @@ from datetime import timedelta
 
 import pytest
 
-from forebay_operator.compactions import State, Trigger, has_to_go, observed, vanished
+from forebay_operator.compactions import State, Trigger, finalize_deleted, must_be_deleted, observe_run
 from forebay_operator.resources import spark_application, spark_job
 from support.kube.compactionobjects import NOW, ended, pod, run, spark_run, spark_settings
 
@@ -28,7 +28,7 @@ def job(*conditions, **status):
 
 
 def seen(body, *pods, known=None):
-    return observed(body, pods, known, NOW + timedelta(hours=2))
+    return observe_run(body, pods, known, NOW + timedelta(hours=2))
 
 
 @pytest.mark.parametrize(
@@ -95,7 +95,7 @@ def test_an_application_tells_its_times_and_tries():
 def test_a_time_that_nobody_tells_is_when_it_was_seen_first():
     first = seen(application("FAILED"))
     assert first.ended == NOW + timedelta(hours=2)
-    assert observed(application("FAILED"), (), first, NOW + timedelta(hours=9)) == first
+    assert observe_run(application("FAILED"), (), first, NOW + timedelta(hours=9)) == first
 
 
 def test_figures_are_what_the_driver_said():
@@ -144,23 +144,23 @@ def test_what_failed_before_is_forgotten_when_it_runs_again():
 def test_what_we_ended_stays_so_and_has_to_go(state):
     known = run(state, name=spark_run().name, message="why")
     assert seen(application("RUNNING"), known=known) == known
-    assert has_to_go(application("RUNNING"), known)
-    assert not has_to_go(application("FAILED"), known)
-    assert not has_to_go(application("RUNNING"), None)
+    assert must_be_deleted(application("RUNNING"), known)
+    assert not must_be_deleted(application("FAILED"), known)
+    assert not must_be_deleted(application("RUNNING"), None)
 
 
 def test_a_run_whose_object_is_gone_was_cancelled():
-    gone = vanished(run(), NOW)
+    gone = finalize_deleted(run(), NOW)
     assert (gone.state, gone.ended) == (State.CANCELLED, NOW)
 
 
 def test_a_run_that_has_told_its_figures_had_done_its_work():
-    assert vanished(run(figures={"entriesIn": 9}), NOW).state is State.SUCCEEDED
+    assert finalize_deleted(run(figures={"entriesIn": 9}), NOW).state is State.SUCCEEDED
 
 
 def test_a_run_that_had_ended_may_go():
     succeeded = run(State.SUCCEEDED)
-    assert vanished(succeeded, NOW) == succeeded
+    assert finalize_deleted(succeeded, NOW) == succeeded
 
 
 def test_a_long_message_of_an_operator_is_cut():

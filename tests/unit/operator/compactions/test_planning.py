@@ -3,7 +3,7 @@ from datetime import timedelta
 
 import pytest
 
-from forebay_operator.compactions import Decision, Situation, State, Trigger, decide, schedule_of, superfluous
+from forebay_operator.compactions import Decision, PlanInput, State, Trigger, decide, parse_schedule, prunable_runs
 from forebay_operator.compactions.planning import is_not_picked_up
 from support.kube.compactionobjects import NOW, compaction, run
 
@@ -14,8 +14,8 @@ BY_SIZE = {"threshold": {"size": "100MB", "gap": "15m"}}
 
 def situation(*runs, until=NOW - HOUR, size=0, lingering=False, **spec):
     made = compaction(**spec).spec
-    schedule = schedule_of(made.schedule, made.time_zone) if made.schedule and not made.suspend else None
-    return Situation(made, 1, runs, lingering, schedule, until, size)
+    schedule = parse_schedule(made.schedule, made.time_zone) if made.schedule and not made.suspend else None
+    return PlanInput(made, 1, runs, lingering, schedule, until, size)
 
 
 def started(found, now=NOW):
@@ -124,10 +124,10 @@ def test_the_newest_runs_stay_to_be_looked_at():
     spec = compaction(history={"succeeded": 2, "failed": 1}).spec
     succeeded = [run(State.SUCCEEDED, ago=60 * number) for number in range(4)]
     failed = [run(state, ago=6000 + 60 * number) for number, state in enumerate((State.OVERDUE, State.FAILED))]
-    assert superfluous(spec, [*reversed(succeeded), *failed]) == [*succeeded[2:], failed[1]]
+    assert prunable_runs(spec, [*reversed(succeeded), *failed]) == [*succeeded[2:], failed[1]]
 
 
 def test_runs_that_were_ended_do_not_stay_and_active_ones_do():
     spec = compaction(history={"succeeded": 0, "failed": 0}).spec
     cancelled = run(State.CANCELLED)
-    assert superfluous(spec, [cancelled, replace(run(), name="other")]) == [cancelled]
+    assert prunable_runs(spec, [cancelled, replace(run(), name="other")]) == [cancelled]

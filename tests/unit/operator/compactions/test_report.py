@@ -2,7 +2,7 @@ import json
 
 import pytest
 
-from forebay_operator.compactions.report import Report, report_of
+from forebay_operator.compactions.report import Report, read_report
 from support.kube.compactionobjects import ended, pod
 
 SAID = '{"job": "compact-spill", "figures": {"entriesIn": 9, "dropped": {"duplicate": 3}}}'
@@ -10,12 +10,12 @@ FIGURES = {"entriesIn": 9, "dropped": {"duplicate": 3}}
 
 
 def report(message, code=0, **fields):
-    return report_of(pod("it", **ended(message, code, **fields)))
+    return read_report(pod("it", **ended(message, code, **fields)))
 
 
 def test_a_pod_that_runs_has_nothing_to_report():
-    assert report_of(pod("it")) is None
-    assert report_of({}) is None
+    assert read_report(pod("it")) is None
+    assert read_report({}) is None
 
 
 def test_the_figures_are_in_the_last_line():

@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime import Degradation, FieldViolation, ResourceResult
 from forebay_operator.conditions import Workload
-from forebay_operator.conditions.common import verdict_of
+from forebay_operator.conditions.common import find_condition
 from forebay_operator.pods import PodView
 
 NOW = datetime(2026, 1, 1, 12, 0, 0, tzinfo=UTC)
@@ -107,7 +107,7 @@ def changed(resource, **spec):
 
 def said(status, kind):
     """What a condition of a status says."""
-    return verdict_of(status["conditions"], kind)
+    return find_condition(status["conditions"], kind)
 
 
 def brief(status, kind="Ready"):

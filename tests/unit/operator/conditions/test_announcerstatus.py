@@ -4,7 +4,7 @@ import pytest
 
 from forebay.api.v1alpha1.status import AnnouncerStatus, ForwarderStatus
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
-from forebay_operator.conditions import Fault, Workload, announcer_status, forwarder_status, transitions
+from forebay_operator.conditions import ResourceIssue, Workload, announcer_status, forwarder_status, transition_events
 from support.common.manifests import announcer, forwarder
 
 from .known import LATER, NOT_CONFIGURED, NOW, SILENT, after, brief, changed, result, said, view, workload
@@ -90,15 +90,15 @@ def test_a_paused_one_is_neither_disabled_nor_suspended():
 
 def test_events_tell_of_a_disabled_one_and_of_its_return():
     well, disabled = (forwarder_status(WEST, [told(each)], NOW) for each in (fares(WEST), GONE))
-    [event] = transitions(well, disabled)
+    [event] = transition_events(well, disabled)
     assert (event.type, event.reason) == ("Warning", "NameUnknown")
-    [event] = transitions(disabled, well)
+    [event] = transition_events(disabled, well)
     assert (event.type, event.reason) == ("Normal", "Enabled")
 
 
 def test_no_event_tells_of_a_suspension():
     well, suspended = (forwarder_status(WEST, [told(each)], NOW) for each in (fares(WEST), LIMITED))
-    assert transitions(well, suspended) == transitions(suspended, well) == []
+    assert transition_events(well, suspended) == transition_events(suspended, well) == []
 
 
 def test_a_disabled_one_stays_so_while_its_service_is_away():
@@ -107,7 +107,7 @@ def test_a_disabled_one_stays_so_while_its_service_is_away():
     assert said(status, "Disabled") == said(before, "Disabled")
     assert brief(status, "Suspended") == ("Unknown", "ServiceUnreachable")
     assert (status["state"], status["answers"]) == ("Disabled", 0)
-    assert transitions(before, status) == []
+    assert transition_events(before, status) == []
 
 
 def test_they_are_as_the_schema_has_them():
@@ -156,12 +156,12 @@ def test_a_new_forwarder_waits_for_its_announcer(views):
     status = forwarder_status(WEST, views, NOW)
     assert brief(status) == ("Unknown", "ServiceNotReady")
     assert brief(status, "Disabled") == ("Unknown", "NotApplied")
-    assert transitions({}, status) == []
+    assert transition_events({}, status) == []
 
 
 def test_a_forwarder_without_its_announcer_says_so():
-    fault = Fault("ParentMissing", "there is no Announcer main; apply one, or correct spec.announcerRef.name")
-    assert said(forwarder_status(WEST, [], NOW, fault), "Ready") == ("False", *fault)
+    issue = ResourceIssue("ParentMissing", "there is no Announcer main; apply one, or correct spec.announcerRef.name")
+    assert said(forwarder_status(WEST, [], NOW, issue), "Ready") == ("False", *issue)
 
 
 def test_a_malformed_forwarder_is_told_by_its_field():

@@ -1,17 +1,17 @@
 import pytest
 
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from forebay_operator.conditions import Verdict
+from forebay_operator.conditions import ConditionState
 from forebay_operator.conditions.peerfeed import authfailed
 from support.common.manifests import peerfeed
 
 from .known import peer
 
 FEED = peerfeed("one")
-FAILED = Verdict(
+FAILED = ConditionState(
     "True", "LoginRefused", "481 no; mend spec.auth or the password in its Secret, which the next connection uses"
 )
-ACCEPTED = Verdict("False", "Accepted", "")
+ACCEPTED = ConditionState("False", "Accepted", "")
 
 
 def said(before, state, **fields):

@@ -1,11 +1,11 @@
-from forebay_operator.conditions import Verdict
+from forebay_operator.conditions import ConditionState
 from forebay_operator.conditions.peerfeed import KEEPS_UP, backlogged
 from support.common.manifests import peerfeed
 
 from .known import peer
 
 FEED = peerfeed("one")
-BEHIND = Verdict("True", "Behind", "")
+BEHIND = ConditionState("True", "Behind", "")
 
 
 def said(before=None, **fields):

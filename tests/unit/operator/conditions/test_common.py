@@ -1,21 +1,21 @@
 from forebay.runtime import FieldViolation
-from forebay_operator.conditions.common import clipped, listed, violations_text, word
+from forebay_operator.conditions.common import join_names, to_reason, truncate, violations_text
 
 
 def test_a_short_text_stays():
-    assert clipped("short") == "short"
+    assert truncate("short") == "short"
 
 
 def test_a_long_one_ends_in_an_ellipsis():
-    assert clipped("abcdef", 4) == "abc…"
+    assert truncate("abcdef", 4) == "abc…"
 
 
 def test_a_few_names_are_listed():
-    assert listed(["a", "b"]) == "a, b"
+    assert join_names(["a", "b"]) == "a, b"
 
 
 def test_of_many_names_the_first_are_listed():
-    assert listed([f"p{number}" for number in range(500)]) == "p0, p1, p2, p3, p4 and 495 more"
+    assert join_names([f"p{number}" for number in range(500)]) == "p0, p1, p2, p3, p4 and 495 more"
 
 
 def test_violations_name_field_and_remedy():
@@ -29,4 +29,4 @@ def test_of_many_violations_the_first_are_told():
 
 
 def test_a_reason_of_a_service_has_the_form_of_conditions():
-    assert [word(text) for text in ("NAME_UNKNOWN", "TIMEOUT", "")] == ["NameUnknown", "Timeout", ""]
+    assert [to_reason(text) for text in ("NAME_UNKNOWN", "TIMEOUT", "")] == ["NameUnknown", "Timeout", ""]

@@ -2,12 +2,12 @@ from datetime import timedelta
 
 import pytest
 
-from forebay_operator.compactions import State, schedule_of
-from forebay_operator.conditions import Fault, Progress, compaction_status, transitions
+from forebay_operator.compactions import State, parse_schedule
+from forebay_operator.conditions import CompactionProgress, ResourceIssue, compaction_status, transition_events
 from support.kube.compactionobjects import NOW, compaction, run
 from unit.operator.conditions.known import after, brief, said
 
-SCHEDULE = schedule_of("0 3 * * *", "UTC")
+SCHEDULE = parse_schedule("0 3 * * *", "UTC")
 NIGHTLY = {"schedule": "0 3 * * *"}
 
 
@@ -15,10 +15,10 @@ def body(made):
     return {"apiVersion": "forebay.dev/v1alpha1", "kind": "Compaction", "metadata": made.manifest()["metadata"]}
 
 
-def status(*runs, fault=None, trouble=None, old=None, **spec):
+def status(*runs, issue=None, pod_issue=None, old=None, **spec):
     made = compaction(**spec)
-    progress = Progress(runs, SCHEDULE if made.spec.schedule else None, NOW, trouble)
-    return compaction_status(after(body(made), old or {}), made.spec, progress, NOW, fault)
+    progress = CompactionProgress(runs, SCHEDULE if made.spec.schedule else None, NOW, pod_issue)
+    return compaction_status(after(body(made), old or {}), made.spec, progress, NOW, issue)
 
 
 @pytest.mark.parametrize(
@@ -36,7 +36,7 @@ def test_ready_tells_what_starts_runs(spec, reason):
 
 
 def test_ready_tells_what_is_in_the_way():
-    found = status(fault=Fault("SparkOperatorMissing", "install it"), **NIGHTLY)
+    found = status(issue=ResourceIssue("SparkOperatorMissing", "install it"), **NIGHTLY)
     assert said(found, "Ready") == ("False", "SparkOperatorMissing", "install it")
 
 
@@ -92,8 +92,8 @@ def test_degraded_tells_of_a_submission_that_failed():
 
 
 def test_degraded_tells_of_a_pod_that_can_not_start():
-    trouble = Fault("ImagePullFailed", "no such image")
-    assert said(status(run(State.STARTING), trouble=trouble), "Degraded") == (
+    pod_issue = ResourceIssue("ImagePullFailed", "no such image")
+    assert said(status(run(State.STARTING), pod_issue=pod_issue), "Degraded") == (
         "True",
         "ImagePullFailed",
         "no such image",
@@ -117,13 +117,13 @@ def test_the_next_run_is_that_of_the_schedule():
 def test_what_a_spec_that_can_not_be_read_had_scheduled_is_not_forgotten():
     old = status(**NIGHTLY)
     resource = after(body(compaction(**NIGHTLY)), old)
-    found = compaction_status(resource, None, Progress(), NOW, Fault("Invalid", "spec.schedule: ..."))
+    found = compaction_status(resource, None, CompactionProgress(), NOW, ResourceIssue("Invalid", "spec.schedule: ..."))
     assert (found["schedule"], found["scheduledUntil"]) == (old["schedule"], old["scheduledUntil"])
     assert "nextRun" not in found
 
 
 def events(old, new):
-    return [(event.type, event.reason) for event in transitions(old, new)]
+    return [(event.type, event.reason) for event in transition_events(old, new)]
 
 
 def test_a_run_that_goes_well_has_two_events():
@@ -133,7 +133,7 @@ def test_a_run_that_goes_well_has_two_events():
     assert events(running, status(run(attempts=1))) == []
     assert events(running, done) == [("Normal", "RunSucceeded")]
     assert events(done, done) == []
-    assert transitions(running, done)[0].message == f"{run().name} went well: entriesIn 9"
+    assert transition_events(running, done)[0].message == f"{run().name} went well: entriesIn 9"
 
 
 def test_a_run_that_failed_has_one_event_and_so_has_the_recovery():
@@ -150,5 +150,7 @@ def test_a_run_that_failed_has_one_event_and_so_has_the_recovery():
 def test_times_of_conditions_move_with_their_status_alone():
     old = status(run())
     resource = after(body(compaction()), old)
-    found = compaction_status(resource, compaction().spec, Progress([run(attempts=2)]), NOW + timedelta(hours=1))
+    found = compaction_status(
+        resource, compaction().spec, CompactionProgress([run(attempts=2)]), NOW + timedelta(hours=1)
+    )
     assert [each["lastTransitionTime"] for each in found["conditions"]] == ["2026-11-28T03:00:00Z"] * 3

@@ -2,7 +2,7 @@
 
 from forebay.api.v1alpha1.status import ConduitNodeStatus
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay_operator.conditions import Fault, conduitnode_status
+from forebay_operator.conditions import ResourceIssue, conduitnode_status
 from support.common.manifests import conduitnode
 
 from .known import LATER, NOT_CONFIGURED, NOW, SILENT, after, brief, pod, result, view, workload
@@ -19,8 +19,8 @@ def told(own, *peers, resources=3, undelivered=0):
     return view(result(NODE), conduit=answer, revision=7)
 
 
-def status_of(*views, before=NODE, now=NOW, fault=None):
-    return conduitnode_status(before, WORKLOAD, views, 7, now, fault)
+def status_of(*views, before=NODE, now=NOW, issue=None):
+    return conduitnode_status(before, WORKLOAD, views, 7, now, issue)
 
 
 def figures(status):
@@ -57,4 +57,4 @@ def test_figures_stay_while_no_pod_answers_or_none_is_configured():
 
 
 def test_what_holds_it_up_is_its_reason():
-    assert brief(status_of(fault=Fault("SpillMissing", "there is no Spill"))) == ("False", "SpillMissing")
+    assert brief(status_of(issue=ResourceIssue("SpillMissing", "there is no Spill"))) == ("False", "SpillMissing")

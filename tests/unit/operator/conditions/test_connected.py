@@ -1,15 +1,15 @@
 import pytest
 
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from forebay_operator.conditions import Verdict
+from forebay_operator.conditions import ConditionState
 from forebay_operator.conditions.peerfeed import connected
 from support.common.manifests import peerfeed
 
 from .known import peer
 
 FEED = peerfeed("one")
-REACHED = Verdict("True", "Reached", "the peer is connected when there is something to send")
-LOST = Verdict("False", "NotReached", "connection refused; it is tried again")
+REACHED = ConditionState("True", "Reached", "the peer is connected when there is something to send")
+LOST = ConditionState("False", "NotReached", "connection refused; it is tried again")
 QUIET = [pb.PEER_STATE_IDLE, pb.PEER_STATE_CONNECTING]
 
 
@@ -38,7 +38,9 @@ def test_what_was_known_stays_while_there_is_nothing_to_send_and_while_it_connec
 
 
 @pytest.mark.parametrize("state", QUIET)
-@pytest.mark.parametrize("before", [None, Verdict("False", "PeerPaused", ""), Verdict("Unknown", "NotApplied", "")])
+@pytest.mark.parametrize(
+    "before", [None, ConditionState("False", "PeerPaused", ""), ConditionState("Unknown", "NotApplied", "")]
+)
 def test_unknown_before_anything_was_to_be_sent(state, before):
     assert said(state, before)[:2] == ("Unknown", "NotTried")
 

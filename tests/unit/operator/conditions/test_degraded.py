@@ -1,5 +1,5 @@
 from forebay.runtime import Degradation
-from forebay_operator.conditions import Fault, Verdict, set_condition
+from forebay_operator.conditions import ConditionState, ResourceIssue, set_condition
 from forebay_operator.conditions.service import degraded, with_warnings
 
 from .known import NOW, SILENT, SPILL_AWAY, view
@@ -47,6 +47,6 @@ def test_unknown_while_no_pod_answers():
 
 
 def test_a_warning_does_not_hide_what_the_pods_report():
-    status = {"conditions": set_condition([], "Degraded", Verdict("True", "DiskFull", "no space"), 1, NOW)}
-    [merged] = with_warnings({"metadata": {}}, status, [Fault("StorageShrunk", "too small")], NOW)["conditions"]
+    status = {"conditions": set_condition([], "Degraded", ConditionState("True", "DiskFull", "no space"), 1, NOW)}
+    [merged] = with_warnings({"metadata": {}}, status, [ResourceIssue("StorageShrunk", "too small")], NOW)["conditions"]
     assert (merged["reason"], merged["message"]) == ("DiskFull", "no space; StorageShrunk: too small")

@@ -1,6 +1,6 @@
 import pytest
 
-from forebay_operator.conditions import transitions
+from forebay_operator.conditions import transition_events
 
 
 def status(*conditions):
@@ -14,7 +14,7 @@ def status(*conditions):
 
 
 def events(before, after):
-    return [(event.type, event.reason) for event in transitions(status(*before), status(*after))]
+    return [(event.type, event.reason) for event in transition_events(status(*before), status(*after))]
 
 
 READY = ("Ready", "True", "Applied")
@@ -77,7 +77,7 @@ def test_what_it_does_without_for_a_while_by_itself_is_none():
 
 
 def test_a_fault_is_a_warning_that_says_what_happened():
-    [event] = transitions(status(READY), status(("Ready", "False", "Refused")))
+    [event] = transition_events(status(READY), status(("Ready", "False", "Refused")))
     assert event == ("Warning", "Refused", "Ready is False: because of Refused")
 
 

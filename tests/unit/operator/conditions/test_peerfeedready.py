@@ -1,7 +1,7 @@
 import pytest
 
-from forebay_operator.conditions import Fault, peerfeed_status
-from forebay_operator.conditions.common import verdict_of
+from forebay_operator.conditions import ResourceIssue, peerfeed_status
+from forebay_operator.conditions.common import find_condition
 from support.common.manifests import peerfeed
 
 from .known import NOT_CONFIGURED, NOW, SILENT, after, changed, peer, result, view
@@ -10,8 +10,8 @@ FEED = peerfeed("one")
 WRONG = ("spec.groups", "the pattern a[ lacks its ]; add it")
 
 
-def ready(*views, resource=FEED, fault=None):
-    return verdict_of(peerfeed_status(resource, views, NOW, fault)["conditions"], "Ready")
+def ready(*views, resource=FEED, issue=None):
+    return find_condition(peerfeed_status(resource, views, NOW, issue)["conditions"], "Ready")
 
 
 def test_true_once_the_newest_generation_is_in_force():
@@ -31,8 +31,8 @@ def test_false_and_nothing_is_sent_when_there_was_no_older_one():
 
 
 def test_false_without_its_parent():
-    fault = Fault("ParentMissing", "there is no Outfeed main; apply it, or name another in spec.outfeedRef")
-    assert ready(fault=fault) == ("False", *fault)
+    issue = ResourceIssue("ParentMissing", "there is no Outfeed main; apply it, or name another in spec.outfeedRef")
+    assert ready(issue=issue) == ("False", *issue)
 
 
 def test_false_when_it_is_malformed_whether_the_service_answers_or_not():
@@ -66,5 +66,5 @@ def test_what_it_said_of_an_older_generation_does_not():
 
 
 def test_what_the_operator_said_itself_does_not():
-    told = after(FEED, peerfeed_status(FEED, [], NOW, Fault("ParentMissing", "there is no Outfeed main")))
+    told = after(FEED, peerfeed_status(FEED, [], NOW, ResourceIssue("ParentMissing", "there is no Outfeed main")))
     assert ready(SILENT, resource=told)[:2] == ("Unknown", "ServiceNotReady")

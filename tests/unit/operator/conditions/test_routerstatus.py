@@ -4,7 +4,7 @@ import pytest
 
 from forebay.api.v1alpha1.status import RouterLinkStatus, RouterStatus
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay_operator.conditions import Fault, Workload, router_status, routerlink_status, transitions
+from forebay_operator.conditions import ResourceIssue, Workload, router_status, routerlink_status, transition_events
 from support.common.manifests import router, routerlink
 
 from .known import LATER, NOT_CONFIGURED, NOW, SILENT, after, brief, changed, pod, result, said, view, workload
@@ -106,11 +106,11 @@ def test_a_link_that_was_not_tried_yet_is_unknown():
 
 def test_events_tell_of_a_link_that_is_down_and_of_its_return_and_not_of_a_suspension():
     well, lost, held = (routerlink_status(WEST, [told(each(WEST))], NOW) for each in (up, down, suspended))
-    [event] = transitions(well, lost)
+    [event] = transition_events(well, lost)
     assert (event.type, event.reason) == ("Warning", "NotReached")
-    [event] = transitions(lost, well)
+    [event] = transition_events(lost, well)
     assert (event.type, event.reason) == ("Normal", "Up")
-    assert transitions(well, held) == []
+    assert transition_events(well, held) == []
 
 
 def test_figures_stay_while_nobody_tells_them():
@@ -149,8 +149,8 @@ def test_a_refused_link_leaves_its_router_ready():
 
 
 def test_a_link_without_its_router_says_so():
-    fault = Fault("ParentMissing", "there is no Router main; apply one, or correct spec.routerRef.name")
-    assert said(routerlink_status(WEST, [], NOW, fault), "Ready") == ("False", *fault)
+    issue = ResourceIssue("ParentMissing", "there is no Router main; apply one, or correct spec.routerRef.name")
+    assert said(routerlink_status(WEST, [], NOW, issue), "Ready") == ("False", *issue)
 
 
 def test_a_malformed_link_is_told_by_its_field():

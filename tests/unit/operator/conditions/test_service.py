@@ -2,7 +2,7 @@ from dataclasses import replace
 
 import pytest
 
-from forebay_operator.conditions import Fault, Workload
+from forebay_operator.conditions import ResourceIssue, Workload
 from forebay_operator.conditions.service import service_ready
 from support.common.manifests import outfeed, peerfeed, spill
 
@@ -11,8 +11,8 @@ from .known import NOT_CONFIGURED, SILENT, changed, container, pod, result, view
 HUB = outfeed()
 
 
-def ready(*views, resource=HUB, runs=None, fault=None):
-    return service_ready(resource, runs or workload(), views, fault)
+def ready(*views, resource=HUB, runs=None, issue=None):
+    return service_ready(resource, runs or workload(), views, issue)
 
 
 def test_true_once_the_newest_generation_is_in_force():
@@ -32,8 +32,8 @@ def test_refused_peers_are_named_and_counted():
 
 
 def test_false_by_what_kept_it_from_being_brought_about():
-    fault = Fault("NameTaken", "Service hub-outfeed belongs to someone else; rename it")
-    assert ready(view(result(HUB)), fault=fault) == ("False", *fault)
+    issue = ResourceIssue("NameTaken", "Service hub-outfeed belongs to someone else; rename it")
+    assert ready(view(result(HUB)), issue=issue) == ("False", *issue)
 
 
 def test_false_while_its_objects_are_being_made():

@@ -1,7 +1,7 @@
 import pytest
 
 from forebay.runtime import Degradation
-from forebay_operator.conditions import Fault, Workload, spill_status
+from forebay_operator.conditions import ResourceIssue, Workload, spill_status
 from forebay_operator.conditions.spill import spill_ready
 from support.common.manifests import spill
 
@@ -12,8 +12,8 @@ MANAGED = spill(managed={})
 USER = {"kind": "Outfeed", "name": "main", "uid": "uid-1"}
 
 
-def ready(*views, resource=GIVEN, runs=None, fault=None, used=True):
-    return spill_ready(resource, used, runs or Workload(), views, fault)
+def ready(*views, resource=GIVEN, runs=None, issue=None, used=True):
+    return spill_ready(resource, used, runs or Workload(), views, issue)
 
 
 def test_true_when_the_services_can_use_it():
@@ -36,8 +36,8 @@ def test_false_when_a_service_refuses_it():
 
 
 def test_false_by_what_kept_it_from_being_brought_about():
-    fault = Fault("SecretMissing", "there is no Secret redis; add it")
-    assert ready(view(result(GIVEN)), fault=fault) == ("False", *fault)
+    issue = ResourceIssue("SecretMissing", "there is no Secret redis; add it")
+    assert ready(view(result(GIVEN)), issue=issue) == ("False", *issue)
 
 
 def test_false_when_it_is_malformed():

@@ -1,7 +1,7 @@
 """Whole statuses: which conditions and figures there are, and what stays while a service is away."""
 
 from forebay.api.v1alpha1.status import OutfeedStatus, PeerfeedStatus, SpillStatus
-from forebay_operator.conditions import Fault, Workload, outfeed_status, peerfeed_status, spill_status
+from forebay_operator.conditions import ResourceIssue, Workload, outfeed_status, peerfeed_status, spill_status
 from support.common.manifests import outfeed, peerfeed, spill
 
 from .known import LATER, NOW, SILENT, STAMP, after, brief, changed, peer, result, view, workload
@@ -82,7 +82,7 @@ def test_an_edit_that_is_in_force_moves_the_generation_and_no_time():
 
 def test_a_fault_blocks_an_outfeed():
     status = outfeed_status(
-        HUB, workload(), [ANSWER], 7, NOW, Fault("SpillMissing", "there is no Spill main; apply it")
+        HUB, workload(), [ANSWER], 7, NOW, ResourceIssue("SpillMissing", "there is no Spill main; apply it")
     )
     assert brief(status) == ("False", "SpillMissing")
     assert brief(status, "Progressing") == ("False", "Blocked")

@@ -7,7 +7,7 @@ import pytest
 from forebay.api.v1alpha1.status import StoreQueueStatus, StoreStatus
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import Degradation
-from forebay_operator.conditions import Fault, Workload, store_status, storequeue_status, transitions
+from forebay_operator.conditions import ResourceIssue, Workload, store_status, storequeue_status, transition_events
 from support.common.manifests import store, storequeue
 
 from .known import (
@@ -110,7 +110,7 @@ def test_without_a_primary_ready_has_the_message_of_the_pods():
 def test_the_first_election_causes_no_warning():
     status = store_status(MIRRORED, trio(), [COPY], 7, NOW)
     assert said(status, "Ready").status == "False"
-    assert transitions({}, status) == []
+    assert transition_events({}, status) == []
 
 
 def test_a_mirror_that_cannot_run_leaves_the_store_ready_and_shows_in_progressing():
@@ -175,8 +175,8 @@ def test_a_queue_that_crashed_is_not_ready_by_its_cause():
 def test_a_queue_that_is_read_from_disk_will_be_ready_by_itself():
     status = storequeue_status(ORDERS, [told(queue(ORDERS, pb.QUEUE_STATE_RECOVERING))], NOW)
     assert brief(status) == ("False", "Recovering")
-    assert transitions({}, status) == []
-    [event] = transitions(storequeue_status(ORDERS, [ANSWER], NOW), status)
+    assert transition_events({}, status) == []
+    [event] = transition_events(storequeue_status(ORDERS, [ANSWER], NOW), status)
     assert (event.type, event.reason) == ("Normal", "Recovering")
 
 
@@ -205,8 +205,8 @@ def test_a_new_queue_waits_for_its_store(views):
 
 
 def test_a_queue_without_its_store_says_so():
-    fault = Fault("ParentMissing", "there is no Store main; apply one, or correct spec.storeRef.name")
-    assert said(storequeue_status(ORDERS, [], NOW, fault), "Ready") == ("False", *fault)
+    issue = ResourceIssue("ParentMissing", "there is no Store main; apply one, or correct spec.storeRef.name")
+    assert said(storequeue_status(ORDERS, [], NOW, issue), "Ready") == ("False", *issue)
 
 
 def test_a_malformed_queue_is_told_by_its_field():

@@ -7,27 +7,27 @@ from .known import container, pod, workload
 
 def test_one_with_all_its_pods_ready_is_ready():
     assert workload().is_ready
-    assert workload().lacking is None
+    assert workload().not_ready is None
 
 
 def test_before_there_is_a_statefulset_it_is_being_made():
     assert not Workload().is_ready
-    assert Workload().lacking.reason == "Creating"
+    assert Workload().not_ready.reason == "Creating"
 
 
 def test_without_a_pod_the_statefulset_tells_more():
-    lacking = Workload(workload().statefulset).lacking
-    assert lacking.reason == "PodMissing"
-    assert "has 0 of 1 Pods; if it stays so, `kubectl -n news describe statefulset hub-outfeed`" in lacking.message
+    not_ready = Workload(workload().statefulset).not_ready
+    assert not_ready.reason == "PodMissing"
+    assert "has 0 of 1 Pods; if it stays so, `kubectl -n news describe statefulset hub-outfeed`" in not_ready.message
 
 
 def test_a_pod_that_is_not_ready_starts():
-    assert workload(pod(ready=False)).lacking == ("Starting", "hub-outfeed-0 is not ready yet")
+    assert workload(pod(ready=False)).not_ready == ("Starting", "hub-outfeed-0 is not ready yet")
 
 
 def test_trouble_comes_before_waiting():
     crashed = pod(ready=False, containerStatuses=[container(state={"terminated": {"exitCode": 1}})])
-    assert workload(crashed).lacking.reason == "PodCrashing"
+    assert workload(crashed).not_ready.reason == "PodCrashing"
 
 
 def test_every_pod_counts():

@@ -10,7 +10,7 @@ from forebay.runtime.document import decode, encode
 from forebay_operator.configuration import (
     compose,
 )
-from forebay_operator.configuration.composition import LARGEST
+from forebay_operator.configuration.composition import MAX_DOCUMENT_BYTES
 from support.common.manifests import (
     announcer,
     conduitnode,
@@ -149,8 +149,8 @@ def test_only_the_keys_that_are_referred_to_are_taken():
 def test_a_resource_whose_secret_is_missing_stays_in_and_is_told(secrets):
     composition = composed(peerfeed("one", auth=AUTH), peerfeed("two"), secrets=secrets)
     assert names(composition)[-2:] == ["Peerfeed/one", "Peerfeed/two"]
-    assert composition.faults.keys() == {("Peerfeed", "news", "one")}
-    [violation] = composition.faults["Peerfeed", "news", "one"]
+    assert composition.missing_secrets.keys() == {("Peerfeed", "news", "one")}
+    [violation] = composition.missing_secrets["Peerfeed", "news", "one"]
     assert violation.field == "spec.auth.passwordFrom.secretRef"
     assert "Secret login" in violation.description
     assert "key password" in violation.description
@@ -159,7 +159,7 @@ def test_a_resource_whose_secret_is_missing_stays_in_and_is_told(secrets):
 def test_a_malformed_resource_stays_in_as_it_is():
     composition = composed(peerfeed("one", window=-1))
     assert composition.manifests[-1]["spec"]["window"] == -1
-    assert not composition.faults
+    assert not composition.missing_secrets
 
 
 def test_a_managed_spill_is_one_whose_url_is_in_the_secret_of_its_server():
@@ -198,7 +198,7 @@ def test_a_document_that_does_not_is_told_with_its_size_and_the_remedy():
     peers = [peerfeed(f"p{number}", groups=[rng.randbytes(200).hex() for _ in range(100)]) for number in range(60)]
     composition = composed(*peers)
     size = len(composition.document)
-    assert size > LARGEST
+    assert size > MAX_DOCUMENT_BYTES
     assert f"{size:,} octets compressed, with 60 Peerfeeds" in composition.problem
     assert "divide the Peerfeeds among several Outfeeds" in composition.problem
 
@@ -206,7 +206,7 @@ def test_a_document_that_does_not_is_told_with_its_size_and_the_remedy():
 def test_a_store_comes_before_its_queues():
     composition = compose_store(store(), [storequeue("returns"), storequeue("orders")])
     assert names(composition) == ["Store/main", "StoreQueue/orders", "StoreQueue/returns"]
-    assert (dict(composition.secrets), dict(composition.faults)) == ({}, {})
+    assert (dict(composition.secrets), dict(composition.missing_secrets)) == ({}, {})
     assert composition.is_in(composition.document)
 
 
@@ -256,7 +256,7 @@ def test_the_key_of_links_over_udp_goes_with_its_router_and_is_told_where_it_is_
     keyed = router(listeners={"udp": {"keyFrom": {"secretRef": {"name": "links", "key": "key"}}}})
     composition = compose_service(keyed, None, [], {"news/links": {"key": "sixteen-octets--"}})
     assert composition.secrets["news/links"]["key"].reveal() == "sixteen-octets--"
-    [(identity, [violation])] = compose_service(keyed, None, [], {}).faults.items()
+    [(identity, [violation])] = compose_service(keyed, None, [], {}).missing_secrets.items()
     assert identity == ("Router", "news", "main")
     assert violation.field == "spec.listeners.udp.keyFrom.secretRef"
 
@@ -287,7 +287,7 @@ def test_keys_of_datagrams_go_with_their_conduitnode_and_are_told_where_they_are
     keyed = conduitnode(authentication={"keys": keys})
     composition = compose_conduitnode(keyed, None, {"news/keys": {"1": "sixteen-octets--"}})
     assert composition.secrets["news/keys"]["1"].reveal() == "sixteen-octets--"
-    [(identity, [violation])] = composition.faults.items()
+    [(identity, [violation])] = composition.missing_secrets.items()
     assert identity == ("ConduitNode", "news", "main")
     assert violation.field == "spec.authentication.keys[1].keyFrom.secretRef"
 

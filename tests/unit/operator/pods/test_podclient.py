@@ -45,5 +45,5 @@ async def test_who_looks_at_a_pod_can_be_cancelled_while_it_does_not_answer(clie
 
 async def test_who_asks_for_peers_can_be_cancelled_while_they_are_not_told(client, monkeypatch):
     """Elsewhere their service not answering only means that it tells nothing of them."""
-    monkeypatch.setitem(podclient.ASKED, "outfeed", lambda channel: hang())
+    monkeypatch.setitem(podclient.DETAIL_QUERIES, "outfeed", lambda channel: hang())
     await is_ended(asyncio.create_task(client.view()))

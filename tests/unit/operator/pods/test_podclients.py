@@ -6,7 +6,7 @@ import pytest
 
 from forebay_operator.certificates import Authority
 from forebay_operator.pods import PodClients
-from forebay_operator.pods.podclients import target_of
+from forebay_operator.pods.podclients import grpc_target
 from forebay_operator.principals import OPERATOR
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -86,4 +86,4 @@ async def test_the_same_certificates_are_not_written_again(clients, tmp_path):
     ("address", "target"), [("192.0.2.1", "ipv4:192.0.2.1:7119"), ("2001:db8::7", "ipv6:[2001:db8::7]:7119")]
 )
 def test_targets_are_addresses_as_grpc_names_them(address, target):
-    assert target_of(address, 7119) == target
+    assert grpc_target(address, 7119) == target

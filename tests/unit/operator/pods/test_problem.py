@@ -4,7 +4,7 @@ from grpc.aio import AioRpcError, Metadata
 
 from forebay.runtime import UnavailableError
 from forebay.runtime.status import DETAILS_KEY, to_status
-from forebay_operator.pods.podclient import problem_of
+from forebay_operator.pods.podclient import describe_failure
 
 TARGET = "ipv4:192.0.2.1:7119"
 
@@ -25,7 +25,7 @@ def failed(code, text="no", **trailing):
     ids=lambda value: getattr(value, "name", ""),
 )
 def test_each_failure_names_address_code_and_remedy(code, remedy):
-    problem = problem_of(failed(code), TARGET)
+    problem = describe_failure(failed(code), TARGET)
     assert problem.startswith(f"the service at 192.0.2.1:7119 answered {code.name} (no); ")
     assert problem.endswith(remedy)
 
@@ -33,4 +33,4 @@ def test_each_failure_names_address_code_and_remedy(code, remedy):
 def test_a_service_that_starts_is_no_failure():
     details = to_status(UnavailableError("outfeed is starting", reason="STARTING")).SerializeToString()
     error = failed(StatusCode.UNAVAILABLE, **{DETAILS_KEY: details})
-    assert problem_of(error, TARGET) == "the service is starting"
+    assert describe_failure(error, TARGET) == "the service is starting"

@@ -164,7 +164,7 @@ async def test_a_deleted_one_is_forgotten_with_all_that_was_made_for_it(tracking
     await tracking.settle()
     assert [each for each in tracking.kube.objects.values() if each["metadata"].get("ownerReferences")] == []
     assert tracking.ready(FORWARDER, "east") == ("False", "ParentMissing")
-    assert tracking.reconciler.announcers.scenes == {}
+    assert tracking.reconciler.announcers.states == {}
 
 
 async def test_the_service_of_a_tracker_without_listeners_goes_and_comes_back(tracking):
@@ -189,8 +189,8 @@ async def test_an_announcer_and_an_outfeed_of_one_name_are_two_services(world):
     world.apply(spill(), outfeed("swarm"), announcer(), forwarder("east"))
     await world.settle()
     assert service(world).children("Forwarder") == {"east"}
-    assert set(world.reconciler.announcers.scenes) == {SWARM}
-    assert set(world.reconciler.outfeeds.scenes) == {Key("Outfeed", "news", "swarm")}
+    assert set(world.reconciler.announcers.states) == {SWARM}
+    assert set(world.reconciler.outfeeds.states) == {Key("Outfeed", "news", "swarm")}
 
 
 async def test_a_listener_on_loopback_is_reported_until_it_is_changed():

@@ -7,8 +7,8 @@ from forebay_operator.certificates import Authority
 from forebay_operator.errors import AuthorityError
 from forebay_operator.kube.kinds import SECRET
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile.authority_store import Authorities, authority_secret
-from forebay_operator.reconcile.secretstore import SecretStore, octets_of
+from forebay_operator.reconcile.authority_store import AuthorityStore, authority_secret
+from forebay_operator.reconcile.secretstore import SecretStore, secret_bytes
 from support.kube.fakekube import FakeKube
 
 
@@ -34,7 +34,7 @@ def time():
 
 @pytest.fixture
 def authorities(kube, time):
-    return Authorities(SecretStore(kube), "system", time)
+    return AuthorityStore(SecretStore(kube), "system", time)
 
 
 async def test_a_namespace_gets_one_of_its_own(authorities, kube):
@@ -47,7 +47,7 @@ async def test_a_namespace_gets_one_of_its_own(authorities, kube):
 
 async def test_it_is_kept(authorities, kube, time):
     first = await authorities.of("news", Depth.RECONCILE)
-    again = await Authorities(SecretStore(kube), "system", time).of("news", Depth.RECONCILE)
+    again = await AuthorityStore(SecretStore(kube), "system", time).of("news", Depth.RECONCILE)
     assert again.bundle == first.bundle
 
 
@@ -70,21 +70,21 @@ async def test_a_damaged_one_is_told(authorities, kube, time):
     await authorities.of("news", Depth.RECONCILE)
     kube.get(SECRET, "forebay-ca-news", "system")["data"]["tls.key"] = "AA=="
     with pytest.raises(AuthorityError, match="restore its Secret"):
-        await Authorities(SecretStore(kube), "system", time).of("news", Depth.RECONCILE)
+        await AuthorityStore(SecretStore(kube), "system", time).of("news", Depth.RECONCILE)
 
 
 async def test_one_that_is_damaged_while_it_is_in_use_is_put_back(authorities, kube):
     before = await authorities.of("news", Depth.RECONCILE)
     kube.get(SECRET, "forebay-ca-news", "system")["data"]["tls.key"] = "AA=="
     assert (await authorities.of("news", Depth.VERIFY)).bundle == before.bundle
-    assert octets_of(kube.get(SECRET, "forebay-ca-news", "system")) == before.to_secret()
+    assert secret_bytes(kube.get(SECRET, "forebay-ca-news", "system")) == before.to_secret()
 
 
 async def test_one_that_is_deleted_while_it_is_in_use_is_put_back(authorities, kube):
     before = await authorities.of("news", Depth.RECONCILE)
     kube.remove("Secret", "system", "forebay-ca-news")
     assert (await authorities.of("news", Depth.VERIFY)).bundle == before.bundle
-    assert octets_of(kube.get(SECRET, "forebay-ca-news", "system")) == before.to_secret()
+    assert secret_bytes(kube.get(SECRET, "forebay-ca-news", "system")) == before.to_secret()
 
 
 async def test_what_others_put_beside_it_is_taken_away(authorities, kube):

@@ -2,7 +2,7 @@ import pytest
 
 from forebay_operator.errors import ConflictError
 from forebay_operator.kube.kinds import OUTFEED, SECRET
-from forebay_operator.resources import noted_clients
+from forebay_operator.resources import recorded_clients
 from support.kube.operatorworld import OperatorWorld, outfeed, spill
 
 
@@ -22,7 +22,7 @@ def clients(world):
 
 
 def noted(world):
-    return noted_clients(world.kube.get(SECRET, "hub-outfeed-tls"))
+    return recorded_clients(world.kube.get(SECRET, "hub-outfeed-tls"))
 
 
 async def test_each_client_gets_one_and_is_noted(world):

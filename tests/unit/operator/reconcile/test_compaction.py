@@ -46,7 +46,7 @@ class CompactionWorld(OperatorWorld):
             step = min(seconds, 5.0) if seconds < 600 else 300.0
             self.clock.advance(step)
             seconds -= step
-            for key in self.reconciler.compactions.scenes:
+            for key in self.reconciler.compactions.states:
                 self.queue.put(key, Depth.OBSERVE)
             await self.settle()
 
@@ -270,7 +270,7 @@ async def test_the_size_is_that_of_the_peer_with_most_on_the_same_spill(world):
 
     largest = world.reconciler._largest
     assert largest(NAMESPACE, "main") == 0
-    world.reconciler.outfeeds.scenes[HUB].views = (view(5, 100), view(70))
+    world.reconciler.outfeeds.states[HUB].views = (view(5, 100), view(70))
     assert largest(NAMESPACE, "main") == 100
     assert largest(NAMESPACE, "other") == 0
     assert largest("elsewhere", "main") == 0
@@ -532,7 +532,7 @@ async def test_a_deleted_one_is_forgotten(world):
     await world.wait(60)
     assert world.runs() == []
     assert NIGHTLY not in world.known
-    assert not world.reconciler.compactions.scenes
+    assert not world.reconciler.compactions.states
 
 
 async def test_a_status_that_somebody_changed_meanwhile_is_written_the_next_time(world):

@@ -168,7 +168,7 @@ async def test_a_deleted_one_is_forgotten_with_all_that_was_made_for_it(meeting)
     meeting.delete(CONDUIT_NODE, "press")
     await meeting.settle()
     assert [each for each in meeting.kube.objects.values() if each["metadata"].get("ownerReferences")] == []
-    assert meeting.reconciler.conduitnodes.scenes == {}
+    assert meeting.reconciler.conduitnodes.states == {}
 
 
 async def test_a_malformed_one_says_so_and_what_was_stays(meeting):

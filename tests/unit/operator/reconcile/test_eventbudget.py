@@ -2,7 +2,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from forebay_operator.reconcile.status_writer import MOST, REFILL, EventBudget
+from forebay_operator.reconcile.status_writer import MAX_EVENTS, REFILL, EventBudget
 
 
 class Time:
@@ -25,20 +25,20 @@ def budget(time):
     return EventBudget(time)
 
 
-def taken(budget, uid="u", tries=2 * MOST):
+def taken(budget, uid="u", tries=2 * MAX_EVENTS):
     return sum(budget.take(uid) for _ in range(tries))
 
 
 def test_a_resource_has_so_many_in_a_row(budget):
-    assert taken(budget) == MOST
+    assert taken(budget) == MAX_EVENTS
 
 
 def test_each_has_its_own(budget):
     taken(budget)
-    assert taken(budget, "v") == MOST
+    assert taken(budget, "v") == MAX_EVENTS
 
 
-@pytest.mark.parametrize(("times", "more"), [(1, 1), (3, 3), (10 * MOST, MOST)])
+@pytest.mark.parametrize(("times", "more"), [(1, 1), (3, 3), (10 * MAX_EVENTS, MAX_EVENTS)])
 def test_they_come_back_one_by_one(budget, time, times, more):
     taken(budget)
     time.now += times * REFILL

@@ -60,12 +60,12 @@ async def test_verified_it_is_put_back(kube, objects):
 
 async def test_a_watch_that_shows_what_was_applied_tells_nothing(kube, objects):
     await objects.ensure(service(), Depth.RECONCILE)
-    assert not objects.notice(kube.objects["Service", "news", "hub"], deleted=False)
+    assert not objects.handle_event(kube.objects["Service", "news", "hub"], deleted=False)
 
 
 async def test_a_watch_that_shows_a_change_has_it_applied_again(kube, objects):
     await objects.ensure(service(), Depth.RECONCILE)
-    assert objects.notice(kube.put(service(7)), deleted=False)
+    assert objects.handle_event(kube.put(service(7)), deleted=False)
     await objects.ensure(service(), Depth.RECONCILE)
     assert kube.objects["Service", "news", "hub"]["spec"] == {"port": 1}
 
@@ -74,7 +74,7 @@ async def test_a_watch_that_shows_a_deletion_has_it_made_again(kube, objects):
     await objects.ensure(service(), Depth.RECONCILE)
     body = kube.objects["Service", "news", "hub"]
     kube.remove("Service", "news", "hub")
-    assert objects.notice(body, deleted=True)
+    assert objects.handle_event(body, deleted=True)
     await objects.ensure(service(), Depth.RECONCILE)
     assert ("Service", "news", "hub") in kube.objects
 

@@ -109,7 +109,7 @@ async def test_a_pod_with_a_newer_configuration_raises_the_revision(running):
 async def test_a_pod_is_seen_to_have_another_revision_by_a_look_at_it(running):
     running.pods.services.clear()
     running.world.pods.service("hub-outfeed-0")
-    scene = running.reconciler.outfeeds.scenes[HUB]
+    scene = running.reconciler.outfeeds.states[HUB]
     scene.clients = [running.service()]
     running.queue.put(HUB, Depth.OBSERVE)
     await running.settle()
@@ -274,7 +274,7 @@ async def test_another_server_of_the_spill_rolls_the_pods(running):
 async def test_a_pod_without_an_address_is_not_called(running):
     running.kube.get(POD, "hub-outfeed-0")["status"]["podIP"] = ""
     await running.verify()
-    assert running.reconciler.outfeeds.scenes[HUB].clients == []
+    assert running.reconciler.outfeeds.states[HUB].clients == []
 
 
 async def test_a_service_monitor_goes_when_none_is_wanted(world):

@@ -2,7 +2,13 @@ from base64 import b64encode
 
 import pytest
 
-from forebay_operator.errors import ConflictError, EndingError, ForbiddenError, PendingError, ReconcileError
+from forebay_operator.errors import (
+    ConflictError,
+    ForbiddenError,
+    NamespaceTerminatingError,
+    PendingError,
+    ReconcileError,
+)
 from forebay_operator.kube.kinds import (
     OUTFEED,
     PEERFEED,
@@ -128,14 +134,14 @@ async def test_a_pod_that_only_looks_like_one_of_ours_is_not_called(running, nam
     running.kube.put({**pod, "metadata": {**pod["metadata"], "name": name, "labels": labels}})
     running.run_pods = lambda: None
     await running.verify()
-    assert running.reconciler.outfeeds.scenes[HUB].clients == []
+    assert running.reconciler.outfeeds.states[HUB].clients == []
 
 
 async def test_in_a_namespace_that_is_being_deleted_nothing_is_said_or_tried_again(running):
     await running.verify()
     running.kube.writes.clear()
     running.kube.remove(SECRET.kind, "news", "hub-outfeed-client-kubectl")
-    running.kube.fail("create", SECRET, EndingError, 403)
+    running.kube.fail("create", SECRET, NamespaceTerminatingError, 403)
     await running.verify()
     assert running.outcomes[HUB] == "ok"
     assert [write for write in running.kube.writes if "Event" in write or "Outfeed" in write] == []
@@ -150,5 +156,5 @@ async def test_of_what_is_gone_nothing_is_kept(running):
     await running.settle()
     world = running.world
     assert world.known == set()
-    assert running.reconciler.outfeeds.scenes == running.reconciler.spills.scenes == {}
+    assert running.reconciler.outfeeds.states == running.reconciler.spills.states == {}
     assert world.objects._applied == world.secrets._texts == world.dependents._needs == {}

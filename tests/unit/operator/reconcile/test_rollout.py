@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay_operator.conditions.common import verdict_of
+from forebay_operator.conditions.common import find_condition
 from forebay_operator.kube.kinds import POD, STATEFUL_SET, STORE
 from forebay_operator.permissions import PERMISSIONS
 from forebay_operator.queue import Depth
@@ -49,7 +49,7 @@ class MirroredWorld(OperatorWorld):
         return [int(write.split()[1][-1]) for write in self.kube.writes if write.startswith("delete Pod/")]
 
     def progress(self):
-        return verdict_of(self.kube.get(STORE, "shop")["status"]["conditions"], "Progressing")
+        return find_condition(self.kube.get(STORE, "shop")["status"]["conditions"], "Progressing")
 
     def sizes(self) -> tuple[int, int]:
         """The StatefulSet's replicas, and the mirrors in the configuration of pod 0."""

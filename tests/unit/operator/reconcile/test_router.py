@@ -173,7 +173,7 @@ async def test_a_deleted_one_is_forgotten_with_all_that_was_made_for_it(chatting
     await chatting.settle()
     assert [each for each in chatting.kube.objects.values() if each["metadata"].get("ownerReferences")] == []
     assert chatting.ready(ROUTER_LINK, "east") == ("False", "ParentMissing")
-    assert chatting.reconciler.routers.scenes == {}
+    assert chatting.reconciler.routers.states == {}
 
 
 async def test_a_malformed_one_says_so_and_what_was_stays(chatting):

@@ -3,7 +3,7 @@ import pytest
 from forebay_operator.errors import ForbiddenError
 from forebay_operator.kube.kinds import ANNOUNCER, JOB, OUTFEED, POD, SECRET, SPILL, STATEFUL_SET
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile.secretstore import octets_of
+from forebay_operator.reconcile.secretstore import secret_bytes
 from support.kube.operatorworld import HUB, MAIN, OperatorWorld, announcer, outfeed, spill
 
 
@@ -44,10 +44,10 @@ async def test_a_managed_one_runs_and_is_used(managed):
 
 
 async def test_its_password_stays(managed):
-    before = octets_of(managed.kube.get(SECRET, "main-valkey"))
+    before = secret_bytes(managed.kube.get(SECRET, "main-valkey"))
     managed.restart()
     await managed.settle()
-    assert octets_of(managed.kube.get(SECRET, "main-valkey")) == before
+    assert secret_bytes(managed.kube.get(SECRET, "main-valkey")) == before
 
 
 async def test_another_password_rolls_the_server(managed):
@@ -64,13 +64,13 @@ async def test_another_password_rolls_the_server(managed):
 async def test_a_password_that_is_none_is_replaced(managed, damage):
     managed.kube.get(SECRET, "main-valkey")["data"]["password"] = damage
     await managed.verify()
-    data = octets_of(managed.kube.get(SECRET, "main-valkey"))
+    data = secret_bytes(managed.kube.get(SECRET, "main-valkey"))
     assert len(data["password"]) > 30
     assert data["password"].decode() in data["url"].decode()
 
 
 async def test_no_password_is_in_anything_but_secrets(managed):
-    password = octets_of(managed.kube.get(SECRET, "main-valkey"))["password"].decode()
+    password = secret_bytes(managed.kube.get(SECRET, "main-valkey"))["password"].decode()
     others = {key: body for key, body in managed.kube.objects.items() if key[0] != SECRET.kind}
     assert password not in str(others)
 

@@ -6,7 +6,7 @@ import pytest
 from forebay_operator.conditions import Event
 from forebay_operator.errors import ForbiddenError, UnavailableError
 from forebay_operator.kube.kinds import EVENT, OUTFEED
-from forebay_operator.reconcile.status_writer import BATCH, MOST, Statuses, event_body, event_name
+from forebay_operator.reconcile.status_writer import BATCH, MAX_EVENTS, StatusWriter, event_body, event_name
 from support.kube.fakekube import FakeKube
 from support.kube.operatorworld import outfeed
 
@@ -25,7 +25,7 @@ def kube():
 
 @pytest.fixture
 def statuses(kube):
-    return Statuses(kube, lambda: NOW)
+    return StatusWriter(kube, lambda: NOW)
 
 
 @pytest.fixture
@@ -79,7 +79,7 @@ async def test_each_of_thousands_is_written(kube, statuses):
 async def test_what_changes_again_and_again_is_told_a_few_times_and_written_each_time(kube, statuses, hub):
     for number in range(100):
         await statuses.write(hub, ready("True" if number % 2 else "False", "NotReached"))
-    assert len(kube.events()) == MOST
+    assert len(kube.events()) == MAX_EVENTS
     assert kube.requests["patch", "outfeeds/status"] == 100
 
 

@@ -2,7 +2,7 @@ import pytest
 
 from forebay_operator.errors import ForbiddenError, InvalidError, PendingError
 from forebay_operator.kube.kinds import OUTFEED, SPILL, STATEFUL_SET, VOLUME_CLAIM
-from forebay_operator.reconcile.storage import octets, resize_claims, storage_of
+from forebay_operator.reconcile.storage import parse_quantity, resize_claims, template_size
 from support.kube.fakekube import merged
 from support.kube.operatorobjects import objects_of_store, one, settings, store
 from support.kube.operatorworld import OperatorWorld, outfeed, spill
@@ -42,7 +42,7 @@ async def resize(world, size):
     ],
 )
 def test_quantities_are_read(text, value):
-    assert octets(text) == value
+    assert parse_quantity(text) == value
 
 
 async def test_growth_asks_for_more_and_makes_the_stateful_set_anew(world):
@@ -86,7 +86,7 @@ async def test_it_waits_until_the_old_stateful_set_is_gone(world):
     assert world.ready(OUTFEED, "hub")[0] == "True"
     world.kube.remove(STATEFUL_SET.kind, "news", "hub-outfeed")
     await world.settle()
-    assert storage_of(world.kube.get(STATEFUL_SET, "hub-outfeed")) == 40 * 2**30
+    assert template_size(world.kube.get(STATEFUL_SET, "hub-outfeed")) == 40 * 2**30
 
 
 async def test_a_namesake_that_wants_more_gets_it_of_the_volume_that_is_there(world):
@@ -161,7 +161,7 @@ async def test_a_refused_expansion_is_undone_by_restoring_the_size(world):
     await resize(world, "40GiB")
     await resize(world, "20GiB")
     assert world.condition(OUTFEED, "hub", "Degraded")[0] == "False"
-    assert storage_of(world.kube.get(STATEFUL_SET, "hub-outfeed")) == 20 * 2**30
+    assert template_size(world.kube.get(STATEFUL_SET, "hub-outfeed")) == 20 * 2**30
 
 
 async def test_a_refused_expansion_is_tried_again(world):

@@ -104,7 +104,7 @@ async def test_a_deleted_store_is_forgotten_with_all_that_was_made_for_it(sellin
     owned = [each for each in selling.kube.objects.values() if each["metadata"].get("ownerReferences")]
     assert owned == []
     assert selling.ready(STORE_QUEUE, "orders") == ("False", "ParentMissing")
-    assert selling.reconciler.stores.scenes == {}
+    assert selling.reconciler.stores.states == {}
 
 
 async def test_a_queue_that_was_paused_stays_as_it_is(selling):
@@ -143,5 +143,5 @@ async def test_a_store_and_an_outfeed_of_one_name_are_two_services(world):
     await world.settle()
     assert queues(world) == {"orders"}
     assert world.service("shop").children("StoreQueue") == set()
-    assert set(world.reconciler.stores.scenes) == {SHOP}
-    assert set(world.reconciler.outfeeds.scenes) == {Key("Outfeed", "news", "shop")}
+    assert set(world.reconciler.stores.states) == {SHOP}
+    assert set(world.reconciler.outfeeds.states) == {Key("Outfeed", "news", "shop")}

@@ -16,7 +16,7 @@ from forebay_operator.kube.kinds import (
 )
 from forebay_operator.queue import Key
 from forebay_operator.reconcile.dependents import Dependents
-from forebay_operator.reconcile.watch_event_mapper import Notices
+from forebay_operator.reconcile.watch_event_mapper import WatchEventMapper
 from support.kube.operatorworld import (
     CHAT,
     HUB,
@@ -45,7 +45,7 @@ class Objects:
 
     changed = True
 
-    def notice(self, body, *, deleted):
+    def handle_event(self, body, *, deleted):
         return self.changed
 
 
@@ -61,7 +61,7 @@ def objects():
 
 @pytest.fixture
 def notices(dependents, objects):
-    return Notices(dependents, objects)
+    return WatchEventMapper(dependents, objects)
 
 
 def at(body, generation=1, **metadata):

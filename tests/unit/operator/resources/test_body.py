@@ -1,6 +1,6 @@
 import pytest
 
-from forebay_operator.resources.body import given, quantity
+from forebay_operator.resources.body import non_empty, quantity
 
 
 @pytest.mark.parametrize(
@@ -19,4 +19,4 @@ def test_a_quantity_is_in_canonical_form(octets, text):
 
 
 def test_empty_fields_are_left_out():
-    assert given(a="", b=[], c={}, d=(), e=False, f="x") == {"f": "x"}
+    assert non_empty(a="", b=[], c={}, d=(), e=False, f="x") == {"f": "x"}

@@ -90,7 +90,7 @@ def test_each_field_is_tried():
 @pytest.mark.parametrize("field", CHANGES)
 def test_pods_are_replaced_for_what_a_service_does_not_change_live(field):
     before, after = conduitnode(**spec()), conduitnode(**spec(field))
-    rolls = resources.lasting(before) != resources.lasting(after)
+    rolls = resources.restart_fields(before) != resources.restart_fields(after)
     stays = specs.lasting(before.spec) != specs.lasting(after.spec)
     assert before != after
     assert rolls is (stays or field in OF_THE_POD)
@@ -99,5 +99,5 @@ def test_pods_are_replaced_for_what_a_service_does_not_change_live(field):
 
 def test_the_first_key_and_the_last_one_replace_the_pods():
     without, with_keys = conduitnode(), conduitnode(authentication=KEYED)
-    assert resources.lasting(without) != resources.lasting(with_keys)
+    assert resources.restart_fields(without) != resources.restart_fields(with_keys)
     assert specs.lasting(without.spec) != specs.lasting(with_keys.spec)
