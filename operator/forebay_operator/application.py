@@ -55,7 +55,7 @@ class Application:
     async def run(self) -> None:
         """Work until cancelled. Raises `TaskCrashedError` when the workers can't go on."""
         tasks = Supervisor()
-        log.info("working", namespaces=self._settings.namespaces, cluster_wide=self._settings.cluster_wide)
+        log.info("operator started", namespaces=self._settings.namespaces, cluster_wide=self._settings.cluster_wide)
         try:
             tasks.spawn("workers", self._work)
             tasks.spawn("watches", self._watch, RESTART)
@@ -72,7 +72,7 @@ class Application:
     async def _watch(self) -> None:
         """Follow all kinds, once the API server knows them, and restart when kinds or namespaces come or go."""
         while problem := await self._watch_problem():
-            log.warning("not watching yet", problem=problem)
+            log.warning("cannot start watches yet", problem=problem)
             await asyncio.sleep(CRD_POLL_SECONDS)
         heartbeat = self.heartbeats.setdefault("watches", Heartbeat(SystemClock()))
         kinds, namespaces = self._reconciler.optional_kinds, self._reconciler.namespaces
@@ -90,7 +90,7 @@ class Application:
             missing = [kind.plural for kind in RESOURCES if not await self._kube.serves(kind)]
         except KubeError as error:
             return str(error)
-        return f"there are no {', '.join(missing)}: install the resource definitions of the chart" if missing else ""
+        return f"missing CRDs: {', '.join(missing)}; install the chart's CRDs" if missing else ""
 
     def _handle_event(self, kind: Kind, body: dict[str, Any], deleted: bool) -> None:
         self._reconciler.handle_event(kind, body, deleted=deleted)
@@ -135,7 +135,7 @@ async def lead(application: Application, kube: KubeClient, namespace: str) -> No
         # A process that stood still may go on in the middle of a pass, long after another took over.
         kube.may_write = lambda: lease.held
         await until(lease.lost, application.run())
-        raise LeadershipLostError("another operator leads by now; this one begins again as its deputy")
+        raise LeadershipLostError("lost leadership to another operator; restarting as a standby")
     finally:
         await lease.release()
 

@@ -86,8 +86,8 @@ class AuthorityError(ReconcileError):
     def __init__(self, namespace: str, problem: str) -> None:
         super().__init__(
             "AuthorityDamaged",
-            f"the authority of namespace {namespace} can't be used ({problem}): restore its Secret, or delete it and "
-            "have all certificates issued anew",
+            f"the CA of namespace {namespace} is unusable ({problem}): restore its Secret, or delete it to "
+            "reissue all certificates",
         )
 
 
@@ -95,7 +95,7 @@ class NameTakenError(ReconcileError):
     """An object of the name that we need is somebody else's."""
 
     def __init__(self, kind: str, name: str) -> None:
-        super().__init__("NameTaken", f"{kind} {name} exists and belongs to someone else; rename or delete it")
+        super().__init__("NameTaken", f"{kind} {name} exists and belongs to another owner; rename or delete it")
 
 
 class MissingError(ReconcileError):

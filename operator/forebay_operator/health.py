@@ -13,7 +13,7 @@ MAX_SILENCE_SECONDS = 180.0
 
 
 class Heartbeat:
-    """When something was last heard of, such as the API server."""
+    """When something was last heartbeat, such as the API server."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -46,7 +46,9 @@ class HealthServer:
         try:
             await web.TCPSite(self._runner, address.host, address.port).start()
         except OSError as error:
-            raise AddressError(f"cannot listen on {address}: {error.strerror}; give another by --http") from error
+            raise AddressError(
+                f"cannot listen on {address}: {error.strerror}; choose another address with --http"
+            ) from error
 
     async def stop(self) -> None:
         """Stop listening."""
@@ -56,7 +58,7 @@ class HealthServer:
         """200 as long as everything is heard of, else 503."""
         silences = {name: heartbeat.silence for name, heartbeat in self._heartbeats.items()}
         is_healthy = all(silence <= MAX_SILENCE_SECONDS for silence in silences.values())
-        lines = (f"{name}: last heard of {silence:.0f} s ago\n" for name, silence in silences.items())
+        lines = (f"{name}: last heartbeat {silence:.0f} s ago\n" for name, silence in silences.items())
         return web.Response(text="".join(lines), status=200 if is_healthy else 503)
 
     async def metrics(self, request: web.Request) -> web.Response:

@@ -19,10 +19,10 @@ from forebay.runtime import ForebayError, configure_logs, parse_address
 from forebay_operator.errors import OperatorError, SettingsFileError
 from forebay_operator.settings import read_settings
 
-HELP = """Bring Forebay's resources about on Kubernetes: `kubectl apply` an Outfeed, and it runs.
+HELP = """Run the Kubernetes operator, which turns Forebay's custom resources into running services.
 
-The chart runs this in a pod, with a service account that has the rights it needs. To try a change of it, scale the
-chart's Deployment to 0, and run it on your own machine with KUBECONFIG and POD_NAMESPACE set.
+The chart runs this in a pod, with the RBAC permissions that it needs. To test a change, scale the
+chart's Deployment to 0 and run the operator locally with KUBECONFIG and POD_NAMESPACE set.
 """
 EPILOG = "Example: `POD_NAMESPACE=forebay forebay-operator --settings settings.yaml --http 127.0.0.1:8080`"
 
@@ -32,10 +32,13 @@ app = typer.Typer(add_completion=False, pretty_exceptions_enable=False, rich_mar
 @app.command(help=HELP, epilog=EPILOG, context_settings=CONTEXT_SETTINGS)
 def run(
     settings: Annotated[
-        Path, typer.Option("--settings", help="The YAML file that the chart makes as a ConfigMap.", show_default=False)
+        Path,
+        typer.Option(
+            "--settings", help="Settings file (YAML); the chart renders it as a ConfigMap.", show_default=False
+        ),
     ],
     http: Annotated[
-        str, typer.Option("--http", metavar="HOST:PORT", help="Where /healthz and /metrics are shown.")
+        str, typer.Option("--http", metavar="HOST:PORT", help="Listen address for /healthz and /metrics.")
     ] = "0.0.0.0:8080",
     version: VersionOption = False,
 ) -> None:

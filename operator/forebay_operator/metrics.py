@@ -21,13 +21,13 @@ class Metrics:
         self.registry = registry
         self.reconciles = Counter(
             "forebay_operator_reconciles",
-            "Passes over a resource, by its kind and by what came of it: ok, fault (told in its condition) or error.",
+            "Reconciles by resource kind and outcome: ok, fault (reported in a condition) or error (retried).",
             ("kind", "outcome"),
             registry=registry,
         )
         self.seconds = Histogram(
             "forebay_operator_reconcile_seconds",
-            "Duration of a pass over a resource.",
+            "Duration of a reconcile.",
             ("kind",),
             buckets=SECONDS,
             registry=registry,
@@ -43,12 +43,12 @@ class QueueCollector(Collector):
 
     def collect(self) -> Iterator[Metric]:
         """One moment's figures."""
-        length = GaugeMetricFamily("forebay_operator_queue_length", "Resources that wait for a pass.")
+        length = GaugeMetricFamily("forebay_operator_queue_length", "Resources waiting to be reconciled.")
         length.add_metric((), len(self._queue))
         yield length
         age = GaugeMetricFamily(
             "forebay_operator_queue_age_seconds",
-            "How long the resource that is most overdue has been so.",
+            "Seconds by which the longest-waiting resource is overdue.",
             labels=("kind",),
         )
         for kind, seconds in self._queue.ages():
@@ -93,12 +93,12 @@ class RunCollector(Collector):
         """One moment's figures."""
         runs = CounterMetricFamily(
             "forebay_operator_compaction_runs",
-            "Runs of a Compaction that have ended, by the state they ended in.",
+            "Finished runs of a Compaction, by final state.",
             labels=("compaction", "state"),
         )
         success = GaugeMetricFamily(
             "forebay_operator_compaction_last_success_timestamp_seconds",
-            "When the last run of a Compaction had ended that went well.",
+            "Time at which the last successful run of a Compaction finished.",
             labels=("compaction",),
         )
         for key, counts in self._counts.items():

@@ -13,13 +13,13 @@ from forebay.api.values import Flag, Text
 from forebay.api.violations import violations
 from forebay_operator.errors import SettingsFileError
 
-Namespace = Annotated[str, Text(f"^{LABEL}$", "a label of RFC 1123, as default")]
+Namespace = Annotated[str, Text(f"^{LABEL}$", "an RFC 1123 label, e.g. default")]
 
 
 class Image(Model):
     """The container image of the services."""
 
-    name: Annotated[str, Text(r"^\S+$", "the name of a container image, as forebay.example/service:1.0", longest=512)]
+    name: Annotated[str, Text(r"^\S+$", "a container image name, e.g. forebay.example/service:1.0", longest=512)]
     """Its name, with tag or digest."""
     pull_policy: Literal["Always", "IfNotPresent", "Never"] = "IfNotPresent"
     """When nodes pull it."""
@@ -56,7 +56,7 @@ class SparkSettings(Placement):
 
     image: Image | None = None
     """The container image with Spark and Forebay's jobs. Left out: each Compaction has to name one."""
-    version: Annotated[str, Text(r"^[0-9]+\.[0-9]+\.[0-9]+$", "three numbers, as 4.3.0", longest=20)] = "4.3.0"
+    version: Annotated[str, Text(r"^[0-9]+\.[0-9]+\.[0-9]+$", "a three-part version, e.g. 4.3.0", longest=20)] = "4.3.0"
     """The version of Spark in it."""
     service_account: Name = "forebay-spark"
     """The account of each of `namespaces` by which drivers make their executors."""
@@ -102,14 +102,14 @@ def read_settings(path: Path) -> Settings:
     try:
         value = yaml.safe_load(path.read_text(encoding="utf-8"))
     except OSError as error:
-        raise SettingsFileError(f"{path}: can't be read: {error.strerror}; name another") from error
+        raise SettingsFileError(f"{path}: cannot be read: {error.strerror}; check --settings") from error
     except (yaml.YAMLError, UnicodeDecodeError) as error:
-        raise SettingsFileError(f"{path}: is no YAML: {error}") from error
+        raise SettingsFileError(f"{path}: is not valid YAML: {error}") from error
     try:
         settings = Settings.model_validate(value, by_name=False)
     except ValidationError as error:
         # Not chained: pydantic's text would say the same again.
         raise SettingsFileError("\n".join(f"{path}: {each}" for each in violations(error, Settings))) from None
     if not settings.namespaces:
-        raise SettingsFileError(f"{path}: namespaces: is empty; list those whose resources are to be reconciled")
+        raise SettingsFileError(f"{path}: namespaces: is empty; list the namespaces to reconcile")
     return settings

@@ -81,9 +81,9 @@ class Workers:
             async with asyncio.timeout(RECONCILE_TIMEOUT):
                 outcome = await reconcile(key, depth)
         except (OperatorError, TimeoutError) as error:
-            log.warning("will be tried again", problem=str(error) or "took too long", seconds=self._requeue(key))
+            log.warning("reconcile failed, will retry", problem=str(error) or "timed out", seconds=self._requeue(key))
         except Exception:
-            log.exception("unexpected, will be tried again", seconds=self._requeue(key))
+            log.exception("unexpected error in reconcile, will retry", seconds=self._requeue(key))
         except asyncio.CancelledError:
             # A call in the midst of a pass may have been. What is never let go would never be looked at again.
             self._requeue(key)

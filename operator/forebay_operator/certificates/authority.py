@@ -59,7 +59,9 @@ class Authority:
         """Raise `AuthorityError` when nobody would believe it yet, as after a clock was wrong."""
         begin = self.signer.certificate.not_valid_before_utc
         if now < begin:
-            raise AuthorityError(self.namespace, f"it begins on {begin:%Y-%m-%d %H:%M}, it is {now:%Y-%m-%d %H:%M} UTC")
+            raise AuthorityError(
+                self.namespace, f"not valid before {begin:%Y-%m-%d %H:%M}, but it is {now:%Y-%m-%d %H:%M} UTC"
+            )
 
     def to_secret(self) -> dict[str, bytes]:
         """The data of its Secret, not in base64."""
@@ -123,7 +125,7 @@ def _signer(chain: bytes, key: bytes) -> Signer:
     """Raises `ValueError` or `TypeError` when they are no PEM, or don't belong together."""
     certificate, private = x509.load_pem_x509_certificate(chain), load_pem_private_key(key, None)
     if not isinstance(private, EllipticCurvePrivateKey) or private.public_key() != certificate.public_key():
-        raise ValueError("not the key of the certificate")
+        raise ValueError("the key does not match the certificate")
     return Signer(certificate, private)
 
 

@@ -13,12 +13,12 @@ from forebay_operator.certificates.authority import Authority
 def secret_problem(data: Mapping[str, bytes], name: str, now: datetime) -> str:
     """Why a Secret's data can't serve as the certificate of a service of that DNS name; empty when it can."""
     if missing := [key for key in (CHAIN, KEY, AUTHORITIES) if not data.get(key)]:
-        return f"has no {missing[0]}; it needs {CHAIN}, {KEY} and {AUTHORITIES}, as cert-manager writes them"
+        return f"{missing[0]} is missing; provide {CHAIN}, {KEY} and {AUTHORITIES} in cert-manager's format"
     try:
         chain = x509.load_pem_x509_certificates(data[CHAIN])
         x509.load_pem_x509_certificates(data[AUTHORITIES])
     except ValueError:
-        return f"{CHAIN} or {AUTHORITIES} is no certificate in PEM"
+        return f"{CHAIN} or {AUTHORITIES} is not a PEM certificate"
     return _key_problem(data[KEY], chain[0]) or _use_problem(chain[0], name, now)
 
 
@@ -34,19 +34,19 @@ def _key_problem(pem: bytes, certificate: x509.Certificate) -> str:
     try:
         key = load_pem_private_key(pem, None)
     except (ValueError, TypeError):
-        return f"{KEY} is no key in PEM, or has a password: give it without one"
+        return f"{KEY} is not a PEM key, or is encrypted: provide an unencrypted key"
     matches = key.public_key() == certificate.public_key()
-    return "" if matches else f"{KEY} is not the key of {CHAIN}: both have to come from the same request"
+    return "" if matches else f"{KEY} does not match {CHAIN}: both must come from the same request"
 
 
 def _use_problem(certificate: x509.Certificate, name: str, now: datetime) -> str:
     if now >= certificate.not_valid_after_utc:
-        return f"its certificate ended on {certificate.not_valid_after_utc:%Y-%m-%d %H:%M} UTC: renew it"
+        return f"the certificate expired on {certificate.not_valid_after_utc:%Y-%m-%d %H:%M} UTC: renew it"
     if now < certificate.not_valid_before_utc:
-        return f"its certificate begins on {certificate.not_valid_before_utc:%Y-%m-%d %H:%M} UTC only: use another"
+        return f"the certificate is not valid before {certificate.not_valid_before_utc:%Y-%m-%d %H:%M} UTC: use another one"
     names = _dns_names(certificate)
     if not any(_covers(pattern, name) for pattern in names):
-        return f"its certificate is for {', '.join(names) or 'no DNS name'}: add {name} to its dnsNames"
+        return f"the certificate is valid for {', '.join(names) or 'no DNS name'}: add {name} to its dnsNames"
     return ""
 
 

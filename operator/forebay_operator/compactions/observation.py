@@ -64,7 +64,12 @@ def finalize_deleted(known: Run, now: datetime) -> Run:
         return known
     if known.figures and not known.message:
         return replace(known, state=State.SUCCEEDED, ended=now)
-    return replace(known, state=State.CANCELLED, ended=now, message="its object was deleted before it had ended")
+    return replace(
+        known,
+        state=State.CANCELLED,
+        ended=now,
+        message="its Job or SparkApplication was deleted before the run finished",
+    )
 
 
 def _with_report(run: Run, report: Report | None, known: Run | None) -> Run:

@@ -58,7 +58,7 @@ def decide(inputs: PlanInput, now: datetime) -> Decision:
     """What is to be done now."""
     late = [run for run in inputs.active if is_overdue(inputs.spec, run, now)]
     if late:
-        message = f"had not ended after {inputs.spec.deadline}; raise spec.deadline, or see what kept it"
+        message = f"did not finish within {inputs.spec.deadline}; raise spec.deadline or check the driver's log"
         return Decision(inputs.until, ends=tuple((run, State.OVERDUE, message) for run in late))
     pending = _due_run(inputs, now)
     if pending is None:
@@ -74,7 +74,7 @@ def _resolve_overlap(inputs: PlanInput, trigger: Trigger, until: datetime) -> De
     """What is to be done when a run is due while another is active."""
     if inputs.spec.concurrency is Concurrency.REPLACE and trigger is not Trigger.THRESHOLD:
         # The next one starts when the pods of this one are gone: the time stays due until then.
-        ends = tuple((run, State.CANCELLED, "the next run took its place") for run in inputs.active)
+        ends = tuple((run, State.CANCELLED, "replaced by the next run") for run in inputs.active)
         return Decision(inputs.until, ends=ends)
     # Without an active one it is but a pod that ends: the time stays due for these seconds.
     return Decision(until if inputs.active else inputs.until)

@@ -107,9 +107,9 @@ def parse_schedule(cron: str, zone: str) -> Schedule:
     try:
         schedule = Schedule(cron, ZoneInfo(zone))
     except (KeyError, ValueError, OSError) as error:
-        raise ScheduleError(f"spec.timeZone: {zone} is not known; give a name of IANA's, as Europe/Berlin") from error
+        raise ScheduleError(f"spec.timeZone: unknown time zone {zone}; use an IANA name, e.g. Europe/Berlin") from error
     try:
         schedule.next(datetime(2026, 1, 1, tzinfo=UTC))
     except (ValueError, KeyError) as error:
-        raise ScheduleError(f"spec.schedule: {cron!r} names no time that ever comes ({error}); give another") from error
+        raise ScheduleError(f"spec.schedule: {cron!r} never matches ({error}); correct the cron expression") from error
     return schedule

@@ -135,7 +135,7 @@ def is_paused(resource: Body) -> bool:
 
 def paused_status(resource: Body, now: datetime) -> Body:
     """The whole new status of a paused resource: what it was, and Paused."""
-    message = f"changes are not carried out; remove the annotation {PAUSED_ANNOTATION} to go on"
+    message = f"reconciliation is paused; remove the annotation {PAUSED_ANNOTATION} to resume"
     state = ConditionState(TRUE, "ByAnnotation", message)
     conditions = set_condition(conditions_of(resource), "Paused", state, generation_of(resource), now)
     return {**resource.get("status", {}), "conditions": conditions}
@@ -188,15 +188,15 @@ def apply_state(resource: Body, views: Sequence["PodView"], outdated: Collection
     generation = generation_of(resource)
     current = [(pod, result) for pod, result in results if result and result.generation >= generation]
     if len(current) < len(results):
-        return ConditionState(UNKNOWN, "Applying", f"generation {generation} is on its way to the service")
+        return ConditionState(UNKNOWN, "Applying", f"generation {generation} is being sent to the service")
     refusing = [(pod, result) for pod, result in current if not result.applied]
     if final := next((result for pod, result in refusing if pod not in outdated), None):
         return ConditionState(FALSE, "Refused", violations_text(final.violations))
     if refusing:
-        problem = f"{join_names([pod for pod, _ in refusing])} has begun with something else, and is to be replaced"
+        problem = f"{join_names([pod for pod, _ in refusing])} started with different settings and will be replaced"
         return ConditionState(UNKNOWN, "Restarting", problem)
     warnings = "; ".join(dict.fromkeys(warning for _, result in current for warning in result.warnings))
-    return ConditionState(TRUE, "Applied", f"in force; left aside: {warnings}" if warnings else "in force")
+    return ConditionState(TRUE, "Applied", f"applied; ignored: {warnings}" if warnings else "applied")
 
 
 def last_reported_ready(resource: Body) -> ConditionState | None:

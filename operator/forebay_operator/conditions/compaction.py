@@ -63,16 +63,14 @@ def compaction_status(
 def compaction_ready(spec: CompactionSpec | None, issue: ResourceIssue | None) -> ConditionState:
     """What is in the way, or what starts runs. `spec` may be None, where it can't be read, with a fault alone."""
     if issue or spec is None:
-        reason, message = issue or ResourceIssue("Invalid", "the spec can't be read")
+        reason, message = issue or ResourceIssue("Invalid", "the spec cannot be parsed")
         return ConditionState(FALSE, reason, message)
     if spec.suspend:
-        return ConditionState(TRUE, "Suspended", "no run is started; set spec.suspend to false to go on")
+        return ConditionState(TRUE, "Suspended", "no runs are started; set spec.suspend to false to resume")
     if spec.schedule:
-        return ConditionState(TRUE, "Scheduled", "runs start by the schedule")
+        return ConditionState(TRUE, "Scheduled", "runs start on schedule")
     if spec.threshold:
-        return ConditionState(
-            TRUE, "Watching", "a run starts when what is spilled for a peer has the size of spec.threshold"
-        )
+        return ConditionState(TRUE, "Watching", "a run starts when a peer's backlog reaches spec.threshold")
     return ConditionState(TRUE, "RunsOnce", "a run starts once for each change of the spec")
 
 
@@ -81,14 +79,14 @@ def compaction_progressing(run: Run | None) -> ConditionState:
     if run is None or run.state.is_final:
         return ConditionState(FALSE, "Idle", "no run is active")
     if run.state is State.RUNNING:
-        return ConditionState(TRUE, "Running", f"{run.name} runs")
+        return ConditionState(TRUE, "Running", f"{run.name} is running")
     if run.state in (State.RETRYING, State.SUBMISSION_FAILED):
-        return ConditionState(TRUE, "Retrying", f"{run.name} is tried again")
+        return ConditionState(TRUE, "Retrying", f"{run.name} is being retried")
     if run.state is State.SUSPENDED:
-        return ConditionState(FALSE, "RunSuspended", f"{run.name} was suspended by somebody; resume or delete it")
+        return ConditionState(FALSE, "RunSuspended", f"{run.name} was suspended; resume or delete it")
     if run.state is State.UNKNOWN:
-        return ConditionState(UNKNOWN, "RunUnknown", f"the Spark operator can't tell how far {run.name} is")
-    return ConditionState(TRUE, "RunStarting", f"{run.name} waits for its driver")
+        return ConditionState(UNKNOWN, "RunUnknown", f"the Spark operator does not know the state of {run.name}")
+    return ConditionState(TRUE, "RunStarting", f"{run.name} is waiting for its driver")
 
 
 def compaction_degraded(
@@ -101,22 +99,22 @@ def compaction_degraded(
     # Whoever deletes a run knows about it.
     ended = next((run for run in runs if run.state.is_failure or run.state is State.SUCCEEDED), None)
     if ended is None or ended.state is State.SUCCEEDED:
-        return ConditionState(FALSE, "AsExpected", "no run has failed since the last that went well")
+        return ConditionState(FALSE, "AsExpected", "no run has failed since the last successful run")
     if ended.state is State.OVERDUE:
         return ConditionState(TRUE, "DeadlineExceeded", f"{ended.name} {ended.message}")
     return ConditionState(
-        TRUE, "RunFailed", f"{ended.name} failed after all its tries: {ended.message or 'no cause given'}"
+        TRUE, "RunFailed", f"{ended.name} failed after all retries: {ended.message or 'no cause given'}"
     )
 
 
 def _stuck(run: Run, namespace: str, pod_issue: ResourceIssue | None, now: datetime) -> ResourceIssue | None:
     if is_not_picked_up(run, now):
-        remedy = f"have it watch the namespace {namespace} (its value spark.jobNamespaces), or set spec.engine to Job"
+        remedy = f"make it watch namespace {namespace} (its chart value spark.jobNamespaces), or set spec.engine to Job"
         return ResourceIssue(
-            "NotPickedUp", f"no Spark operator has taken up {run.name} for {MINUTES} minutes; {remedy}"
+            "NotPickedUp", f"no Spark operator has picked up {run.name} for {MINUTES} minutes; {remedy}"
         )
     if run.state is State.SUBMISSION_FAILED:
         return ResourceIssue(
-            "SubmissionFailed", f"the Spark operator can't make the driver of {run.name}: {run.message}"
+            "SubmissionFailed", f"the Spark operator cannot create the driver of {run.name}: {run.message}"
         )
     return pod_issue

@@ -58,7 +58,7 @@ def transition_events(old: Body, new: Body) -> list[Event]:
     if "Paused" in after and "Paused" not in before:
         events.append(Event(NORMAL, "Paused", after["Paused"]["message"]))
     if "Paused" in before and "Paused" not in after:
-        events.append(Event(NORMAL, "Resumed", "changes are carried out again"))
+        events.append(Event(NORMAL, "Resumed", "reconciliation has resumed"))
     return events + [Event(NORMAL, *change) for change in run_changes(old, new)]
 
 
@@ -96,10 +96,10 @@ def run_changes(old: Body, new: Body) -> list[tuple[str, str]]:
     if after["name"] != before.get("name"):
         changes.append(("RunStarted", f"{after['name']} was started by {after['trigger']}"))
     if after["state"] == "Succeeded" and (before.get("name"), before.get("state")) != (after["name"], "Succeeded"):
-        changes.append(("RunSucceeded", f"{after['name']} went well: {_run_summary(after)}"))
+        changes.append(("RunSucceeded", f"{after['name']} succeeded: {_run_summary(after)}"))
     return changes
 
 
 def _run_summary(run: Body) -> str:
     previous = [f"{name} {value}" for name, value in run.get("figures", {}).items() if not isinstance(value, dict)]
-    return ", ".join(previous) or "it gave no figures"
+    return ", ".join(previous) or "no statistics reported"

@@ -35,7 +35,7 @@ STATES = {
     pb.FORWARDER_CONDITION_PAUSED: "Paused",
 }
 
-REMEDY = "mend spec.url if it is wrong; it gets announces again by `forebay announcer forwarders --enable`"
+REMEDY = "correct spec.url, or re-enable the forwarder with `forebay announcer forwarders --enable`"
 
 
 def forwarder_status(
@@ -73,23 +73,23 @@ def forwarder_disabled(before: ConditionState | None, found: Sequence[pb.Forward
         if each.condition == pb.FORWARDER_CONDITION_DISABLED:
             return ConditionState(TRUE, to_reason(each.cause) or "Unknown", f"{each.reason}; {REMEDY}")
     if found:
-        return ConditionState(FALSE, "Enabled", "nothing but time or its own spec keeps announces from it")
-    return before or ConditionState(UNKNOWN, "NotApplied", "the service does not have it yet")
+        return ConditionState(FALSE, "Enabled", "the forwarder is not disabled")
+    return before or ConditionState(UNKNOWN, "NotApplied", "the Announcer has not applied this Forwarder yet")
 
 
 def forwarder_suspended(found: Sequence[pb.Forwarder], is_answered: bool) -> ConditionState:
     """`found` is the forwarder in each pod that has it; `is_answered`: its service answers."""
     if not is_answered:
-        return ConditionState(UNKNOWN, "ServiceUnreachable", "the service that passes announces on does not answer")
+        return ConditionState(UNKNOWN, "ServiceUnreachable", "the Announcer is not responding")
     for each in found:
         if each.condition == pb.FORWARDER_CONDITION_SUSPENDED:
             # How long is left would be another message at each look.
             return ConditionState(
-                TRUE, to_reason(each.cause) or "Unknown", f"{each.reason}; it gets announces again by itself"
+                TRUE, to_reason(each.cause) or "Unknown", f"{each.reason}; forwarding resumes automatically"
             )
     if found:
-        return ConditionState(FALSE, "NotSuspended", "its tracker did not ask to be left alone")
-    return ConditionState(UNKNOWN, "NotApplied", "the service does not have it yet")
+        return ConditionState(FALSE, "NotSuspended", "the tracker has not asked for fewer requests")
+    return ConditionState(UNKNOWN, "NotApplied", "the Announcer has not applied this Forwarder yet")
 
 
 def find_forwarders(forwarder: Body, views: Sequence["PodView"]) -> list[pb.Forwarder]:

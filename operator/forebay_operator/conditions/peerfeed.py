@@ -39,10 +39,10 @@ _WORST_FIRST = (
 BACKLOGGED_AFTER = timedelta(minutes=1)
 """Age of the oldest waiting article that makes a backlog; a put-off article alone rests half of it."""
 
-KEEPS_UP = ConditionState(FALSE, "KeepsUp", "what is meant for the peer waits on Redis for a moment at most")
+KEEPS_UP = ConditionState(FALSE, "KeepsUp", "the peer is keeping up; no lasting backlog in Redis")
 
 AUTH_FAILED = "AUTH_FAILED"
-REMEDY = "mend spec.auth or the password in its Secret, which the next connection uses"
+REMEDY = "fix spec.auth or the password in its Secret; the next connection uses it"
 
 
 def peerfeed_status(
@@ -76,30 +76,30 @@ def peerfeed_status(
 def connected(before: ConditionState | None, peers: Sequence[pb.PeerStatus], is_answered: bool) -> ConditionState:
     """`peers` is the peer in each pod that has it; `before` what this condition said; whether the service answers."""
     if not is_answered:
-        return ConditionState(UNKNOWN, "ServiceUnreachable", "the service that feeds the peer does not answer")
+        return ConditionState(UNKNOWN, "ServiceUnreachable", "the Outfeed is not responding")
     if not peers:
-        return ConditionState(UNKNOWN, "NotApplied", "the service does not feed the peer yet")
+        return ConditionState(UNKNOWN, "NotApplied", "the Outfeed has not applied this Peerfeed yet")
     peer = min(peers, key=lambda peer: _WORST_FIRST.index(peer.state))
     if peer.state == pb.PEER_STATE_BACKING_OFF:
-        return ConditionState(FALSE, "NotReached", f"{peer.reason or peer.last_error}; it is tried again")
+        return ConditionState(FALSE, "NotReached", f"{peer.reason or peer.last_error}; retrying")
     if peer.state == pb.PEER_STATE_PAUSED:
-        return ConditionState(FALSE, "PeerPaused", f"nothing is sent: {peer.reason}")
+        return ConditionState(FALSE, "PeerPaused", f"sending is paused: {peer.reason}")
     if peer.state == pb.PEER_STATE_CONNECTED:
-        return ConditionState(TRUE, "Reached", "the peer is connected when there is something to send")
+        return ConditionState(TRUE, "Reached", "the peer is reachable; connections are opened on demand")
     if before and before.reason in CONCLUSIVE_REASONS:
         return before
-    return ConditionState(UNKNOWN, "NotTried", "no connection was needed or made yet")
+    return ConditionState(UNKNOWN, "NotTried", "no connection has been attempted yet")
 
 
 def backlogged(before: ConditionState | None, peers: Sequence[pb.PeerStatus]) -> ConditionState:
     """True once the backlog is old, False once it is empty, in between what it was; no flapping by bursts."""
     if not peers:
-        return before or ConditionState(UNKNOWN, "NotApplied", "the service does not tell of the peer yet")
+        return before or ConditionState(UNKNOWN, "NotApplied", "the Outfeed has not applied this Peerfeed yet")
     waiting = [peer for peer in peers if peer.backlog.entries]
     if not waiting:
         return KEEPS_UP
     if any(peer.oldest_queued_age.ToTimedelta() >= BACKLOGGED_AFTER for peer in waiting):
-        return ConditionState(TRUE, "Behind", "the peer takes less than is meant for it; what waits for it is on Redis")
+        return ConditionState(TRUE, "Behind", "the peer is falling behind; its backlog is queued in Redis")
     return before if before and before.status != UNKNOWN else KEEPS_UP
 
 
@@ -108,8 +108,8 @@ def authfailed(before: ConditionState | None, peers: Sequence[pb.PeerStatus]) ->
     if failed := next((peer for peer in peers if peer.error_reason == AUTH_FAILED), None):
         return ConditionState(TRUE, "LoginRefused", f"{failed.last_error}; {REMEDY}")
     if any(peer.state == pb.PEER_STATE_CONNECTED for peer in peers):
-        return ConditionState(FALSE, "Accepted", "the peer takes us as we come")
-    return before or ConditionState(UNKNOWN, "NotTried", "no connection was made yet")
+        return ConditionState(FALSE, "Accepted", "the peer accepted the login, or requires none")
+    return before or ConditionState(UNKNOWN, "NotTried", "no connection has been established yet")
 
 
 def find_peers(peerfeed: Body, views: Sequence["PodView"]) -> list[pb.PeerStatus]:

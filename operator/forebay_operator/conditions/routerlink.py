@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 SUMMARY_FIELDS = ("state", "router", "waiting")
 """What stays as it was while the routers are away."""
 
-UNREACHABLE = ConditionState(UNKNOWN, "ServiceUnreachable", "the routers that make the link do not answer")
-NOT_TRIED = ConditionState(UNKNOWN, "NotTried", "no router has made it yet, or tried in vain")
+UNREACHABLE = ConditionState(UNKNOWN, "ServiceUnreachable", "the Router's pods are not responding")
+NOT_TRIED = ConditionState(UNKNOWN, "NotTried", "no router has attempted the link yet")
 
 
 def routerlink_status(
@@ -48,7 +48,7 @@ def routerlink_status(
 
 
 def routerlink_summary(link: Body, found: Sequence[pb.LinkStatus]) -> Body:
-    """Whether messages can take it, to where, and how much waits, in all pods."""
+    """Whether the link is up, to where, and how much waits, in all pods."""
     if not found:
         return previous_fields(link, SUMMARY_FIELDS)
     summary: Body = {"state": link_state(found), "waiting": rounded(sum(each.waiting_octets for each in found))}
@@ -58,7 +58,7 @@ def routerlink_summary(link: Body, found: Sequence[pb.LinkStatus]) -> Body:
 
 
 def link_state(found: Sequence[pb.LinkStatus]) -> str:
-    """It is up where one pod at least has it so: all messages can take it then."""
+    """It is up where one pod at least has it so: all the link is up then."""
     if any(each.up for each in found):
         return "Up"
     return "Suspended" if any(each.suspended for each in found) else "Down"
@@ -73,16 +73,16 @@ def link_down(found: Sequence[pb.LinkStatus], is_answered: bool) -> ConditionSta
     if not tried:
         return _untried(is_suspended=bool(found))
     if len(down) == len(tried):
-        return ConditionState(TRUE, "NotReached", f"{down[0]}; it is tried again and again")
+        return ConditionState(TRUE, "NotReached", f"{down[0]}; retrying")
     if down:
-        message = f"{len(tried) - len(down)} of {len(tried)} pods have it; the others send by them: {down[0]}"
+        message = f"{len(tried) - len(down)} of {len(tried)} pods are linked; the others route through them: {down[0]}"
         return ConditionState(FALSE, "UpInPart", message)
-    return ConditionState(FALSE, "Up", "messages can take it")
+    return ConditionState(FALSE, "Up", "the link is up")
 
 
 def _untried(*, is_suspended: bool) -> ConditionState:
     if is_suspended:
-        return ConditionState(FALSE, "Suspended", "it is not to be up, by its own spec.suspended")
+        return ConditionState(FALSE, "Suspended", "the link is suspended by spec.suspended")
     return NOT_TRIED
 
 
@@ -91,9 +91,9 @@ def link_suspended(found: Sequence[pb.LinkStatus], is_answered: bool) -> Conditi
     if not is_answered:
         return UNREACHABLE
     if any(each.suspended for each in found):
-        return ConditionState(TRUE, "Suspended", "messages take another way until spec.suspended is false")
+        return ConditionState(TRUE, "Suspended", "messages use other routes until spec.suspended is false")
     if found:
-        return ConditionState(FALSE, "NotSuspended", "it is to be up")
+        return ConditionState(FALSE, "NotSuspended", "the link is not suspended")
     return NOT_TRIED
 
 

@@ -62,7 +62,7 @@ def readiness(
         UNKNOWN, "Applying", "no pod has answered yet"
     )
     if state.status == FALSE:
-        return state._replace(message=f"{state.message}; what was applied before stays in force")
+        return state._replace(message=f"{state.message}; the previous configuration remains in effect")
     return state._replace(message=state.message + _refused_children(views))
 
 
@@ -71,7 +71,9 @@ def _malformed(service: Body, views: Sequence["PodView"]) -> ResourceIssue | Non
     if not problem:
         return None
     still_applied = (
-        "what was applied before stays in force" if is_configured(views) else "nothing is in force until it is mended"
+        "the previous configuration remains in effect"
+        if is_configured(views)
+        else "nothing is applied until this is fixed"
     )
     return ResourceIssue("Invalid", f"{problem}; {still_applied}")
 
@@ -100,7 +102,7 @@ def _refused_children(views: Sequence["PodView"]) -> str:
     names = sorted(
         {result.name for view in views for result in view.results if result.kind in CHILDREN and not result.applied}
     )
-    return f"; refused, each for the reason in its own conditions: {join_names(names)}" if names else ""
+    return f"; refused (see their conditions): {join_names(names)}" if names else ""
 
 
 def child_ready(
@@ -121,30 +123,26 @@ def child_ready(
         return ConditionState(FALSE, "Invalid", f"{problem}; {_still_applied(views, is_held)}")
     if state and state.status == FALSE and is_served:
         return state._replace(message=f"{state.message}; {_still_applied(views, is_held)}")
-    return state or ConditionState(
-        UNKNOWN, "ServiceNotReady", f"waits for the {parent}, whose conditions tell how it is"
-    )
+    return state or ConditionState(UNKNOWN, "ServiceNotReady", f"waiting for {parent}; see its conditions")
 
 
 def _still_applied(views: Sequence["PodView"], is_held: bool) -> str:
     """What is in force while the newest generation is not."""
     if is_held:
-        return "what was applied before stays in force"
-    return "nothing of it is in force until it is mended" if reachable_pods(views) else "mend it"
+        return "the previous configuration remains in effect"
+    return "it is not applied until this is fixed" if reachable_pods(views) else "fix the spec"
 
 
 def progressing(workload: Workload, views: Sequence["PodView"], revision: int, is_blocked: bool) -> ConditionState:
     """`revision` is that of the stored configuration; `is_blocked`: nothing goes on before somebody acts."""
     if is_blocked or workload.pod_issue:
-        return ConditionState(FALSE, "Blocked", "nothing goes on until the cause is mended that Ready tells")
+        return ConditionState(FALSE, "Blocked", "blocked until the problem in the Ready condition is fixed")
     if workload.is_rolling or workload.outdated:
-        return ConditionState(TRUE, "Rolling", "pods of an older template are being replaced")
+        return ConditionState(TRUE, "Rolling", "outdated pods are being replaced")
     if not_ready := workload.not_ready:
         return ConditionState(TRUE, not_ready.reason, not_ready.message)
     if len(reachable_pods(views)) < len(views):
-        return ConditionState(
-            UNKNOWN, "ServiceUnreachable", "a pod does not answer: what it has in force can't be told"
-        )
+        return ConditionState(UNKNOWN, "ServiceUnreachable", "a pod is not responding, so its configuration is unknown")
     if any(view.revision < revision for view in views):
         return ConditionState(TRUE, "Applying", "the newest configuration is being sent to the pods")
     return ConditionState(FALSE, "UpToDate", "all pods have the newest configuration")
@@ -154,13 +152,13 @@ def degraded(views: Sequence["PodView"]) -> ConditionState:
     """What the services in the pods do without; the reason is that of the first which lasts."""
     current = reachable_pods(views)
     if not current:
-        return ConditionState(UNKNOWN, "ServiceUnreachable", "no pod answers: what it does without can't be told")
+        return ConditionState(UNKNOWN, "ServiceUnreachable", "no pod is responding, so the service's health is unknown")
     found: dict[str, dict[str, None]] = {}
     for view in current:
         for each in view.degradations:
             found.setdefault(each.reason, {})[_text(each)] = None
     if not found:
-        return ConditionState(FALSE, "AsExpected", "at full strength")
+        return ConditionState(FALSE, "AsExpected", "no problems reported")
     reason = min(found, key=TRANSIENT_REASONS.__contains__)
     return ConditionState(
         TRUE, reason, "; ".join(f"{each}: {join_names([*messages])}" for each, messages in found.items())

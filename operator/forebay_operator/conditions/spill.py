@@ -40,7 +40,7 @@ def spill_status(
     in_use = any("detachedAt" not in service for service in services)
     states = {"Ready": spill_ready(spill, in_use, workload, views, issue)}
     if "managed" in spill["spec"]:
-        states["Degraded"] = ConditionState(FALSE, "AsExpected", "no problem with its volume is known")
+        states["Degraded"] = ConditionState(FALSE, "AsExpected", "no volume problems detected")
     summary = {"services": list(services), "serviceCount": len(services)}
     if reachable := reachable_pods(views):
         summary["backlog"] = backlog([peer for view in reachable for peer in view.peers])
@@ -61,9 +61,13 @@ def spill_ready(
     state = apply_state(spill, views)
     if state is None:
         return last_reported_ready(spill) or ConditionState(
-            UNKNOWN, "ServiceUnreachable", "no service that uses it answers"
+            UNKNOWN, "ServiceUnreachable", "no service that uses this Spill is responding"
         )
-    return state if state.status != TRUE else ConditionState(TRUE, "Connected", "its services can use it")
+    return (
+        state
+        if state.status != TRUE
+        else ConditionState(TRUE, "Connected", "the services that use this Spill are connected")
+    )
 
 
 def _malformed(spill: Body) -> ResourceIssue | None:
@@ -86,5 +90,5 @@ def _unusable(spill: Body, views: Sequence["PodView"]) -> ResourceIssue | None:
 
 def _unused(spill: Body) -> ConditionState:
     if "managed" in spill["spec"]:
-        return ConditionState(TRUE, "Serving", "its server runs; no service uses it yet")
-    return ConditionState(UNKNOWN, "Unused", "no service uses it yet; it is tried when one does")
+        return ConditionState(TRUE, "Serving", "the Valkey server is running; no service uses it yet")
+    return ConditionState(UNKNOWN, "Unused", "no service uses this Spill yet, so the connection is untested")

@@ -60,11 +60,9 @@ def storequeue_ready(
         return state
     for each in found:
         if each.state == pb.QUEUE_STATE_CRASHED:
-            return ConditionState(
-                FALSE, "Crashed", f"{each.reason}; it is started again, and the Store's log tells more"
-            )
+            return ConditionState(FALSE, "Crashed", f"{each.reason}; the queue is being restarted; see the Store's log")
         if each.state == pb.QUEUE_STATE_RECOVERING:
-            return ConditionState(FALSE, "Recovering", "what is on disk is being read; it is ready by itself then")
+            return ConditionState(FALSE, "Recovering", "the queue is loading its messages from disk")
     return state
 
 

@@ -28,8 +28,8 @@ def _not_scheduled(pod: Body) -> ResourceIssue | None:
     if condition.get("status") != "False":
         return None
     reason, detail = condition.get("reason", "Unschedulable"), truncate(condition.get("message", ""), MAX_DETAIL_LENGTH)
-    remedy = "free or add a node, or change requests, node selector or storage class in the operator's values"
-    return ResourceIssue(reason, f"no node takes the Pod {name_of(pod)}: {detail}; {remedy}")
+    remedy = "add node capacity, or change the requests, node selector or storage class in the chart values"
+    return ResourceIssue(reason, f"Pod {name_of(pod)} cannot be scheduled: {detail}; {remedy}")
 
 
 def _failed(pod: Body) -> ResourceIssue | None:
@@ -38,7 +38,7 @@ def _failed(pod: Body) -> ResourceIssue | None:
         return None
     detail = ": ".join(filter(None, (status.get("reason"), truncate(status.get("message", ""), MAX_DETAIL_LENGTH))))
     return ResourceIssue(
-        "PodFailed", f"the Pod {name_of(pod)} ended ({detail or 'no reason given'}); {_describe(pod)} tells more"
+        "PodFailed", f"Pod {name_of(pod)} failed ({detail or 'no reason given'}); see {_describe(pod)}"
     )
 
 
@@ -48,17 +48,15 @@ def _container_issues(pod: Body) -> Iterator[ResourceIssue]:
         waiting = container.get("state", {}).get("waiting", {})
         detail = truncate(waiting.get("message", ""), MAX_DETAIL_LENGTH)
         if waiting.get("reason") in _PULLING:
-            remedy = "check image.name and image.pullSecrets in the operator's values, and the registry"
-            problem = f"the Pod {name_of(pod)} can't get its image {container.get('image')}: {detail}; {remedy}"
+            remedy = "check the chart values image.repository and image.pullSecrets, and the registry"
+            problem = f"Pod {name_of(pod)} cannot pull image {container.get('image')}: {detail}; {remedy}"
             yield ResourceIssue("ImagePullFailed", problem)
         elif waiting.get("reason") in _CREATING:
             yield ResourceIssue(
-                "ContainerNotCreated", f"the Pod {name_of(pod)} can't start: {detail}; {_describe(pod)} tells more"
+                "ContainerNotCreated", f"Pod {name_of(pod)} cannot start: {detail}; see {_describe(pod)}"
             )
         elif crash := _crash(container):
-            yield ResourceIssue(
-                "PodCrashing", f"the Pod {name_of(pod)} ends again and again ({crash}); {_logs(pod)} tells why"
-            )
+            yield ResourceIssue("PodCrashing", f"Pod {name_of(pod)} keeps crashing ({crash}); see {_logs(pod)}")
 
 
 def _crash(container: Body) -> str:
@@ -72,7 +70,7 @@ def _crash(container: Body) -> str:
             return "out of memory: raise its limit"
         if ended.get("exitCode") or (ended and backs_off):
             return f"exit code {ended.get('exitCode', 0)}"
-    return "it backs off" if backs_off else ""
+    return "restart is backing off" if backs_off else ""
 
 
 def _condition(pod: Body, kind: str) -> Body:
@@ -175,10 +173,10 @@ class Workload:
         if self.pod_issue:
             return self.pod_issue
         if self.statefulset is None:
-            return ResourceIssue("Creating", "the StatefulSet is being made")
+            return ResourceIssue("Creating", "the StatefulSet is being created")
         name, namespace = self.statefulset["metadata"]["name"], self.statefulset["metadata"].get("namespace")
         if len(self.pods) < self.replicas:
-            remedy = f"if it stays so, `kubectl -n {namespace} describe statefulset {name}` tells why"
+            remedy = f"if this persists, see `kubectl -n {namespace} describe statefulset {name}`"
             return ResourceIssue(
                 "PodMissing", f"the StatefulSet {name} has {len(self.pods)} of {self.replicas} Pods; {remedy}"
             )

@@ -43,10 +43,10 @@ class Composition:
         """Why it can't be stored, with the remedy; empty when it can."""
         if len(self.document) <= MAX_DOCUMENT_BYTES:
             return ""
-        size = f"the configuration has {len(self.document):,} octets compressed"
-        limit = f"and a Secret holds {MAX_DOCUMENT_BYTES:,}"
+        size = f"the compressed configuration takes {len(self.document):,} bytes"
+        limit = f"but a Secret holds at most {MAX_DOCUMENT_BYTES:,}"
         if self._has("ConduitNode"):
-            return f"{size}, {limit}: shorten its lists, as spec.resources"
+            return f"{size}, {limit}: shorten its lists, e.g. spec.resources"
         parent, child = next(pair for pair in CHILD_KINDS if self._has(pair[0]))
         return f"{size}, with {self._has(child):,} {child}s, {limit}: divide the {child}s among several {parent}s"
 
@@ -108,7 +108,7 @@ def _resolved(
         for path, reference in references_in(body):
             value = secrets.get(qualified_name(body, reference), {}).get(reference.key)
             if value is None:
-                problem = f"the Secret {reference.name} with a text under the key {reference.key} is missing: add it"
+                problem = f"Secret {reference.name} is missing, or has no text under key {reference.key}: add it"
                 missing_secrets[identity_of(body)] = (
                     *missing_secrets.get(identity_of(body), ()),
                     Violation(path, problem),

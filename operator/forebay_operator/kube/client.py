@@ -161,9 +161,9 @@ class KubeClient:
             with attempt:
                 # Before each try: a lease is lost in less time than all of them take.
                 if method != "GET" and not self.may_write():
-                    raise UnavailableError(f"{method} {path}", 0, "another operator leads by now")
+                    raise UnavailableError(f"{method} {path}", 0, "this operator is no longer the leader")
                 return await self._try(method, path, options)
-        raise AssertionError("tenacity ends by a result or by an error")
+        raise AssertionError("tenacity always returns a result or raises")
 
     async def _try(self, method: str, path: str, options: dict[str, Any]) -> Body:
         try:

@@ -29,10 +29,10 @@ STATUS_SECONDS = 5.0
 APPLY_SECONDS = 60.0
 
 _REMEDIES = {
-    StatusCode.UNAVAILABLE: "see the pod's log, and whether a NetworkPolicy keeps the operator out",
-    StatusCode.DEADLINE_EXCEEDED: "see the pod's log, and whether it has processor time enough",
-    StatusCode.UNAUTHENTICATED: "the operator's certificate was not taken: see the certificates in the pod's Secret",
-    StatusCode.PERMISSION_DENIED: "the pod takes another principal for the operator: delete it, so that it starts anew",
+    StatusCode.UNAVAILABLE: "check the pod's log, and whether a NetworkPolicy blocks the operator",
+    StatusCode.DEADLINE_EXCEEDED: "check the pod's log, and whether it has enough CPU",
+    StatusCode.UNAUTHENTICATED: "the operator's certificate was rejected: check the certificates in the pod's Secret",
+    StatusCode.PERMISSION_DENIED: "the pod expects a different operator principal: delete the pod to restart it",
 }
 
 
@@ -143,5 +143,5 @@ def describe_failure(call_error: AioRpcError, target: str) -> str:
     if error.reason == "STARTING":
         return "the service is starting"
     address = target.partition(":")[2]
-    remedy = _REMEDIES.get(call_error.code(), "see the pod's log")
+    remedy = _REMEDIES.get(call_error.code(), "check the pod's log")
     return f"the service at {address} answered {call_error.code().name} ({error.message}); {remedy}"

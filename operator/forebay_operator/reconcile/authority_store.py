@@ -55,7 +55,7 @@ class AuthorityStore:
         except AuthorityError as error:
             if known is None:
                 raise
-            log.warning("put back", problem=str(error))
+            log.warning("restoring the damaged CA Secret from memory", problem=str(error))
             return None
 
 

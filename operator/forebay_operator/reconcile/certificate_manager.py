@@ -58,12 +58,14 @@ class CertificateManager:
 
     async def _read_user_secret(self, names: ServiceNames, name: str) -> dict[str, bytes]:
         """What is in the Secret that its users bring."""
-        where = f"Secret {name}, which spec.tls.secretRef names"
+        where = f"Secret {name} (spec.tls.secretRef)"
         if name == names.tls:
-            raise MissingError("CertificateUnusable", f"{where}, is the operator's own: name another, or none")
+            raise MissingError(
+                "CertificateUnusable", f"{where} is managed by the operator: name another Secret, or remove spec.tls"
+            )
         found = await self._context.secrets.find(names.namespace, name)
         if found is None:
-            raise MissingError("SecretMissing", f"there is no {where}; make it")
+            raise MissingError("SecretMissing", f"{where} does not exist; create it")
         data = secret_bytes(found)
         if problem := secret_problem(data, server_name(names.main, names.namespace), self._context.now()):
             raise MissingError("CertificateUnusable", f"{where}: {problem}")

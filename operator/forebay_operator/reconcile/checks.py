@@ -25,7 +25,7 @@ def check_allowed(resource: Body, settings: Settings) -> None:
     if namespace not in settings.namespaces:
         raise ReconcileError(
             "NamespaceNotAllowed",
-            f"the operator may not reach Secrets in namespace {namespace}; add it to the value namespaces of its chart",
+            f"the operator has no access to Secrets in namespace {namespace}; add it to the chart value namespaces",
         )
 
 
@@ -44,7 +44,7 @@ def to_issue(error: ReconcileError | ForbiddenError | InvalidError) -> ResourceI
     """What a condition says of an error."""
     if isinstance(error, ReconcileError):
         return ResourceIssue(error.reason, str(error))
-    remedy = "compare the operator's rights and settings with those of its chart; quotas and policies refuse, too"
+    remedy = "compare the operator's RBAC and settings with its chart, and check quotas and admission policies"
     return ResourceIssue("ClusterRefused", f"the API server refused {error}; {remedy}")
 
 
@@ -70,7 +70,7 @@ def check_ours(found: Body, wanted: Body) -> None:
         return
     kind, name = wanted["kind"], wanted["metadata"]["name"]
     if controller and all(controller.get(field) == ours.get(field) for field in ("apiVersion", "kind", "name")):
-        raise PendingError(f"{kind} {name} is of a former {ours['kind']} {ours['name']}, and goes with it")
+        raise PendingError(f"{kind} {name} belongs to a deleted {ours['kind']} {ours['name']}; waiting for its removal")
     raise NameTakenError(kind, name)
 
 

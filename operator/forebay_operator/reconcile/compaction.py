@@ -236,7 +236,7 @@ async def find_target(kube: KubeClient, compaction: Compaction) -> CompactionTar
     body = await kube.find(kind, namespace, wanted.name)
     if body is None:
         raise MissingError(
-            "TargetMissing", f"there is no {wanted.kind} {wanted.name}; apply one, or correct spec.targetRef"
+            "TargetMissing", f"{wanted.kind} {wanted.name} does not exist; create it, or correct spec.targetRef"
         )
     if kind is OUTFEED:
         return CompactionTarget(parse_resource(body, Outfeed))
@@ -250,7 +250,9 @@ def check_engine(compaction: Compaction, settings: Settings, *, has_spark_operat
     """Raise `ReconcileError` where nothing could run a Compaction."""
     spec = compaction.spec
     if not spec.image and settings.spark.image is None:
-        raise ReconcileError("SparkImageMissing", "no image is named; set spark.image of the chart, or spec.image")
+        raise ReconcileError(
+            "SparkImageMissing", "no Spark image is configured; set the chart value spark.image, or spec.image"
+        )
     if spec.engine is Engine.SPARK_APPLICATION and not has_spark_operator:
-        remedy = "install kubeflow's Spark operator, or set spec.engine to Job"
-        raise ReconcileError("SparkOperatorMissing", f"the cluster does not know SparkApplications; {remedy}")
+        remedy = "install the Kubeflow Spark operator, or set spec.engine to Job"
+        raise ReconcileError("SparkOperatorMissing", f"the SparkApplication CRD is not installed; {remedy}")

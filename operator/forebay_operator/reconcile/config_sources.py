@@ -97,7 +97,7 @@ async def list_children(context: ReconcileContext, key: Key, kind: Kind, field: 
     children = await context.kube.list_all(kind, key.namespace)
     for child in children:
         if not referenced_name(child, field):
-            raise ReconcileError("Invalid", f"{kind.kind} {name_of(child)} has no spec.{field}.name: mend or delete it")
+            raise ReconcileError("Invalid", f"{kind.kind} {name_of(child)} has no spec.{field}.name: fix or delete it")
     return [child for child in children if referenced_name(child, field) == key.name]
 
 
@@ -110,9 +110,9 @@ async def usable_spill(context: ReconcileContext, key: Key, name: str, uid: str)
     """The Spill of a service, once it knows that the service uses it: what is left on it is cleaned up then."""
     spill = await context.kube.find(SPILL, key.namespace, name)
     if spill is None:
-        raise MissingError("SpillMissing", f"there is no Spill {name}; apply one, or correct spec.spillRef.name")
+        raise MissingError("SpillMissing", f"Spill {name} does not exist; create it, or correct spec.spillRef.name")
     recorded = {service["uid"] for service in spill.get("status", {}).get("services", [])}
     if uid not in recorded:
         context.put(Key("Spill", key.namespace, name))
-        raise MissingError("SpillNotReady", f"Spill {name} is being prepared; kubectl describe spill {name} tells more")
+        raise MissingError("SpillNotReady", f"Spill {name} is not ready yet; see kubectl describe spill {name}")
     return spill

@@ -33,7 +33,7 @@ class OptionalKinds:
             self._context.monitoring = await self._context.kube.serves(SERVICE_MONITOR)
             watched = (SPARK_APPLICATION,) if await self._context.kube.serves(SPARK_APPLICATION) else ()
         except KubeError as error:
-            log.warning("not known which kinds there are", problem=str(error))
+            log.warning("API discovery failed", problem=str(error))
             return
         if watched != self.watched:
             self.watched = watched

@@ -64,7 +64,7 @@ class Reconciler:
                 return await self._by_kind[key.kind].reconcile(key, depth)
             except NamespaceTerminatingError as error:
                 # The resource is about to go as well: there is nobody to tell, and nothing to try again.
-                log.debug("nothing is made any more", problem=str(error))
+                log.debug("namespace is terminating", problem=str(error))
                 return Outcome.OK
             except ForbiddenError:
                 await self.namespaces.probe(key.namespace)

@@ -169,7 +169,9 @@ class ServiceReconciler(Generic[S]):
         if self._kind.child is None or not children:
             return Outcome.OK
         self._context.known.add(key)
-        problem = f"there is no {key.kind} {key.name}; apply one, or correct spec.{self._kind.child.parent_field}.name"
+        problem = (
+            f"{key.kind} {key.name} does not exist; create it, or correct spec.{self._kind.child.parent_field}.name"
+        )
         await self._write_child_statuses(self._kind.child, children, (), {}, ResourceIssue("ParentMissing", problem))
         return Outcome.FAULT
 

@@ -62,7 +62,7 @@ class SpillPurger:
         except ConflictError:
             self._context.put(key)
         else:
-            log.info("purging what a service left that is gone", service=kind, uid=uid)
+            log.info("purging the keys of a deleted service", service=kind, uid=uid)
         return False
 
 

@@ -86,7 +86,7 @@ class StatusWriter:
             await self._kube.create(event_body(resource, event, self._now()))
         except KubeError as error:
             # An Event tells nothing that the condition does not, and a namespace that is being deleted takes none.
-            log.info("an Event was not posted", problem=str(error))
+            log.info("failed to post an Event", problem=str(error))
 
     def _remember(self, uid: str) -> None:
         now = self._now()

@@ -49,7 +49,7 @@ async def find_stateful_set(context: ReconcileContext, body: Body) -> Body | Non
     if found is not None:
         check_ours(found, body)
         if "deletionTimestamp" in found["metadata"]:
-            raise PendingError(f"StatefulSet {metadata['name']} is being deleted, and made anew then")
+            raise PendingError(f"StatefulSet {metadata['name']} is being deleted and will be recreated")
     return found
 
 

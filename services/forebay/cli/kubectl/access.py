@@ -33,8 +33,8 @@ FILES = {
 """Files that describe the methods of each kind of service."""
 OPERATOR = "operator.forebay"
 """The name in the operator's certificate."""
-NO_RULES_NOTE = "spec.access is empty: whoever has a certificate of the authority may call everything, but Apply."
-APPLY_NOTE = f"Configuration is applied by {OPERATOR} alone; health checks are open to everybody."
+NO_RULES_NOTE = "spec.access is empty: any client with a certificate from the CA may call every method except Apply."
+APPLY_NOTE = f"Only {OPERATOR} may apply configuration; health checks are open to everyone."
 
 
 class Grant(NamedTuple):

@@ -57,7 +57,7 @@ def issued(name: str, secret: Object) -> Client:
         certificate = x509.load_pem_x509_certificate(secret_files(secret)["tls.crt"])
     except ValueError:
         raise KubectlError(
-            f"Secret {secret.name}: tls.crt is no certificate", "Delete it: the operator makes it anew."
+            f"Secret {secret.name}: tls.crt is not a certificate", "Delete the Secret; the operator recreates it."
         ) from None
     return Client(name, secret.name, principals(certificate), certificate.not_valid_after_utc)
 
@@ -75,7 +75,7 @@ def save_client(kubectl: Kubectl, reference: str, client: str, directory: Path) 
     """Write the files of a client's certificate. Raises `CliError` or `OSError`."""
     files = certificate_files(kubectl, resolve_service(kubectl, reference), client)
     write_files(directory, files)
-    print(f"{directory}: {', '.join(files)} of client {client}. Use them by `forebay ... --tls {directory}`.")
+    print(f"{directory}: {', '.join(files)} of client {client}. Use them with `forebay ... --tls {directory}`.")
 
 
 def expiry(client: Client) -> str:

@@ -66,7 +66,7 @@ def resolve_service(kubectl: Kubectl, text: str) -> Service:
     word, _, name = text.rpartition("/")
     kind = parse_kind(word) if word else "Outfeed"
     if kind not in SERVICES:
-        raise InputError(f"{text}: {kind} is no kind of service", f"Give one of {', '.join(SERVICES)}, as store/main.")
+        raise InputError(f"{text}: {kind} is not a service kind", f"Use one of {', '.join(SERVICES)}, e.g. store/main.")
     return get_service(kubectl, SERVICES[kind], name)
 
 
@@ -85,7 +85,7 @@ def as_model(model: type[S], found: Resource) -> S:
     reading = read_objects([found.body])[0]
     if not isinstance(reading.resource, model):
         problem = reading.violations[0] if reading.violations else "it cannot be read"
-        raise KubectlError(f"{found.title}: {problem}", "Is this command as new as the operator?")
+        raise KubectlError(f"{found.title}: {problem}", "Upgrade the plugin to the operator's version.")
     return reading.resource
 
 
@@ -94,15 +94,15 @@ def parse_kind(word: str) -> str:
     words = {form: kind for kind, forms in KINDS.items() for form in (kind.lower(), *forms)}
     plain = word.lower().partition(".")[0]
     if plain not in words:
-        raise InputError(f"{word} is no kind of Forebay", suggest(plain, [*words]))
+        raise InputError(f"{word} is not a Forebay resource kind", suggest(plain, [*words]))
     return words[plain]
 
 
 def not_found(kind: str, name: str, known: Sequence[str]) -> InputError:
     """The error that tells of a name that is not there, with those that are."""
     if not known:
-        return InputError(f"there is no {kind} {name}: the namespace has none", "Is another meant? Name it by -n.")
-    return InputError(f"there is no {kind} {name}", suggest(name, sorted(known)))
+        return InputError(f"{kind} {name} not found: the namespace has none", "Select another namespace with -n.")
+    return InputError(f"{kind} {name} not found", suggest(name, sorted(known)))
 
 
 def suggest(word: str, known: Sequence[str]) -> str:

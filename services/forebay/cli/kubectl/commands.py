@@ -35,7 +35,7 @@ from forebay.cli.termination import exit_on_sigterm
 
 def status(
     resource: Annotated[
-        str, typer.Argument(metavar="[KIND/NAME]", help="One resource with what belongs to it; all if left out.")
+        str, typer.Argument(metavar="[KIND/NAME]", help="Show only this resource and its children. Default: all.")
     ] = "",
     all_namespaces: AllNamespacesOption = False,
     namespace: NamespaceOption = "",
@@ -43,10 +43,10 @@ def status(
     kubeconfig: KubeconfigOption = "",
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show all resources of Forebay and their pods as a tree; before it what is wrong, and the next step for each.
+    """Show problems with their next steps, then all Forebay resources and their pods as a tree.
 
-    Kinds are Spill, Outfeed, Peerfeed, Store, StoreQueue, Announcer, Forwarder, Router, RouterLink, ConduitNode and
-    Compaction, their plurals or short names, as in of/hub.
+    KIND is Spill, Outfeed, Peerfeed, Store, StoreQueue, Announcer, Forwarder, Router, RouterLink, ConduitNode or
+    Compaction, or its plural or short name, e.g. of/hub.
     """
     from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.treeview import show_status
@@ -58,7 +58,7 @@ def forwarders(
     announcer: AnnouncerArgument,
     enable: Annotated[
         list[str] | None,
-        typer.Option("--enable", metavar="NAME", help="First give announces to this one again. May be repeated."),
+        typer.Option("--enable", metavar="NAME", help="Re-enable this forwarder first. May be repeated."),
     ] = None,
     client: ClientOption = "kubectl",
     namespace: NamespaceOption = "",
@@ -66,7 +66,7 @@ def forwarders(
     kubeconfig: KubeconfigOption = "",
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show the Forwarders of an Announcer as its service sees them now, the disabled ones with their reasons."""
+    """Show the live state of an Announcer's Forwarders, and why any are disabled."""
     from forebay.api.v1alpha1 import Announcer
     from forebay.cli.announcer.views import show_forwarders
     from forebay.cli.kubectl.kubectl import Kubectl
@@ -97,7 +97,7 @@ def queue(
 def swarms(
     announcer: AnnouncerArgument,
     limit: Annotated[
-        int | None, typer.Option("--limit", metavar="NUMBER", min=1, help="Most to show. Left out: all.")
+        int | None, typer.Option("--limit", metavar="NUMBER", min=1, help="Maximum number of swarms. Default: all.")
     ] = None,
     client: ClientOption = "kubectl",
     namespace: NamespaceOption = "",
@@ -117,10 +117,10 @@ def swarms(
 
 def threads(
     router: RouterArgument,
-    prefix: Annotated[str, typer.Argument(metavar="[PREFIX]", help="What their names begin with; left out: all.")] = "",
+    prefix: Annotated[str, typer.Argument(metavar="[PREFIX]", help="Thread name prefix. Default: all threads.")] = "",
     routers: Annotated[
         bool,
-        typer.Option("--routers", help="Show the first pod too: its processes, its links, its ways to other domains."),
+        typer.Option("--routers", help="Also show the first pod's processes, links and routes to other domains."),
     ] = False,
     client: ClientOption = "kubectl",
     namespace: NamespaceOption = "",
@@ -128,7 +128,7 @@ def threads(
     kubeconfig: KubeconfigOption = "",
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show the threads of a Router's domain, whichever of its pods they are attached to, with their groups."""
+    """Show the threads of a Router's domain, across all its pods, with their groups."""
     from forebay.api.v1alpha1 import Router
     from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.service_connection import call, prepare_connection
@@ -142,7 +142,7 @@ def alarms(
     router: RouterArgument,
     clear: Annotated[
         list[str] | None,
-        typer.Option("--clear", metavar="ALARM=ORIGIN", help="First turn this one off. May be repeated."),
+        typer.Option("--clear", metavar="ALARM=ORIGIN", help="Clear this alarm first. May be repeated."),
     ] = None,
     client: ClientOption = "kubectl",
     namespace: NamespaceOption = "",
@@ -150,7 +150,7 @@ def alarms(
     kubeconfig: KubeconfigOption = "",
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show the alarms that are on in a Router's domain, the oldest first."""
+    """Show the active alarms in a Router's domain, oldest first."""
     from forebay.api.v1alpha1 import Router
     from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.service_connection import call, prepare_connection
@@ -164,17 +164,19 @@ def clients(
     service: ServiceArgument,
     save: Annotated[
         tuple[str, Path] | None,
-        typer.Option("--save", metavar="CLIENT FOLDER", help="Write tls.crt, tls.key and ca.crt of a client there."),
+        typer.Option(
+            "--save", metavar="CLIENT DIR", help="Save a client's tls.crt, tls.key and ca.crt in a directory."
+        ),
     ] = None,
     namespace: NamespaceOption = "",
     context: ContextOption = "",
     kubeconfig: KubeconfigOption = "",
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """List the clients of a service: who their certificates say they are, and until when.
+    """List the clients of a service, with the principal and expiry of each certificate.
 
-    Names come from its `spec.clients`; `kubectl` is always among them. What --save writes is for `--tls FOLDER` of the
-    `forebay` command; only you can read it.
+    The names come from `spec.clients`; `kubectl` is always included. Pass a directory written by --save to the `--tls`
+    option of `forebay`. Only you can read its files.
     """
     from forebay.cli.kubectl.clients import save_client, show_clients
     from forebay.cli.kubectl.kubectl import Kubectl
@@ -193,7 +195,7 @@ def access(
         typer.Option(
             "--check",
             metavar="PRINCIPAL METHOD",
-            help="Tell whether a principal, or one of the service's clients, may call a method; exit status 1 if not.",
+            help="Check whether a principal or client may call a method; exit with status 1 if not.",
         ),
     ] = None,
     namespace: NamespaceOption = "",
@@ -201,7 +203,7 @@ def access(
     kubeconfig: KubeconfigOption = "",
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Tell who may call what of a service: the rules of its `spec.access`, each with its clients."""
+    """Show a service's authorization rules (`spec.access`) and the clients that each rule matches."""
     from forebay.cli.kubectl.access import check_access, show_access
     from forebay.cli.kubectl.kubectl import Kubectl
 
@@ -219,9 +221,9 @@ def purges(
     kubeconfig: KubeconfigOption = "",
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """List the services that have entries on Spills, and how far those of services that are gone have been deleted.
+    """List the services that have keys on a Spill, and the purge state of deleted ones.
 
-    A deleted service's entries are retained for the Spill's `spec.detachedRetention`; then a Job deletes them.
+    A deleted service's keys are retained for the Spill's `spec.detachedRetention`; then a Job deletes them.
     """
     from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.purges import show_purges
@@ -238,7 +240,7 @@ def peers(
     kubeconfig: KubeconfigOption = "",
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show the peers of an Outfeed as its service sees them now."""
+    """Show the live state and counters of an Outfeed's peers."""
     from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.service_connection import call, prepare_connection
     from forebay.cli.outfeed.views import show_peers
@@ -251,18 +253,18 @@ def top(
     outfeed: OutfeedArgument,
     names: NamesArgument = None,
     interval: Annotated[
-        float, typer.Option("--interval", metavar="SECONDS", min=0.1, max=3600, help="Time between two looks.")
+        float, typer.Option("--interval", metavar="SECONDS", min=0.1, max=3600, help="Seconds between samples.")
     ] = 1.0,
-    once: Annotated[bool, typer.Option("--once", help="Print what two looks tell, and end.")] = False,
+    once: Annotated[bool, typer.Option("--once", help="Sample twice, print the rates and exit.")] = False,
     client: ClientOption = "kubectl",
     namespace: NamespaceOption = "",
     context: ContextOption = "",
     kubeconfig: KubeconfigOption = "",
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show the peers of an Outfeed, again and again, until Ctrl-C. With --output json: an object a line.
+    """Show an Outfeed's peers continuously until Ctrl-C. With --output json, print one object per line.
 
-    When the pod is replaced, the new one is called.
+    The command reconnects if the pod is replaced.
     """
     from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.service_connection import call, prepare_connection
@@ -281,7 +283,7 @@ def explain(
     kubeconfig: KubeconfigOption = "",
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Tell which peers of an Outfeed would get an article, and why the others would not. Nothing is stored or sent."""
+    """Show which peers would receive an article, and why the others would not. Nothing is stored or sent."""
     from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.service_connection import call, prepare_connection
     from forebay.cli.outfeed.views import explain_article
@@ -299,7 +301,7 @@ def refusals(
     kubeconfig: KubeconfigOption = "",
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show what peers of an Outfeed say when they do not take articles, and how often, since its service started."""
+    """Show the replies with which peers declined articles, counted since the Outfeed started."""
     from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.service_connection import call, prepare_connection
     from forebay.cli.outfeed.views import show_refusals
@@ -320,7 +322,7 @@ def dead_letters(
     kubeconfig: KubeconfigOption = "",
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show the articles that were given up for a peer of an Outfeed, and why."""
+    """List a peer's dead-lettered articles and the reason for each."""
     from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.service_connection import call, prepare_connection
     from forebay.cli.outfeed.views import Chosen, show_dead_letters
@@ -341,7 +343,7 @@ def replay(
     kubeconfig: KubeconfigOption = "",
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Queue given-up articles for their peer of an Outfeed again."""
+    """Queue a peer's dead-lettered articles again."""
     from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.service_connection import call, prepare_connection
     from forebay.cli.outfeed.views import Chosen, replay_dead_letters

@@ -47,8 +47,8 @@ def certificate_files(kubectl: Kubectl, service: Service, client: str) -> dict[s
     if not found:
         reference = f"{service.kind.lower()}/{service.metadata.name} -n {service.metadata.namespace}"
         raise KubectlError(
-            f"the certificate of client {client} is not issued yet: there is no Secret {name}",
-            f"See why: kubectl forebay status {reference}",
+            f"the certificate of client {client} has not been issued yet: Secret {name} does not exist",
+            f"Check: kubectl forebay status {reference}",
         )
     return secret_files(Object(found[0]))
 
@@ -60,7 +60,7 @@ def secret_files(secret: Object) -> dict[str, bytes]:
         return {file: base64.b64decode(data[file], validate=True) for file in FILES}
     except (KeyError, binascii.Error):
         raise KubectlError(
-            f"Secret {secret.name} does not hold {', '.join(FILES)}", "Delete it: the operator makes it anew."
+            f"Secret {secret.name} does not hold {', '.join(FILES)}", "Delete the Secret; the operator recreates it."
         ) from None
 
 

@@ -21,9 +21,9 @@ UNREACHABLE_PATTERN = re.compile(
 )
 NOISE = re.compile(r"[EWI]\d{4} |Warning: ")
 PREFIX = re.compile(r"^(error: |Error from server \(\w+\): )")
-INSTALL_REMEDY = "Is Forebay installed there? helm install forebay charts/forebay"
-RBAC_REMEDY = "Ask who runs the cluster for this right; `kubectl auth can-i --list` shows yours."
-CONTEXT_REMEDY = "Is this the cluster you mean? See `kubectl config current-context`, --context and --kubeconfig."
+INSTALL_REMEDY = "Install Forebay in this cluster: helm install forebay charts/forebay"
+RBAC_REMEDY = "Ask a cluster administrator for this permission; `kubectl auth can-i --list` shows yours."
+CONTEXT_REMEDY = "Check that this is the right cluster: `kubectl config current-context`, --context and --kubeconfig."
 
 
 class KubectlError(CliError):
@@ -63,4 +63,4 @@ def last_error_line(stderr: str) -> str:
     """The last line that tells something; entries of a log and warnings only where there is nothing else."""
     lines = [line.strip() for line in stderr.splitlines() if line.strip()]
     plain = [line for line in lines if not NOISE.match(line)] or lines
-    return plain[-1] if plain else "kubectl failed and did not say why"
+    return plain[-1] if plain else "kubectl failed without an error message"

@@ -50,7 +50,9 @@ class Kubectl:
         try:
             done = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False)
         except OSError as error:
-            raise KubectlError(f"{command[0]}: {error.strerror}", f"See what {PROGRAM} names.") from error
+            raise KubectlError(
+                f"{command[0]}: {error.strerror}", f"Check the environment variable {PROGRAM}."
+            ) from error
         if done.returncode:
             raise parse_failure(done.stderr)
         return done.stdout
@@ -61,6 +63,6 @@ def program() -> str:
     found = os.environ.get(PROGRAM) or shutil.which("kubectl")
     if not found:
         raise KubectlError(
-            "there is no kubectl on PATH", f"Install it, or name it by the environment variable {PROGRAM}."
+            "kubectl not found on PATH", f"Install it, or set the environment variable {PROGRAM} to its path."
         )
     return found

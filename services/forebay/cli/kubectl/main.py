@@ -6,9 +6,9 @@ from typing import Any
 from forebay.cli.kubectl import commands, detached_commands
 from forebay.cli.main import Application
 
-HELP = """Forebay on this cluster: how it fares, who may call it, and what its services say.
+HELP = """Inspect and administer Forebay on a Kubernetes cluster.
 
-Begin with `kubectl forebay status`. It and `clients`, `access` and `purges` ask the API server alone, and `restore`
+Start with `kubectl forebay status`. It, `clients`, `access` and `purges` query only the API server, and `restore`
 runs a temporary pod. The other commands call a service through a port-forward, with a certificate from the operator.
 """
 NAME = "kubectl forebay"

@@ -136,9 +136,11 @@ class Resource(Object):
         """Its condition Ready; Unknown where the operator has not come to it, or not to its newest form."""
         found = self.conditions.get("Ready")
         if found is None:
-            return Condition("Ready", UNKNOWN, "NotSeen", "no operator has looked at it yet")
+            return Condition("Ready", UNKNOWN, "NotSeen", "no operator has reconciled this resource yet")
         if self.observed < self.generation and "Paused" not in self.conditions:
-            message = f"the operator has not come to the newest change yet; before it: {found.status} {found.reason}"
+            message = (
+                f"the operator has not reconciled the latest change yet; previously: {found.status} {found.reason}"
+            )
             return Condition("Ready", UNKNOWN, "ChangePending", message)
         return found
 
@@ -232,7 +234,7 @@ class Pod(Object):
 
     def _cause(self) -> str:
         messages = [state.get("waiting", {}).get("message", "") for state in self._states()]
-        return next(filter(None, messages), "it is not ready" if self.running else "it does not run")
+        return next(filter(None, messages), "the pod is not ready" if self.running else "the pod is not running")
 
     def _states(self) -> list[Mapping[str, Any]]:
         return [each.get("state") or {} for each in self._containers()]

@@ -41,7 +41,7 @@ def show_purges(kubectl: Kubectl, output: Output) -> None:
         return
     columns = ("namespace", "spill", "service", "uid", "state", "next")
     rows = [(each.namespace, each.spill, f"{each.kind}/{each.name}", *each[4:]) for each in found]
-    print_table("" if rows else "No Spill here has entries of a service.", columns if rows else (), rows)
+    print_table("" if rows else "No service has keys on a Spill.", columns if rows else (), rows)
 
 
 def users(resources: Sequence[Resource], jobs: Sequence[Object]) -> Iterator[SpillUser]:

@@ -81,10 +81,10 @@ def check_pod(kubectl: Kubectl, service: Service, primary: str = "") -> None:
     name = primary or pod_name(service)
     found = kubectl.items("pods", name)
     if not found:
-        raise AwayError(f"there is no pod {name}", f"See why: kubectl forebay status {cli_reference(service)}")
+        raise AwayError(f"pod {name} does not exist", f"Check: kubectl forebay status {cli_reference(service)}")
     pod = Pod(found[0])
     if not pod.running:
-        raise AwayError(f"pod {name} does not run ({pod.phase}): {pod.ready.message}", f"See: {pod_step(pod)}")
+        raise AwayError(f"pod {name} is not running ({pod.phase}): {pod.ready.message}", f"See: {pod_step(pod)}")
 
 
 def cli_reference(service: Service) -> str:
@@ -142,4 +142,6 @@ def _with_remedies(connection: ServiceConnection) -> Iterator[None]:
         step = f"See: kubectl logs {connection.pod} -n {connection.service.metadata.namespace}"
         raise AwayError(error.message, step) from error
     except PermissionDeniedError as error:
-        raise CliError(error.message, f"See who may: kubectl forebay access {connection.reference}") from error
+        raise CliError(
+            error.message, f"List the access rules: kubectl forebay access {connection.reference}"
+        ) from error

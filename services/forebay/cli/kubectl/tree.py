@@ -53,7 +53,7 @@ def find_trees(inventory: Inventory, text: str) -> list[Branch]:
     """The trees that begin with `KIND/NAME`. Raises `InputError` when there is no such resource."""
     word, slash, name = text.partition("/")
     if not slash or not name:
-        raise InputError(f"{text} is no resource", "Give KIND/NAME, as outfeed/hub.")
+        raise InputError(f"{text} is not a resource reference", "Specify KIND/NAME, e.g. outfeed/hub.")
     kind = parse_kind(word)
     found = [each for each in inventory.of(kind) if each.name == name]
     if not found:

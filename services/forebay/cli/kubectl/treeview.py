@@ -19,7 +19,7 @@ from forebay.cli.output import make_table, print_json, stdout
 UNLIMITED_WIDTH = 10_000
 """Columns of a terminal that nothing is too wide for."""
 COLUMNS = ("resource", "ready", "reason", "age", "figures")
-REVISION_NOTES = {"UpToDate": " (in force)", "Applying": " (not in force yet)"}
+REVISION_NOTES = {"UpToDate": " (applied)", "Applying": " (not applied yet)"}
 """What the reason of Progressing says of the revision."""
 Row = tuple[str, str, str, str, str]
 
@@ -35,7 +35,7 @@ def show_status(kubectl: Kubectl, resource: str, output: Output) -> None:
     elif branches:
         print_trees(branches, now)
     else:
-        print("There is nothing of Forebay here. To begin: forebay init outfeed demo && kubectl apply -f demo")
+        print("No Forebay resources found. To get started: forebay init outfeed demo && kubectl apply -f demo")
 
 
 def print_trees(branches: Sequence[Branch], now: datetime) -> None:
