@@ -1,1 +1,1 @@
-"""The operator: custom resources become running services on Kubernetes."""
+"""The Kubernetes operator, which turns Forebay's custom resources into running services."""

@@ -1,4 +1,4 @@
-"""One operator process: its parts, and the order in which they start and end."""
+"""The operator process: wires its components together and orders their startup and shutdown."""
 
 import asyncio
 from collections.abc import AsyncIterator, Coroutine
@@ -29,22 +29,21 @@ from forebay_operator.workers import Workers
 
 RESTART = BackoffSettings(first=1.0, longest=15.0)
 CRD_POLL_SECONDS = 2.0
-"""Between two looks whether the API server knows our kinds."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class Application:
-    """An operator at work."""
+    """The operator's workers, watches and timers."""
 
     def __init__(self, settings: Settings, namespace: str, kube: KubeClient, pods: PodClients) -> None:
-        """`namespace` is the operator's own."""
+        """`namespace` is the namespace that the operator runs in."""
         self.registry = make_registry()
         self.heartbeats: dict[str, Heartbeat] = {}
-        """What has to be heard of while the operator works."""
+        """The heartbeats that /healthz checks, by name."""
         self._settings = settings
         self._kube = kube
-        queue = WorkQueue(SystemClock(), Random())  # noqa: S311 spreads tries, guards nothing
+        queue = WorkQueue(SystemClock(), Random())  # noqa: S311 retry jitter
         self.registry.register(QueueCollector(queue, kube))
         self._workers = Workers(queue, Metrics(self.registry))
         context = make_context(kube, pods, settings, namespace, self._workers.put, lambda: datetime.now(UTC))
@@ -53,7 +52,7 @@ class Application:
         self.registry.register(NamespaceCollector(self._reconciler.namespaces))
 
     async def run(self) -> None:
-        """Work until cancelled. Raises `TaskCrashedError` when the workers can't go on."""
+        """Run until cancelled. Raises `TaskCrashedError` if the workers crash."""
         tasks = Supervisor()
         log.info("operator started", namespaces=self._settings.namespaces, cluster_wide=self._settings.cluster_wide)
         try:
@@ -70,7 +69,7 @@ class Application:
         await self._workers.run(self._reconciler.reconcile)
 
     async def _watch(self) -> None:
-        """Follow all kinds, once the API server knows them, and restart when kinds or namespaces come or go."""
+        """Wait for the CRDs, then watch all kinds. Restart when the set of kinds or namespaces changes."""
         while problem := await self._watch_problem():
             log.warning("cannot start watches yet", problem=problem)
             await asyncio.sleep(CRD_POLL_SECONDS)
@@ -85,7 +84,7 @@ class Application:
             await until(changed, watch(scope, self._handle_event, heartbeat.beat, kinds.watched))
 
     async def _watch_problem(self) -> str:
-        """Why kinds can't be followed; empty when they can."""
+        """Return why the watches cannot start, or an empty string."""
         try:
             missing = [kind.plural for kind in RESOURCES if not await self._kube.serves(kind)]
         except KubeError as error:
@@ -97,9 +96,9 @@ class Application:
 
 
 async def operate(settings: Settings, namespace: str, http: Address) -> None:
-    """Run an operator until a signal ends it.
+    """Run the operator until it receives a stop signal.
 
-    Raises `LeadershipLostError` when another took over, `AddressError`, `SettingsFileError` and `TaskCrashedError`.
+    Raises `LeadershipLostError`, `AddressError`, `SettingsFileError` or `TaskCrashedError`.
     """
     clock = SystemClock()
     heartbeat = Heartbeat(clock)
@@ -117,7 +116,7 @@ async def operate(settings: Settings, namespace: str, http: Address) -> None:
 
 @asynccontextmanager
 async def connected(heartbeat: Heartbeat) -> AsyncIterator[tuple[KubeClient, PodClients]]:
-    """The clients of the API server and of pods."""
+    """Open the clients for the API server and for service pods."""
     with TemporaryDirectory(prefix="forebay-") as directory:
         kube, pods = KubeClient(await connect(), heartbeat.beat), PodClients(Path(directory))
         try:
@@ -128,11 +127,11 @@ async def connected(heartbeat: Heartbeat) -> AsyncIterator[tuple[KubeClient, Pod
 
 
 async def lead(application: Application, kube: KubeClient, namespace: str) -> None:
-    """Wait to be the leader, then work. Raises `LeadershipLostError`."""
+    """Acquire the leader Lease, then run the application. Raises `LeadershipLostError`."""
     lease = leadership(kube, namespace, SystemClock())
     try:
         await lease.acquire()
-        # A process that stood still may go on in the middle of a pass, long after another took over.
+        # A stalled process may resume in the middle of a reconcile, long after another one took over.
         kube.may_write = lambda: lease.held
         await until(lease.lost, application.run())
         raise LeadershipLostError("lost leadership to another operator; restarting as a standby")
@@ -141,7 +140,7 @@ async def lead(application: Application, kube: KubeClient, namespace: str) -> No
 
 
 async def until(event: asyncio.Event, work: Coroutine[Any, Any, None]) -> None:
-    """Work until the event is set; what the work raises."""
+    """Run `work` until it finishes or `event` is set, and propagate its exception."""
     waiting, working = asyncio.ensure_future(event.wait()), asyncio.ensure_future(work)
     try:
         await asyncio.wait({waiting, working}, return_when=asyncio.FIRST_COMPLETED)

@@ -1,30 +1,30 @@
-"""Objects of Kubernetes as all rooms of the operator have them."""
+"""The JSON form of Kubernetes objects, and accessors for their common fields."""
 
 from collections.abc import Mapping
 from typing import Any, TypeAlias
 
 Body: TypeAlias = dict[str, Any]
-"""An object of Kubernetes, or a part of one, as JSON."""
+"""A Kubernetes object, or part of one, as JSON."""
 Identity: TypeAlias = tuple[str, str, str]
 """Kind, namespace and name."""
 
 
 def identity_of(body: Mapping[str, Any]) -> Identity:
-    """Kind, namespace and name of an object."""
+    """Return an object's kind, namespace and name."""
     return body["kind"], body["metadata"]["namespace"], body["metadata"]["name"]
 
 
 def name_of(resource: Mapping[str, Any]) -> str:
-    """The name of a resource."""
+    """Return an object's name."""
     return str(resource["metadata"]["name"])
 
 
 def referenced_name(resource: Mapping[str, Any], field: str) -> str:
-    """The name in a reference of a spec; empty where there is none, as in a resource of another version."""
+    """Return the name in the reference `spec.<field>`, or an empty string if there is none."""
     reference = (resource.get("spec") or {}).get(field) or {}
     return str(reference.get("name", ""))
 
 
 def is_terminating(resource: Body) -> bool:
-    """Whether a resource is being deleted: it is left alone then."""
+    """Return whether an object is being deleted."""
     return "deletionTimestamp" in resource["metadata"]

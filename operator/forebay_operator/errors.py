@@ -1,87 +1,87 @@
-"""What can go wrong in the operator.
+"""The operator's exceptions.
 
 OperatorError
-├── SettingsFileError        the settings file can't be used
+├── SettingsFileError        the settings file is unreadable or invalid
 ├── KubeError                the API server refused a request, or did not answer
 │   ├── NotFoundError        404
-│   ├── ConflictError        409: someone else was faster
+│   ├── ConflictError        409: concurrent modification
 │   ├── ForbiddenError       403
-│   ├── EndingError          403 as well: the namespace is being deleted
-│   ├── InvalidError         400 and 422: what was sent is wrong
-│   └── UnavailableError     no answer in time, 429 or 5xx, after all tries
-├── LeadershipLostError      another operator leads by now
-├── PendingError             what was deleted is not gone yet; it will be, by itself
-└── ReconcileError           why a resource can't be brought about for now; carries the reason of its condition
-    ├── AuthorityError       the Secret of a certificate authority can't be used
-    ├── NameTakenError       an object of the name that we need is somebody else's
-    └── MissingError         something that the resource refers to is not there
+│   ├── NamespaceTerminatingError  403: the namespace is being deleted
+│   ├── InvalidError         400 and 422: invalid request
+│   └── UnavailableError     timeout, 429 or 5xx, after all retries
+├── LeadershipLostError      another operator took over
+├── PendingError             a deleted object has not disappeared yet
+└── ReconcileError           a resource cannot be reconciled; carries the reason for its condition
+    ├── AuthorityError       a CA's Secret is unusable
+    ├── NameTakenError       an object with the required name has another owner
+    └── MissingError         a referenced object does not exist
 """
 
 
 class OperatorError(Exception):
-    """Base of the errors of this package."""
+    """Base class of the operator's errors."""
 
 
 class SettingsFileError(OperatorError):
-    """The settings file can't be used."""
+    """The settings file is unreadable or invalid."""
 
 
 class PendingError(OperatorError):
-    """What was deleted is not gone yet; it will be, by itself."""
+    """A deleted object has not disappeared yet. The reconcile is retried."""
 
 
 class LeadershipLostError(OperatorError):
-    """Another operator leads by now."""
+    """Another operator has taken over the leader Lease."""
 
 
 class KubeError(OperatorError):
     """The API server refused a request, or did not answer."""
 
     def __init__(self, action: str, status: int, message: str) -> None:
-        """`action` as `patch secrets default/hub`; `status` of HTTP, 0 where no answer came."""
+        """`action` is e.g. `patch secrets default/hub`; `status` is the HTTP status, or 0 without a response."""
         super().__init__(f"{action}: {status or 'no answer'}: {message}")
         self.action = action
         self.status = status
 
 
 class NotFoundError(KubeError):
-    """There is no such object, or no such kind."""
+    """The object or its kind does not exist."""
 
 
 class ConflictError(KubeError):
-    """Someone else was faster: read again and repeat."""
+    """The object was modified concurrently: read it again and retry."""
 
 
 class ForbiddenError(KubeError):
-    """The operator's service account may not do this."""
+    """The operator's service account lacks a permission."""
 
 
 class NamespaceTerminatingError(KubeError):
-    """Nothing can be made in a namespace that is being deleted."""
+    """An object cannot be created because its namespace is being deleted."""
 
 
 class InvalidError(KubeError):
-    """What was sent is wrong; to repeat it is no use."""
+    """The request is invalid, so a retry cannot succeed."""
 
 
 class UnavailableError(KubeError):
-    """No answer in time, or none but 429 and 5xx, after all tries."""
+    """Every attempt timed out or returned 429 or 5xx."""
 
     retry_after: float = 0.0
     """Seconds that the API server asked to wait."""
 
 
 class ReconcileError(OperatorError):
-    """Why a resource can't be brought about for now."""
+    """A resource cannot be reconciled at present."""
 
     def __init__(self, reason: str, message: str) -> None:
-        """`reason` and `message` as its condition shows them: one word, and what to do."""
+        """`reason` and `message` appear in the resource's Ready condition."""
         super().__init__(message)
         self.reason = reason
 
 
 class AuthorityError(ReconcileError):
-    """The Secret of a certificate authority can't be used."""
+    """The Secret of a certificate authority is unusable."""
 
     def __init__(self, namespace: str, problem: str) -> None:
         super().__init__(
@@ -92,11 +92,11 @@ class AuthorityError(ReconcileError):
 
 
 class NameTakenError(ReconcileError):
-    """An object of the name that we need is somebody else's."""
+    """An object with the required name belongs to another owner."""
 
     def __init__(self, kind: str, name: str) -> None:
         super().__init__("NameTaken", f"{kind} {name} exists and belongs to another owner; rename or delete it")
 
 
 class MissingError(ReconcileError):
-    """Something that the resource refers to is not there."""
+    """An object that the resource refers to does not exist or is unusable."""

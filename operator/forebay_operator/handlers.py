@@ -1,4 +1,4 @@
-"""The watches: kopf follows resources and what is made of them, and each change is told on. It writes nothing."""
+"""Watches resources and their owned objects through kopf, and forwards each event. kopf writes nothing."""
 
 import asyncio
 import threading
@@ -22,18 +22,18 @@ from forebay_operator.login import login
 from forebay_operator.resources.labels import MANAGED_BY, MANAGER
 
 OWNED = (STATEFUL_SET, SERVICE, DISRUPTION_BUDGET, NETWORK_POLICY, POD, JOB)
-"""What is followed of the objects that we make; the other kinds are looked at from time to time."""
+"""The owned kinds that are watched. The others are checked by the periodic verification."""
 OPTIONAL = (SPARK_APPLICATION,)
-"""What is followed as well where the cluster knows it."""
+"""Kinds that are watched only if their CRD is installed."""
 DOMAIN = "forebay.dev"
 HEARTBEAT_SECONDS = 10.0
 
 EventCallback = Callable[[Kind, dict[str, Any], bool], None]
-"""Is told the kind and body of an object, and whether it was deleted."""
+"""Receives an object's kind and body, and whether it was deleted."""
 
 
 class Backoffs:
-    """Seconds between tries of a request, without end: a watch has to outlive any absence of the API server."""
+    """An endless sequence of retry delays, so that a watch survives any API server outage."""
 
     def __iter__(self) -> Iterator[float]:
         yield from (1, 1, 2, 3)
@@ -42,7 +42,7 @@ class Backoffs:
 
 
 def handlers(on_event: EventCallback, optional: Iterable[Kind] = ()) -> kopf.OperatorRegistry:
-    """A handler for the events of each kind, some of the optional ones among them."""
+    """Return a registry with an event handler for each kind, including the `optional` ones."""
     registry = kopf.OperatorRegistry()
     kopf.on.login(registry=registry)(login)
     for kind in (*RESOURCES, *OWNED, *optional):
@@ -51,7 +51,7 @@ def handlers(on_event: EventCallback, optional: Iterable[Kind] = ()) -> kopf.Ope
 
 
 def handler(kind: Kind, on_event: EventCallback) -> Callable[..., Any]:
-    """The handler of one kind."""
+    """Return the kopf event handler for one kind."""
 
     async def handle(event: dict[str, Any], **_: Any) -> None:
         body = {**event["object"], "apiVersion": kind.api_version, "kind": kind.kind}
@@ -61,14 +61,14 @@ def handler(kind: Kind, on_event: EventCallback) -> Callable[..., Any]:
 
 
 def watch_settings() -> kopf.OperatorSettings:
-    """Times within which a watch that has fallen silent is begun anew, and marks that only differ from others'."""
+    """Return kopf settings with timeouts that restart a silent watch, and Forebay's own annotation prefix."""
     settings = kopf.OperatorSettings()
     settings.posting.enabled = False
     settings.scanning.disabled = True
     settings.persistence.finalizer = f"{DOMAIN}/operator"
     settings.persistence.progress_storage = kopf.AnnotationsProgressStorage(prefix=DOMAIN)
     settings.persistence.diffbase_storage = kopf.AnnotationsDiffBaseStorage(prefix=DOMAIN, key="last-handled")
-    # The server ends a watch by itself, with a bookmark just before: the next one goes on from there.
+    # The server ends each watch after a bookmark, from which the next one resumes.
     settings.watching.server_timeout = 40
     settings.watching.inactivity_timeout = 50
     settings.watching.client_timeout = 60
@@ -84,11 +84,10 @@ def watch_settings() -> kopf.OperatorSettings:
 async def watch(
     namespaces: Sequence[str] | None, on_event: EventCallback, beat: Callable[[], None], optional: Iterable[Kind] = ()
 ) -> None:
-    """Follow all kinds until cancelled; `on_event` is called on the running loop, and `beat` while all is well.
+    """Watch all kinds until cancelled. `on_event` and `beat` are called on the caller's event loop.
 
-    `namespaces` is None for the whole cluster. `optional` are those of `OPTIONAL` that the API server knows.
-
-    kopf has a loop in a thread of its own, for at its end it cancels whatever runs beside it. Raises what ends it.
+    `namespaces` is None for the whole cluster; `optional` are the installed kinds of `OPTIONAL`. kopf runs in its own
+    thread because, when it stops, it cancels every other task on its loop. Its exceptions propagate.
     """
     if namespaces is not None and not namespaces:
         # kopf would take an empty list for the whole cluster.
@@ -118,8 +117,8 @@ async def run_kopf(
         await kopf.operator(
             registry=registry,
             settings=watch_settings(),
-            # Without one it looks up the name of the user, and the pod's user has none.
-            identity="forebay-operator",  # type: ignore[arg-type]  # a NewType that kopf does not show
+            # Otherwise kopf looks up the user's name, and the pod's user has none.
+            identity="forebay-operator",  # type: ignore[arg-type]  # a NewType that kopf does not export
             standalone=True,
             clusterwide=namespaces is None,
             namespaces=namespaces or [],
@@ -132,7 +131,7 @@ async def run_kopf(
 
 
 async def send_heartbeats(beat: Callable[[], object]) -> None:
-    """Show that the loop turns."""
+    """Call `beat` periodically, to show that the event loop is responsive."""
     while True:
         beat()
         await asyncio.sleep(HEARTBEAT_SECONDS)

@@ -1,4 +1,4 @@
-"""The plain HTTP port: /healthz for probes, /metrics for Prometheus."""
+"""The operator's HTTP endpoints: /healthz for probes and /metrics for Prometheus."""
 
 from collections.abc import Mapping
 
@@ -9,31 +9,31 @@ from forebay.runtime import Address, AddressError, Clock
 from forebay.runtime.metrics import rendered
 
 MAX_SILENCE_SECONDS = 180.0
-"""Seconds without a word from a part after which a restart of the operator may help."""
+"""Time without a heartbeat after which /healthz fails, so that the operator is restarted."""
 
 
 class Heartbeat:
-    """When something was last heartbeat, such as the API server."""
+    """The time of the last sign of activity from a component, such as the API server."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._last = clock.monotonic()
 
     def beat(self) -> None:
-        """It was heard of now."""
+        """Record a heartbeat."""
         self._last = self._clock.monotonic()
 
     @property
     def silence(self) -> float:
-        """Seconds since then; since the start, when it never was."""
+        """Seconds since the last heartbeat, or since creation."""
         return self._clock.monotonic() - self._last
 
 
 class HealthServer:
-    """Serves the pages."""
+    """The HTTP server for /healthz and /metrics."""
 
     def __init__(self, heartbeats: Mapping[str, Heartbeat], registry: CollectorRegistry) -> None:
-        """`heartbeats`, which may change, are what has to be heard of, by their names."""
+        """`heartbeats` are checked by /healthz; the mapping may change later."""
         self._heartbeats = heartbeats
         self._registry = registry
         application = web.Application()
@@ -41,7 +41,7 @@ class HealthServer:
         self._runner = web.AppRunner(application, access_log=None, shutdown_timeout=2.0)
 
     async def start(self, address: Address) -> None:
-        """Listen. Raises `AddressError` when the address can't be used."""
+        """Start listening. Raises `AddressError` if the address cannot be bound."""
         await self._runner.setup()
         try:
             await web.TCPSite(self._runner, address.host, address.port).start()
@@ -55,13 +55,13 @@ class HealthServer:
         await self._runner.cleanup()
 
     async def healthz(self, request: web.Request) -> web.Response:
-        """200 as long as everything is heard of, else 503."""
+        """Respond with 200 if every heartbeat is recent, otherwise 503."""
         silences = {name: heartbeat.silence for name, heartbeat in self._heartbeats.items()}
         is_healthy = all(silence <= MAX_SILENCE_SECONDS for silence in silences.values())
         lines = (f"{name}: last heartbeat {silence:.0f} s ago\n" for name, silence in silences.items())
         return web.Response(text="".join(lines), status=200 if is_healthy else 503)
 
     async def metrics(self, request: web.Request) -> web.Response:
-        """One moment's figures."""
+        """Respond with the current metrics."""
         body, content_type = rendered(self._registry, request.headers.get("Accept", ""))
         return web.Response(body=body, headers={"Content-Type": content_type})

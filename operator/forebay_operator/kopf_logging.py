@@ -1,18 +1,18 @@
-"""What kopf logs, brought down to what somebody can act upon."""
+"""Reduces kopf's logging to messages that call for action."""
 
 import logging
 import re
 
 ATTEMPT = re.compile(r"^Request attempt #(\d+) failed; will retry: ")
 FIRST_LOGGED_ATTEMPT, LOG_EVERY = 3, 12
-"""Failed tries of a request that are told of: one that lasts, and then about one a minute."""
+"""The failed attempts that are logged: the third, and then about one per minute."""
 
 
 class RetryLogFilter(logging.Filter):
-    """Lets a request that is tried again through when that has gone on for a while, as a warning."""
+    """Passes only a sample of kopf's retry messages, as warnings."""
 
     def filter(self, record: logging.LogRecord) -> bool:
-        """Whether a line is written."""
+        """Return whether to log the record."""
         found = ATTEMPT.match(record.getMessage())
         if found is None:
             return True
@@ -23,10 +23,10 @@ class RetryLogFilter(logging.Filter):
 
 
 def quieten_kopf() -> None:
-    """Leave out what kopf logs for each event, each failed request and each start of it, once handlers are set up."""
+    """Suppress kopf's per-event, per-retry and startup messages. Call it after log handlers are set up."""
     logging.getLogger("kopf.objects").setLevel(logging.WARNING)
-    # Its complaint that signals are not its own, among others: it has a thread of ours.
+    # Includes its warning that it cannot handle signals, which is expected outside the main thread.
     logging.getLogger("kopf._core.reactor.running").setLevel(logging.ERROR)
-    # Each request logs by the name of whoever sends it: they meet in the handlers.
+    # Retries are logged under many logger names, so the filter goes on the handlers.
     for handler in logging.getLogger().handlers:
         handler.addFilter(RetryLogFilter())

@@ -1,4 +1,4 @@
-"""Leadership: of several operators one works, the one that holds a Lease."""
+"""Leader election: only the operator that holds the Lease reconciles."""
 
 import os
 import socket
@@ -16,13 +16,13 @@ LEASE = "forebay-operator"
 
 
 class LeaseApi:
-    """The requests of a Lease, by the client that the operator has anyway."""
+    """Adapts `KubeClient` to the request interface of `KubeLease`."""
 
     def __init__(self, kube: KubeClient) -> None:
         self._kube = kube
 
     async def request(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> Answer:
-        """Send one request; any status is an answer. Raises `LeaseError` when there is none."""
+        """Send one request and return the response, whatever its status. Raises `LeaseError` if there is none."""
         try:
             return Answer(201 if method == "POST" else 200, await self._kube.call(method, path, dict(body or {})))
         except KubeError as error:
@@ -32,7 +32,7 @@ class LeaseApi:
 
 
 def leadership(kube: KubeClient, namespace: str, clock: Clock) -> Lease:
-    """The Lease of the operators of a namespace; for each process another name in it."""
+    """Return the operators' leader Lease, with a holder identity that is unique to this process."""
     holder = f"{os.environ.get('POD_NAME') or socket.gethostname()}-{uuid.uuid4().hex[:8]}"
     record = KubeLease(LeaseApi(kube), namespace, LEASE, clock)
-    return Lease(record, holder, clock, Random())  # noqa: S311 spreads tries, guards nothing
+    return Lease(record, holder, clock, Random())  # noqa: S311 retry jitter

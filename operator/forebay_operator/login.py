@@ -1,4 +1,4 @@
-"""Who we are to the API server, for the watches."""
+"""Supplies kopf's watches with API server credentials."""
 
 import ssl
 from datetime import UTC, datetime, timedelta
@@ -10,19 +10,19 @@ from forebay.runtime.kubeapi import allow_legacy_ca
 from forebay_operator.kube.connection import configuration
 
 TOKEN_REFRESH = timedelta(minutes=10)
-"""How long a token is used before its file is read again: Kubernetes renews it long before it ends."""
+"""Interval at which the token file is reread. Kubernetes rotates the token long before it expires."""
 
 
 class ClusterConnection(kopf.ConnectionInfo):
     """Credentials for kopf, which has no setting for the strictness of certificate verification."""
 
     def as_ssl_context(self) -> ssl.SSLContext:
-        """The TLS context of kopf's session."""
+        """Return the TLS context for kopf's session."""
         return allow_legacy_ca(super().as_ssl_context())
 
 
 async def login(**_: Any) -> kopf.ConnectionInfo:
-    """The same access as the client's, read anew. Raises `SettingsFileError`."""
+    """Reload and return the credentials that `KubeClient` uses. Raises `SettingsFileError`."""
     found = await configuration()
     authorization: str = await found.get_api_key_with_prefix("BearerToken") or ""
     scheme, _blank, token = authorization.partition(" ")

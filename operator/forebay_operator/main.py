@@ -1,13 +1,13 @@
-"""Entry of the `forebay-operator` command."""
+"""Entry point of the `forebay-operator` command."""
 
 import os
 import sys
 from pathlib import Path
 from typing import Annotated
 
-# Read as soon as gRPC is imported. What it says of a pod that is not reached, no JSON, is in that pod's conditions.
+# gRPC reads this on import. Its log is not JSON, and unreachable pods are reported in conditions anyway.
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
-# No child of ours uses gRPC.
+# No child process uses gRPC.
 os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
 
 import typer
@@ -60,7 +60,7 @@ def run(
 
 
 def own_namespace() -> str:
-    """Where the operator keeps its Lease and its authorities. Raises `SettingsFileError`."""
+    """Return the operator's namespace, which holds its Lease and CAs. Raises `SettingsFileError`."""
     try:
         return os.environ["POD_NAMESPACE"]
     except KeyError:

@@ -1,4 +1,4 @@
-"""The operator's figures for Prometheus."""
+"""The operator's Prometheus metrics."""
 
 from collections.abc import Iterator, Mapping
 
@@ -15,7 +15,7 @@ SECONDS = (0.01, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0)
 
 
 class Metrics:
-    """Counts of passes over resources."""
+    """Reconcile counts and durations."""
 
     def __init__(self, registry: CollectorRegistry) -> None:
         self.registry = registry
@@ -35,14 +35,14 @@ class Metrics:
 
 
 class QueueCollector(Collector):
-    """What waits in the queue, and the requests to the API server, as they are when Prometheus asks."""
+    """Collects the work queue's length and age, and the API request counts."""
 
     def __init__(self, queue: WorkQueue, kube: KubeClient) -> None:
         self._queue = queue
         self._kube = kube
 
     def collect(self) -> Iterator[Metric]:
-        """One moment's figures."""
+        """Yield the current values."""
         length = GaugeMetricFamily("forebay_operator_queue_length", "Resources waiting to be reconciled.")
         length.add_metric((), len(self._queue))
         yield length
@@ -63,13 +63,13 @@ class QueueCollector(Collector):
 
 
 class NamespaceCollector(Collector):
-    """Which namespaces the operator cannot access."""
+    """Collects the access state of the configured namespaces."""
 
     def __init__(self, access: NamespaceAccess) -> None:
         self._access = access
 
     def collect(self) -> Iterator[Metric]:
-        """The current value for each configured namespace."""
+        """Yield the current value for each configured namespace."""
         denied = GaugeMetricFamily(
             "forebay_operator_namespace_denied",
             "1 while a configured namespace is not reconciled because it or the operator's Role in it is missing.",
@@ -84,13 +84,13 @@ class NamespaceCollector(Collector):
 
 
 class RunCollector(Collector):
-    """What became of the runs of Compactions, as it is when Prometheus asks."""
+    """Collects the results of Compaction runs."""
 
     def __init__(self, counts: Mapping[Key, RunCounts]) -> None:
         self._counts = counts
 
     def collect(self) -> Iterator[Metric]:
-        """One moment's figures."""
+        """Yield the current values."""
         runs = CounterMetricFamily(
             "forebay_operator_compaction_runs",
             "Finished runs of a Compaction, by final state.",
@@ -102,7 +102,7 @@ class RunCollector(Collector):
             labels=("compaction",),
         )
         for key, counts in self._counts.items():
-            # The label namespace is that of the operator's own pod.
+            # Prometheus sets the label `namespace` to that of the operator's pod.
             name = f"{key.namespace}/{key.name}"
             for state in filter(lambda state: state.is_final, State):
                 runs.add_metric((name, state.value), counts.ended[state])

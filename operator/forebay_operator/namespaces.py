@@ -1,4 +1,4 @@
-"""Which of the configured namespaces the operator can access."""
+"""Tracks which of the configured namespaces the operator can access."""
 
 import asyncio
 from collections.abc import Callable, Sequence

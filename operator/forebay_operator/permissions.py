@@ -1,4 +1,4 @@
-"""The rights that the operator uses at the API server, as data: the chart grants these and no others."""
+"""The RBAC permissions that the operator uses. The chart grants exactly these."""
 
 from enum import StrEnum
 from typing import NamedTuple
@@ -34,14 +34,14 @@ from forebay_operator.kube.kinds import (
 
 
 class Scope(StrEnum):
-    """Where a right is used."""
+    """The namespaces in which a permission is needed."""
 
     WATCHED = "watched"
-    """In all that is watched: the whole cluster, or else the listed namespaces."""
+    """The whole cluster with `clusterWide`, otherwise the listed namespaces."""
     LISTED = "listed"
-    """In the listed namespaces, where Secrets are reached."""
+    """The listed namespaces, in which resources are reconciled."""
     OWN = "own"
-    """In the operator's own namespace."""
+    """The operator's own namespace."""
 
 
 class Permission(NamedTuple):
@@ -51,16 +51,16 @@ class Permission(NamedTuple):
     group: str
     """API group; empty for the core."""
     resource: str
-    """Plural, with the subresource if it is one: `outfeeds/status`."""
+    """The plural, with a subresource if there is one, e.g. `outfeeds/status`."""
     verbs: tuple[str, ...]
 
 
 def permission(scope: Scope, kind: Kind, *verbs: str, subresource: str = "") -> Permission:
-    """Verbs on the objects of a kind."""
+    """Build a permission for a kind."""
     return Permission(scope, kind.group, f"{kind.plural}/{subresource}".rstrip("/"), verbs)
 
 
-# To apply on the server's side is to patch, and to create where there is nothing yet.
+# Server-side apply needs patch, and create for an object that does not exist yet.
 PERMISSIONS = (
     permission(Scope.WATCHED, SPILL, "get", "list", "watch"),
     permission(Scope.WATCHED, OUTFEED, "get", "list", "watch"),
@@ -99,7 +99,7 @@ PERMISSIONS = (
     permission(Scope.LISTED, SERVICE_ACCOUNT, "get", "create", "patch"),
     permission(Scope.LISTED, ROLE, "get", "create", "patch"),
     permission(Scope.LISTED, ROLE_BINDING, "get", "create", "patch"),
-    # Only who has a right can give it: these are for the pods of Stores with mirrors.
+    # RBAC allows granting only what one holds; the pods of Stores with mirrors need these.
     Permission(Scope.LISTED, "coordination.k8s.io", "leases", ("get", "create", "update")),
     permission(Scope.LISTED, VOLUME_CLAIM, "get", "patch"),
     permission(Scope.LISTED, STATEFUL_SET, "get", "create", "patch", "delete"),

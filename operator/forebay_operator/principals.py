@@ -1,19 +1,19 @@
-"""The names in certificates: who is called, and who calls."""
+"""The DNS names in server and client certificates."""
 
 OPERATOR = "operator.forebay"
-"""The operator, to all services."""
+"""The operator's principal."""
 
 
 def server_name(workload: str, namespace: str) -> str:
-    """The name that a service is checked against when its pods are called by address.
+    """Return the name that a service's certificate is verified against when a pod is called by IP address.
 
-    `workload` is the name of its client Service, as `hub-outfeed`.
+    `workload` is the name of its client Service, e.g. `hub-outfeed`.
     """
     return f"{workload}.{namespace}.svc"
 
 
 def server_names(workload: str, namespace: str) -> tuple[str, ...]:
-    """All names under which a service can be reached: its Service's in each form, its pods', and by port-forward."""
+    """Return all names of a service: every form of its Service's name, its pods' names, and localhost."""
     service = server_name(workload, namespace)
     return (
         service,
@@ -26,5 +26,5 @@ def server_names(workload: str, namespace: str) -> tuple[str, ...]:
 
 
 def client_names(client: str, namespace: str) -> tuple[str, ...]:
-    """Who a client of `spec.clients` is to the services of a namespace."""
+    """Return the principal of a client listed in `spec.clients`."""
     return (f"{client}.{namespace}.client.forebay",)

@@ -1,4 +1,7 @@
-"""The work queue: which resources are to be looked at, when, and how closely. Pure but for the clock."""
+"""The work queue of resources to reconcile, with debouncing and retry backoff.
+
+kopf queues events per object. This queue instead merges the events of children and owned objects under their parent.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -10,7 +13,7 @@ from forebay.runtime import Backoff, BackoffSettings, Clock
 
 
 class Key(NamedTuple):
-    """A resource that is reconciled."""
+    """The identity of a resource to reconcile."""
 
     kind: str
     namespace: str
@@ -21,29 +24,29 @@ class Key(NamedTuple):
 
 
 class Depth(IntEnum):
-    """How closely a resource is looked at."""
+    """The thoroughness of a reconcile."""
 
     OBSERVE = 0
-    """Ask its pods how they fare."""
+    """Only poll the pods and update the status."""
     RECONCILE = 1
-    """Read what it is made of, and bring about what differs."""
+    """Read the inputs, and apply whatever differs."""
     VERIFY = 2
-    """Also read again what no watch tells of, and compare every owned object."""
+    """Also reread objects that are not watched, and compare every owned object."""
 
 
 @dataclass(frozen=True)
 class QueueSettings:
-    """Times of the queue."""
+    """The queue's delays."""
 
     gather: float = 0.2
-    """Seconds that a change waits for others of the same resource."""
+    """Seconds for which a change waits for further changes to the same resource."""
     backoff: BackoffSettings = field(default_factory=lambda: BackoffSettings(first=0.5, longest=60.0))
-    """Between tries of a resource that fails."""
+    """Delays between retries of a failing resource."""
 
 
 @dataclass
 class _Entry:
-    """One resource that waits."""
+    """A queued resource."""
 
     due: float
     since: float
@@ -51,7 +54,7 @@ class _Entry:
 
 
 class WorkQueue:
-    """Resources that wait, each once however often it is put, and none of them taken twice at the same time."""
+    """A deduplicating delay queue that never hands out a resource that is still being reconciled."""
 
     def __init__(self, clock: Clock, random: Random, settings: QueueSettings | None = None) -> None:
         self._clock = clock
@@ -60,17 +63,17 @@ class WorkQueue:
         self._waiting: dict[Key, _Entry] = {}
         self._running: dict[Key, Depth] = {}
         self._again: dict[Key, _Entry] = {}
-        """Those of the running ones that were put meanwhile."""
+        """Running resources that were queued again in the meantime."""
         self._failing: dict[Key, Backoff] = {}
 
     def __len__(self) -> int:
         return len(self._waiting) + len(self._again)
 
     def put(self, key: Key, depth: Depth = Depth.RECONCILE, delay: float | None = None) -> None:
-        """Have a resource looked at in `delay` seconds, by default those that changes are gathered.
+        """Queue a resource after `delay` seconds, by default the debounce time.
 
-        One that waits already is looked at by the earlier of both times, and as closely as any asked. To observe it
-        does not shorten the wait of one that fails.
+        One that is already queued gets the earlier time and the greater depth. An OBSERVE request does not shorten the
+        backoff of a failing resource.
         """
         now = self._clock.monotonic()
         due = now + (self._settings.gather if delay is None else delay)
@@ -81,7 +84,7 @@ class WorkQueue:
         entry.depth = max(entry.depth, depth)
 
     def take(self) -> tuple[Key, Depth] | None:
-        """The resource that has been due for longest; None when none is. `done` or `failed` has to follow."""
+        """Return the most overdue resource, or None. The caller must then call `done` or `failed`."""
         key = min(self._waiting, key=lambda key: self._waiting[key].due, default=None)
         if key is None or self._waiting[key].due > self._clock.monotonic():
             return None
@@ -89,12 +92,12 @@ class WorkQueue:
         return key, depth
 
     def done(self, key: Key) -> None:
-        """It went well."""
+        """Record a successful reconcile."""
         self._failing.pop(key, None)
         self._release(key)
 
     def failed(self, key: Key) -> float:
-        """It is to be tried again; the seconds until then."""
+        """Record a failed reconcile, queue a retry, and return its delay in seconds."""
         backoff = self._failing.setdefault(key, Backoff(self._settings.backoff, self._clock, self._random))
         delay, depth = backoff.fail(), self._running[key]
         self._release(key)
@@ -107,12 +110,12 @@ class WorkQueue:
             self._waiting[key] = again
 
     def wait(self) -> float | None:
-        """Seconds until one is due, 0 when one is; None when nothing waits."""
+        """Return the seconds until the next resource is due, or None if the queue is empty."""
         due = min((entry.due for entry in self._waiting.values()), default=None)
         return None if due is None else max(0.0, due - self._clock.monotonic())
 
     def ages(self) -> Iterator[tuple[str, float]]:
-        """By kind, the seconds that the resource which is most overdue has been so."""
+        """Yield each kind with the seconds by which its longest-waiting resource is overdue."""
         now = self._clock.monotonic()
         oldest: dict[str, float] = {}
         for key, entry in [*self._waiting.items(), *self._again.items()]:

@@ -1,4 +1,4 @@
-"""The operator's settings: one YAML file, which the chart writes."""
+"""The operator's settings, read from a YAML file that the chart renders."""
 
 from pathlib import Path
 from typing import Annotated, Any, Literal
@@ -17,88 +17,77 @@ Namespace = Annotated[str, Text(f"^{LABEL}$", "an RFC 1123 label, e.g. default")
 
 
 class Image(Model):
-    """The container image of the services."""
+    """A container image and its pull options."""
 
     name: Annotated[str, Text(r"^\S+$", "a container image name, e.g. forebay.example/service:1.0", longest=512)]
-    """Its name, with tag or digest."""
+    """The image name, with tag or digest."""
     pull_policy: Literal["Always", "IfNotPresent", "Never"] = "IfNotPresent"
-    """When nodes pull it."""
     pull_secrets: Items[Name] = ()
-    """Secrets of the services' namespaces that a registry asks for."""
+    """Names of registry Secrets in the services' namespaces."""
 
 
 class Placement(Model):
-    """Where pods may run, and before whom; each field as Kubernetes has it."""
+    """Default scheduling fields for pods, in Kubernetes' format."""
 
     node_selector: dict[str, str] = Field(default_factory=dict)
-    """Labels of the nodes that they may run on."""
     tolerations: Items[dict[str, Any]] = ()
-    """Taints of nodes that they bear."""
     affinity: dict[str, Any] = Field(default_factory=dict)
-    """Rules about nodes and other pods."""
     priority_class_name: str = ""
-    """Their priority class. Empty: the cluster's default."""
+    """Empty selects the cluster's default."""
 
 
 class PodSettings(Placement):
-    """What the pods of one kind get beside what they need; each field as Kubernetes has it."""
+    """Defaults for the pods of services or of managed Valkeys."""
 
     resources: dict[str, Any] = Field(default_factory=dict)
     """Requests and limits."""
     topology_spread: Items[dict[str, Any]] = ()
-    """Topology spread constraints; the pods' own labels are filled in where `labelSelector` is left out."""
+    """Topology spread constraints. A missing `labelSelector` defaults to the pods' own labels."""
     storage_class: str = ""
-    """Storage class of their new volumes. Empty: the cluster's default."""
+    """Storage class of new volumes. Empty selects the cluster's default."""
 
 
 class SparkSettings(Placement):
-    """How Compactions run."""
+    """Defaults for Compaction runs."""
 
     image: Image | None = None
-    """The container image with Spark and Forebay's jobs. Left out: each Compaction has to name one."""
+    """The image with Spark and Forebay's jobs. If omitted, each Compaction must name one."""
     version: Annotated[str, Text(r"^[0-9]+\.[0-9]+\.[0-9]+$", "a three-part version, e.g. 4.3.0", longest=20)] = "4.3.0"
-    """The version of Spark in it."""
+    """The Spark version in that image."""
     service_account: Name = "forebay-spark"
-    """The account of each of `namespaces` by which drivers make their executors."""
+    """The service account, in each of `namespaces`, with which drivers create executors."""
 
 
 class Monitoring(Model):
-    """What is made for Prometheus."""
+    """Prometheus integration."""
 
     service_monitor: Flag = True
-    """Whether services get a ServiceMonitor, where the cluster knows that kind."""
+    """Whether to create a ServiceMonitor for each service, if that CRD is installed."""
     labels: dict[str, str] = Field(default_factory=dict)
     """Labels by which Prometheus selects ServiceMonitors."""
 
 
 class Settings(Model):
-    """How the operator runs, and what is the same for all services."""
+    """The operator's configuration, and defaults for all services."""
 
     namespaces: Items[Namespace] = ()
-    """Namespaces whose Secrets may be read and written; resources elsewhere are not reconciled."""
+    """The namespaces whose resources are reconciled and whose Secrets are accessible."""
     cluster_wide: Flag = False
-    """Watch every namespace, and tell resources in one that is not listed why they are not reconciled."""
+    """Whether to watch all namespaces, and report NamespaceNotAllowed on resources in unlisted ones."""
     image: Image
     """The container image of the services."""
     pod_security_context: PodSecurityContext | None = None
     """The user and groups of pods whose resource sets none. Default: user and group 10001."""
     service: PodSettings = PodSettings()
-    """What the pods of services get."""
     valkey: PodSettings = PodSettings()
-    """What the pods of managed Valkeys get."""
     spark: SparkSettings = SparkSettings()
-    """How Compactions run."""
     monitoring: Monitoring = Monitoring()
-    """What is made for Prometheus."""
     leader_election: Flag = False
-    """Whether several operators share the work by a Lease: one works, the others wait."""
+    """Whether replicas elect a leader through a Lease, while the others stand by."""
 
 
 def read_settings(path: Path) -> Settings:
-    """Read a settings file.
-
-    Raises `SettingsFileError` with everything wrong in it.
-    """
+    """Read and validate a settings file. Raises `SettingsFileError`, which lists every error."""
     try:
         value = yaml.safe_load(path.read_text(encoding="utf-8"))
     except OSError as error:

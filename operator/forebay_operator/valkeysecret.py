@@ -1,9 +1,9 @@
-"""The Secret of the Valkey that is run for a managed Spill: who makes it, and who refers to it, agree here."""
+"""The name and keys of a managed Valkey's Secret, shared by the code that writes it and the code that reads it."""
 
 URL, PASSWORD, VALKEY_CONF = "url", "password", "valkey.conf"
-"""Its keys: for clients, for the operator, and for the server itself."""
+"""The keys for clients, the operator and the server, respectively."""
 
 
 def valkey_name(spill: str) -> str:
-    """The name of that Secret, and of all else that the server of a Spill is run by."""
+    """Return the name of the Secret and of all other objects of a Spill's managed Valkey."""
     return f"{spill}-valkey"

@@ -1,4 +1,4 @@
-"""The workers: they take resources from the queue and reconcile them."""
+"""The worker pool that takes resources from the queue and reconciles them."""
 
 import asyncio
 import time
@@ -12,27 +12,27 @@ from forebay_operator.metrics import Metrics
 from forebay_operator.queue import Depth, Key, WorkQueue
 
 WORKERS = 16
-"""Passes at once. Most of a pass is waiting, and one that waits for a pod that is gone holds up no other."""
+"""Concurrent reconciles. They mostly wait for I/O, and an unreachable pod must not block the others."""
 RECONCILE_TIMEOUT = 300.0
-"""Seconds after which a pass is given up. Every request in it has a limit of its own: this catches faults of ours."""
+"""Seconds. Every request has its own timeout; this one guards against bugs."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class Outcome(StrEnum):
-    """What came of a pass."""
+    """The result of a reconcile."""
 
     OK = "ok"
     FAULT = "fault"
-    """Something keeps the resource from being brought about; its condition tells what."""
+    """The resource is blocked by a problem that its conditions report."""
 
 
 Reconcile = Callable[[Key, Depth], Awaitable[Outcome]]
-"""One pass over a resource. Raises for what is to be tried again soon."""
+"""Reconciles one resource. An exception causes a retry with backoff."""
 
 
 class Workers:
-    """Reconciles what the queue holds."""
+    """Runs queued reconciles concurrently."""
 
     def __init__(self, queue: WorkQueue, metrics: Metrics) -> None:
         self._queue = queue
@@ -41,12 +41,12 @@ class Workers:
         self._slots = asyncio.Semaphore(WORKERS)
 
     def put(self, key: Key, depth: Depth = Depth.RECONCILE, delay: float | None = None) -> None:
-        """Put a resource into the queue, from the loop's own thread."""
+        """Queue a resource. Call it only from the event loop's thread."""
         self._queue.put(key, depth, delay)
         self._wake.set()
 
     async def run(self, reconcile: Reconcile) -> None:
-        """Work until cancelled."""
+        """Process the queue until cancelled."""
         async with asyncio.TaskGroup() as tasks:
             while True:
                 await self._slots.acquire()
@@ -76,7 +76,7 @@ class Workers:
         self._metrics.seconds.labels(key.kind).observe(time.monotonic() - started)
 
     async def _guarded(self, reconcile: Reconcile, key: Key, depth: Depth) -> str:
-        """One pass; its outcome, `error` where it raised."""
+        """Run one reconcile and return its outcome, or `error` if it raised."""
         try:
             async with asyncio.timeout(RECONCILE_TIMEOUT):
                 outcome = await reconcile(key, depth)
@@ -85,7 +85,7 @@ class Workers:
         except Exception:
             log.exception("unexpected error in reconcile, will retry", seconds=self._requeue(key))
         except asyncio.CancelledError:
-            # A call in the midst of a pass may have been. What is never let go would never be looked at again.
+            # An inner call may have been cancelled. A key that is not released would never be reconciled again.
             self._requeue(key)
             raise
         else:

@@ -1,4 +1,4 @@
-"""The operator's own certificate authorities, the certificates they issue, and those that users bring. Pure."""
+"""Certificate authorities, issuing and renewal, and validation of user-provided certificates. No I/O."""
 
 from forebay_operator.certificates.authority import Authority
 from forebay_operator.certificates.renewal import certificates_in, renewed

@@ -1,7 +1,7 @@
-"""The certificate authority of a namespace over its whole life. Pure: the time is given.
+"""The certificate authority (CA) of a namespace, and its rotation. The caller supplies the time.
 
-A new authority is introduced before the old one is needed no more: it is in the bundle for a day before it signs, and
-the old one stays there until all that it signed has ended. So whoever has a bundle of a day ago believes everybody.
+A new CA is in the trust bundle for a day before it signs, and the old one stays there until every certificate that it
+signed has expired. A bundle that is up to a day old therefore trusts every valid certificate.
 """
 
 from collections.abc import Mapping, Sequence
@@ -20,43 +20,43 @@ from forebay_operator.errors import AuthorityError
 
 NEXT_CHAIN, NEXT_KEY = "next.crt", "next.key"
 INTRODUCTION_PERIOD = timedelta(days=1)
-"""How long a new authority is in the bundle before it signs: more than Secrets need to reach all pods."""
+"""Time for which a new CA is trusted before it signs; longer than Secrets take to reach all pods."""
 
 
 @dataclass(frozen=True)
 class Authority:
-    """An authority: what it signs with, what it will sign with, and whom else it believes."""
+    """A namespace's CA: its current, upcoming and former signers."""
 
     namespace: str
     signer: Signer
     upcoming: Signer | None = None
-    """Signs from a day after it was made."""
+    """Starts signing a day after it was created."""
     former: tuple[x509.Certificate, ...] = ()
-    """Signed before; believed until what they signed has ended."""
+    """Earlier CA certificates, trusted until everything they signed has expired."""
 
     @classmethod
     def make(cls, namespace: str, now: datetime) -> Self:
-        """A new authority."""
+        """Create a new CA."""
         return cls(namespace, new_signer(namespace, now))
 
     @classmethod
     def from_secret(cls, namespace: str, data: Mapping[str, bytes]) -> Self:
-        """Read what `to_secret` gave.
+        """Parse the output of `to_secret`.
 
-        Raises `AuthorityError` when it is damaged; the message holds nothing of the keys.
+        Raises `AuthorityError` if the data is damaged. The message never contains key material.
         """
         try:
             signer = _signer(data[CHAIN], data[KEY])
             upcoming = _signer(data[NEXT_CHAIN], data[NEXT_KEY]) if NEXT_CHAIN in data else None
             bundle = x509.load_pem_x509_certificates(data[AUTHORITIES])
         except (KeyError, ValueError, TypeError) as error:
-            # The cause may quote what it could not read.
+            # Not chained: the cause may quote key material.
             raise AuthorityError(namespace, type(error).__name__) from None
         ours = {signer.certificate, upcoming.certificate if upcoming else None}
         return cls(namespace, signer, upcoming, tuple(each for each in bundle if each not in ours))
 
     def check(self, now: datetime) -> None:
-        """Raise `AuthorityError` when nobody would believe it yet, as after a clock was wrong."""
+        """Raise `AuthorityError` if the CA is not valid yet, which can happen after a clock error."""
         begin = self.signer.certificate.not_valid_before_utc
         if now < begin:
             raise AuthorityError(
@@ -64,7 +64,7 @@ class Authority:
             )
 
     def to_secret(self) -> dict[str, bytes]:
-        """The data of its Secret, not in base64."""
+        """Return the data for the CA's Secret, not base64-encoded."""
         data = {CHAIN: self.signer.pem, KEY: self.signer.key_pem, AUTHORITIES: self.bundle}
         if self.upcoming:
             data |= {NEXT_CHAIN: self.upcoming.pem, NEXT_KEY: self.upcoming.key_pem}
@@ -72,7 +72,7 @@ class Authority:
 
     @property
     def bundle(self) -> bytes:
-        """The certificates of all authorities to believe now, as PEM."""
+        """The PEM bundle of all currently trusted CA certificates."""
         return b"".join(each.public_bytes(Encoding.PEM) for each in self._trusted)
 
     @property
@@ -81,10 +81,10 @@ class Authority:
         return [self.signer.certificate, *upcoming, *self.former]
 
     def advance(self, now: datetime) -> "Authority":
-        """The authority as it has to be now; the very same object when nothing is due.
+        """Return the CA after any rotation steps that are due, or the same object if none is.
 
-        A third before the end of the signer another is introduced, after a day it signs, and when all that was signed
-        before it has ended, the former are forgotten.
+        A new signer is introduced when a third of the current one's lifetime remains, and takes over a day later.
+        Former signers are dropped once their certificates have expired.
         """
         return self._promoted(now)._replaced_if_expired(now)._introduced(now)._pruned(now)
 
@@ -97,7 +97,7 @@ class Authority:
         return replace(self, signer=self.upcoming, upcoming=None, former=(self.signer.certificate, *self.former))
 
     def _replaced_if_expired(self, now: datetime) -> "Authority":
-        # Nobody believes an authority that has ended: there is nothing left to introduce another to.
+        # Nothing trusts an expired CA, so a gradual rotation would gain nothing.
         is_expired = now >= self.signer.certificate.not_valid_after_utc
         return Authority.make(self.namespace, now) if is_expired else self
 
@@ -107,22 +107,22 @@ class Authority:
         return replace(self, upcoming=new_signer(self.namespace, now))
 
     def _pruned(self, now: datetime) -> "Authority":
-        # It signs since the introduction ended, at the earliest; to wait a day more costs nothing.
+        # The signer took over after the introduction period at the earliest; the extra day is a safety margin.
         all_expired = _created_at(self.signer.certificate) + 2 * INTRODUCTION_PERIOD + LEAF_LIFETIME
         return replace(self, former=()) if self.former and now >= all_expired else self
 
     def issue(self, names: Sequence[str], now: datetime) -> Certificates:
-        """A certificate for DNS names, for servers and clients alike, with its key and the bundle."""
+        """Issue a server and client certificate for DNS names, with its key and the trust bundle."""
         chain, key = new_leaf(self.signer, names, now)
         return Certificates(chain, key, self.bundle, x509.load_pem_x509_certificate(chain).not_valid_after_utc)
 
     def has_issued(self, certificate: x509.Certificate) -> bool:
-        """Whether one of those that are believed has signed a certificate."""
+        """Return whether a trusted signer of this CA signed the certificate."""
         return any(_is_signed_by(certificate, issuer) for issuer in self._trusted)
 
 
 def _signer(chain: bytes, key: bytes) -> Signer:
-    """Raises `ValueError` or `TypeError` when they are no PEM, or don't belong together."""
+    """Load a signer. Raises `ValueError` or `TypeError` for invalid PEM or a mismatched key."""
     certificate, private = x509.load_pem_x509_certificate(chain), load_pem_private_key(key, None)
     if not isinstance(private, EllipticCurvePrivateKey) or private.public_key() != certificate.public_key():
         raise ValueError("the key does not match the certificate")
@@ -142,6 +142,6 @@ def _created_at(certificate: x509.Certificate) -> datetime:
 
 
 def in_renewal_window(certificate: x509.Certificate, now: datetime) -> bool:
-    """Whether less than a third of a certificate's life remains."""
+    """Return whether less than a third of a certificate's lifetime remains."""
     begin, end = certificate.not_valid_before_utc, certificate.not_valid_after_utc
     return end - now < (end - begin) / 3

@@ -1,4 +1,4 @@
-"""Certificates as X.509 (RFC 5280): authorities, and what they issue. Keys are ECDSA on P-256."""
+"""Creation of X.509 CA and leaf certificates (RFC 5280) with ECDSA P-256 keys."""
 
 from collections.abc import Sequence
 from datetime import datetime, timedelta
@@ -13,11 +13,11 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 AUTHORITY_LIFETIME = timedelta(days=3650)
 LEAF_LIFETIME = timedelta(days=90)
 CLOCK_SKEW = timedelta(minutes=5)
-"""What clocks may differ by: a certificate counts from so much before it was made."""
+"""Certificates are backdated by this much, to tolerate clock differences."""
 
 
 class Signer(NamedTuple):
-    """An authority's certificate with its key."""
+    """A CA certificate and its private key."""
 
     certificate: x509.Certificate
     key: EllipticCurvePrivateKey
@@ -34,7 +34,7 @@ class Signer(NamedTuple):
 
 
 def new_signer(namespace: str, now: datetime) -> Signer:
-    """An authority that signs itself. Each has a name of its own, so that a chain leads to one alone."""
+    """Create a self-signed CA. Each has a unique subject, so that a chain resolves to exactly one."""
     key = generate_private_key(SECP256R1())
     name = _subject(f"Forebay {namespace} {now:%Y-%m-%d %H:%M}"[:64])
     certificate = (
@@ -48,7 +48,10 @@ def new_signer(namespace: str, now: datetime) -> Signer:
 
 
 def new_leaf(signer: Signer, names: Sequence[str], now: datetime) -> tuple[bytes, bytes]:
-    """A certificate for DNS names, for servers and clients, and its key, as PEM. It does not outlive its signer."""
+    """Return a PEM certificate and key for DNS names, for server and client use.
+
+    The certificate never outlives its signer.
+    """
     key = generate_private_key(SECP256R1())
     end = min(now + LEAF_LIFETIME, signer.certificate.not_valid_after_utc)
     usages = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
@@ -65,12 +68,12 @@ def new_leaf(signer: Signer, names: Sequence[str], now: datetime) -> tuple[bytes
 
 
 def private_pem(key: EllipticCurvePrivateKey) -> bytes:
-    """A key as PEM, PKCS 8, not encrypted: Kubernetes keeps it in a Secret."""
+    """Encode a key as unencrypted PKCS 8 PEM, for storage in a Secret."""
     return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
 
 
 def _subject(organisation: str) -> x509.Name:
-    # A common name would be believed as a principal where a certificate has no other name.
+    # No common name: it would be taken as the principal of a certificate that has no other name.
     return x509.Name([x509.NameAttribute(NameOID.ORGANIZATION_NAME, organisation)])
 
 

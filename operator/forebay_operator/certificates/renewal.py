@@ -1,4 +1,4 @@
-"""When certificates are issued anew, and what takes their place."""
+"""Certificate renewal: decides when a certificate must be reissued, and reissues it."""
 
 from collections.abc import Mapping, Sequence
 from datetime import datetime
@@ -11,7 +11,7 @@ from forebay_operator.certificates.authority import Authority, in_renewal_window
 
 
 def certificates_in(data: Mapping[str, bytes]) -> Certificates | None:
-    """The certificates in a Secret's data; None when they are incomplete or damaged, and others are to be issued."""
+    """Return the certificates in a Secret's data, or None if they are incomplete or damaged."""
     try:
         chain, key, authorities = data[CHAIN], data[KEY], data[AUTHORITIES]
         certificate = x509.load_pem_x509_certificate(chain)
@@ -24,9 +24,9 @@ def certificates_in(data: Mapping[str, bytes]) -> Certificates | None:
 def renewed(
     current: Certificates | None, authority: Authority, names: Sequence[str], now: datetime, trusted: bytes = b""
 ) -> Certificates:
-    """The certificates to use now: the very same object when nothing is due.
+    """Return the certificates to use now; the same object if nothing has to change.
 
-    `trusted` are the authorities to believe as PEM, where they are more than this authority's own bundle.
+    `trusted` is the PEM bundle to trust, if that is more than the CA's own.
     """
     bundle = trusted or authority.bundle
     if current is None or needs_renewal(current.chain, authority, names, now):
@@ -35,10 +35,10 @@ def renewed(
 
 
 def needs_renewal(chain: bytes, authority: Authority, names: Sequence[str], now: datetime) -> bool:
-    """Whether a certificate (PEM) has to be issued anew.
+    """Return whether a PEM certificate must be reissued.
 
-    It has when two thirds of its life are over or it has not begun, as after a clock was wrong, when it has other
-    names, when its authority is not believed any more, and when it can't be read.
+    It must if it is unreadable, has different names, is not valid yet (after a clock error), is past two thirds of its
+    lifetime, or comes from a CA that is no longer trusted.
     """
     try:
         certificate = x509.load_pem_x509_certificate(chain)

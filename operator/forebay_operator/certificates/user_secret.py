@@ -1,4 +1,4 @@
-"""Secrets with certificates that users bring, in cert-manager's form."""
+"""Validation of user-provided TLS Secrets in cert-manager's format."""
 
 from collections.abc import Mapping
 from datetime import datetime
@@ -11,7 +11,7 @@ from forebay_operator.certificates.authority import Authority
 
 
 def secret_problem(data: Mapping[str, bytes], name: str, now: datetime) -> str:
-    """Why a Secret's data can't serve as the certificate of a service of that DNS name; empty when it can."""
+    """Return why a Secret cannot serve as the certificate for DNS name `name`, or an empty string."""
     if missing := [key for key in (CHAIN, KEY, AUTHORITIES) if not data.get(key)]:
         return f"{missing[0]} is missing; provide {CHAIN}, {KEY} and {AUTHORITIES} in cert-manager's format"
     try:
@@ -23,14 +23,14 @@ def secret_problem(data: Mapping[str, bytes], name: str, now: datetime) -> str:
 
 
 def with_operator_ca(data: Mapping[str, bytes], authority: Authority) -> Certificates:
-    """A sound Secret's certificate and key, with its own authorities and ours to believe."""
+    """Return a valid Secret's certificate and key, trusting both its own CAs and the operator's."""
     trusted = data[AUTHORITIES].rstrip() + b"\n" + authority.bundle
     end = x509.load_pem_x509_certificate(data[CHAIN]).not_valid_after_utc
     return Certificates(data[CHAIN], data[KEY], trusted, end)
 
 
 def _key_problem(pem: bytes, certificate: x509.Certificate) -> str:
-    # What can't be read is quoted nowhere: it may be half a key.
+    # Never quote unparsable input: it may be part of a key.
     try:
         key = load_pem_private_key(pem, None)
     except (ValueError, TypeError):
@@ -43,7 +43,7 @@ def _use_problem(certificate: x509.Certificate, name: str, now: datetime) -> str
     if now >= certificate.not_valid_after_utc:
         return f"the certificate expired on {certificate.not_valid_after_utc:%Y-%m-%d %H:%M} UTC: renew it"
     if now < certificate.not_valid_before_utc:
-        return f"the certificate is not valid before {certificate.not_valid_before_utc:%Y-%m-%d %H:%M} UTC: use another one"
+        return f"the certificate is valid only from {certificate.not_valid_before_utc:%Y-%m-%d %H:%M} UTC: replace it"
     names = _dns_names(certificate)
     if not any(_covers(pattern, name) for pattern in names):
         return f"the certificate is valid for {', '.join(names) or 'no DNS name'}: add {name} to its dnsNames"
@@ -59,7 +59,7 @@ def _dns_names(certificate: x509.Certificate) -> list[str]:
 
 
 def _covers(pattern: str, name: str) -> bool:
-    """Whether a name of a certificate stands for a host; a wildcard stands for one label, the first (RFC 6125)."""
+    """Return whether a certificate name matches a host. A wildcard matches only the first label (RFC 6125)."""
     if pattern.startswith("*."):
         return pattern[1:].lower() == name[name.index(".") :].lower()
     return pattern.lower() == name.lower()

@@ -1,4 +1,4 @@
-"""Runs of Compactions: when they are due, how far they are, and what becomes of them. Pure."""
+"""Scheduling and state tracking of Compaction runs. No I/O."""
 
 from forebay_operator.compactions.observation import finalize_deleted, must_be_deleted, observe_run
 from forebay_operator.compactions.planning import Decision, PlanInput, decide, prunable_runs

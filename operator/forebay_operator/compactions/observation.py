@@ -1,4 +1,4 @@
-"""How far a run is, by its SparkApplication or Job and by the pods of its driver."""
+"""Derives a run's state from its SparkApplication or Job and from its driver pods."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
@@ -34,15 +34,15 @@ _STATES = {
     "RESUMING": State.STARTING,
     "UNKNOWN": State.UNKNOWN,
 }
-"""By the `applicationState` of a SparkApplication."""
+"""Run states by the `applicationState` of a SparkApplication."""
 _OPERATOR_STATES = (State.OVERDUE, State.CANCELLED)
-"""What we have decided ourselves, whatever the object says until it is gone."""
+"""States that the operator sets itself. They override whatever the object reports until it is deleted."""
 
 
 def observe_run(body: Body, drivers: Sequence[Body], known: Run | None, now: datetime) -> Run:
-    """The run of an object.
+    """Return the run that a SparkApplication or Job represents.
 
-    `drivers` are the pods of its drivers, in the order in which they were made; `known` is what status had of it.
+    `drivers` are its driver pods, oldest first; `known` is the run as recorded in the status.
     """
     if known is not None and known.state in _OPERATOR_STATES:
         return known
@@ -54,12 +54,12 @@ def observe_run(body: Body, drivers: Sequence[Body], known: Run | None, now: dat
 
 
 def must_be_deleted(body: Body, known: Run | None) -> bool:
-    """Whether we have ended the run of an object that does not know it."""
+    """Return whether the operator has ended a run whose object is still active."""
     return known is not None and known.state in _OPERATOR_STATES and not _READERS[body["kind"]](body).state.is_final
 
 
 def finalize_deleted(known: Run, now: datetime) -> Run:
-    """A run of status whose object is gone."""
+    """Return the final state of a recorded run whose object no longer exists."""
     if known.state.is_final:
         return known
     if known.figures and not known.message:
@@ -73,7 +73,7 @@ def finalize_deleted(known: Run, now: datetime) -> Run:
 
 
 def _with_report(run: Run, report: Report | None, known: Run | None) -> Run:
-    """With what the driver said, or with what it said before its pod was gone."""
+    """Add the driver's report, or the recorded one if the driver pod has been deleted."""
     if report:
         message = report.cause or run.message
         return replace(run, **_results(report), message=message)
@@ -84,7 +84,7 @@ def _with_report(run: Run, report: Report | None, known: Run | None) -> Run:
 
 
 def _results(source: Report | Run) -> dict[str, Any]:
-    """What a job tells of itself."""
+    """Return the fields that the job itself reports."""
     return {name: getattr(source, name) for name in ("figures", "failures", "failures_left")}
 
 

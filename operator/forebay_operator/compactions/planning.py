@@ -1,4 +1,4 @@
-"""What is to be done about a Compaction now: a run started, runs ended, or nothing."""
+"""Decides whether a Compaction starts a run, ends runs, or does nothing."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -9,53 +9,52 @@ from forebay_operator.compactions.run import Run, State, Trigger, newest_first
 from forebay_operator.compactions.schedule import Schedule
 
 PICKUP_TIMEOUT = timedelta(minutes=2)
-"""After which a run that nobody has taken up will not be without help."""
+"""Time after which a pending run is reported as not picked up."""
 
 DEADLINE_GRACE = timedelta(minutes=1)
-"""Time behind the deadline for Kubernetes to give up a Job itself, which then stays to be looked at."""
+"""Time past the deadline in which Kubernetes can fail a Job itself, which keeps the Job for inspection."""
 
 
 @dataclass(frozen=True)
 class PlanInput:
-    """All that a decision is made of."""
+    """The inputs of `decide`."""
 
     spec: CompactionSpec
     generation: int
     runs: Sequence[Run]
-    """All that are known."""
     lingering: bool
-    """Whether a driver runs whose run has ended already, or was deleted."""
+    """Whether a driver is still running although its run has ended or was deleted."""
     schedule: Schedule | None
-    """None also while suspended."""
+    """None if there is no schedule or the Compaction is suspended."""
     until: datetime
-    """Up to when the times of the schedule are dealt with."""
+    """Scheduled times up to this one have been handled."""
     size: int
-    """Octets that are spilled for the peer for which there is most."""
+    """Bytes in the largest peer backlog."""
 
     @property
     def active(self) -> list[Run]:
-        """The runs that have not ended, the newest first."""
+        """The unfinished runs, newest first."""
         return newest_first(run for run in self.runs if not run.state.is_final)
 
 
 @dataclass(frozen=True)
 class Decision:
-    """What is to be done."""
+    """The actions to take for a Compaction."""
 
     until: datetime
-    """Up to when the times of the schedule are dealt with then."""
+    """The new value of `PlanInput.until`."""
     start: tuple[Trigger, datetime] | None = None
-    """What starts a run, and for which time."""
+    """The trigger and due time of the run to start."""
     ends: tuple[tuple[Run, State, str], ...] = ()
-    """Runs to be ended, what they are then, and why."""
+    """The runs to end, each with its final state and a message."""
 
     def acts(self, inputs: PlanInput) -> bool:
-        """Whether anything has to be done."""
+        """Return whether the decision changes anything."""
         return bool(self.start or self.ends or self.until != inputs.until)
 
 
 def decide(inputs: PlanInput, now: datetime) -> Decision:
-    """What is to be done now."""
+    """Return the actions that are due now."""
     late = [run for run in inputs.active if is_overdue(inputs.spec, run, now)]
     if late:
         message = f"did not finish within {inputs.spec.deadline}; raise spec.deadline or check the driver's log"
@@ -71,17 +70,17 @@ def decide(inputs: PlanInput, now: datetime) -> Decision:
 
 
 def _resolve_overlap(inputs: PlanInput, trigger: Trigger, until: datetime) -> Decision:
-    """What is to be done when a run is due while another is active."""
+    """Apply the concurrency policy to a run that is due while another is active."""
     if inputs.spec.concurrency is Concurrency.REPLACE and trigger is not Trigger.THRESHOLD:
-        # The next one starts when the pods of this one are gone: the time stays due until then.
+        # The scheduled time stays due, so the next run starts once this one's pods are gone.
         ends = tuple((run, State.CANCELLED, "replaced by the next run") for run in inputs.active)
         return Decision(inputs.until, ends=ends)
-    # Without an active one it is but a pod that ends: the time stays due for these seconds.
+    # If no run is active, a driver is merely shutting down: the time stays due for those few seconds.
     return Decision(until if inputs.active else inputs.until)
 
 
 def _due_run(inputs: PlanInput, now: datetime) -> tuple[Trigger, datetime] | None:
-    """What a run is due for, and since when."""
+    """Return the trigger and due time of the run that should start, if any."""
     spec = inputs.spec
     if spec.suspend:
         return None
@@ -102,17 +101,17 @@ def _threshold_reached(inputs: PlanInput, now: datetime) -> bool:
 
 
 def is_overdue(spec: CompactionSpec, run: Run, now: datetime) -> bool:
-    """Whether a run has to be given up."""
+    """Return whether a run has exceeded its deadline."""
     return now >= run.created + spec.deadline + DEADLINE_GRACE
 
 
 def is_not_picked_up(run: Run, now: datetime) -> bool:
-    """Whether nobody will take up a run."""
+    """Return whether a run has been pending for too long."""
     return run.state is State.PENDING and now >= run.created + PICKUP_TIMEOUT
 
 
 def prunable_runs(spec: CompactionSpec, runs: Sequence[Run]) -> list[Run]:
-    """The runs whose objects are not to stay: those that we ended, and the oldest of those beyond the limits."""
+    """Return the runs whose objects should be deleted: cancelled ones, and those beyond the history limits."""
     final = [run for run in newest_first(runs) if run.state.is_final]
     succeeded = [run for run in final if run.state is State.SUCCEEDED]
     failed = [run for run in final if run.state.is_failure]

@@ -1,4 +1,4 @@
-"""What the pod of a driver said when it ended."""
+"""Parses the termination message of a Spark driver pod."""
 
 import json
 import re
@@ -7,34 +7,33 @@ from dataclasses import dataclass, field
 from typing import Any
 
 MAX_CAUSE_LENGTH = 600
-"""Characters of a cause."""
 CAUSE_LINES = 3
-"""Last lines of a log, or first failures, that are its cause."""
+"""Number of trailing log lines, or leading failures, quoted as the cause."""
 MAX_FAILURES = 100
-"""Failures that are kept one by one."""
+"""Number of failures that are recorded individually."""
 _LOG_NOISE = re.compile(r"^\d\d/\d\d/\d\d \d\d:\d\d:\d\d (INFO|WARN) |^WARNING: ")
-"""How lines of Spark's log begin that are no cause."""
+"""Matches Spark log lines that never explain a failure."""
 
 
 @dataclass(frozen=True)
 class Report:
-    """What became of one driver."""
+    """The result of one driver."""
 
     figures: Mapping[str, Any] = field(default_factory=dict)
-    """What it says that it did; empty where it could not say."""
+    """The job's statistics; empty if it reported none."""
     failures: tuple[str, ...] = ()
-    """What it did not do and why, of a job that failed in part."""
+    """The items that a partly failed job did not process, each with the reason."""
     failures_left: int = 0
-    """How many more of those there are."""
+    """Number of further failures that are not listed."""
     cause: str = ""
-    """Why it failed; empty where it did not."""
+    """The reason for the failure; empty on success."""
 
 
 def read_report(pod: Mapping[str, Any]) -> Report | None:
-    """What became of the driver in a pod; None while it runs.
+    """Return the result of the driver in a pod, or None while it is running.
 
-    A job leaves a line of JSON as the termination message of its container. One that could not leaves none, and
-    Kubernetes puts the end of the log there instead.
+    A job writes one line of JSON as its termination message. If it could not, Kubernetes substitutes the end of the
+    log.
     """
     for container in pod.get("status", {}).get("containerStatuses", ()):
         if terminated := container.get("state", {}).get("terminated"):
@@ -56,7 +55,7 @@ def _read(terminated: Mapping[str, Any]) -> Report:
 
 
 def _parse_result(message: str) -> dict[str, Any]:
-    """What a job said of itself: its last line, if it is what a job writes."""
+    """Return the job's JSON result from the last line, or an empty dict if there is none."""
     lines = message.strip().splitlines()
     try:
         result = json.loads(lines[-1]) if lines else None

@@ -1,4 +1,4 @@
-"""One run of a Compaction, as it is kept in status."""
+"""The record of a Compaction run as stored in the status, and counters of finished runs."""
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
@@ -8,41 +8,41 @@ from enum import StrEnum
 from typing import Any
 
 DUE, TRIGGER, GENERATION = "forebay.dev/due", "forebay.dev/trigger", "forebay.dev/generation"
-"""Annotations of the object of a run, by which it is known again."""
+"""Annotations from which a run is reconstructed from its Job or SparkApplication."""
 
 FORMAT = "%Y-%m-%dT%H:%M:%SZ"
 
 
 class Trigger(StrEnum):
-    """What started a run."""
+    """The cause that started a run."""
 
     SCHEDULE = "Schedule"
     THRESHOLD = "Threshold"
     CHANGE = "Change"
-    """The spec, where it names neither a schedule nor a threshold."""
+    """A change to a spec that has neither a schedule nor a threshold."""
 
 
 class State(StrEnum):
-    """How far a run is."""
+    """The state of a run."""
 
     PENDING = "Pending"
-    """Nobody has taken it up."""
+    """No controller has picked it up yet."""
     STARTING = "Starting"
-    """Its driver is to come."""
+    """Waiting for the driver."""
     RUNNING = "Running"
     RETRYING = "Retrying"
-    """A try has failed, and another follows."""
+    """An attempt failed and another will follow."""
     SUBMISSION_FAILED = "SubmissionFailed"
-    """The Spark operator could not make its driver, and tries again."""
+    """The Spark operator could not create the driver and is retrying."""
     SUSPENDED = "Suspended"
-    """Somebody has suspended its object."""
+    """Its Job or SparkApplication was suspended."""
     UNKNOWN = "Unknown"
-    """The Spark operator can't tell, or in a way that is not known here."""
+    """The Spark operator reports an unknown or unrecognized state."""
     SUCCEEDED = "Succeeded"
     FAILED = "Failed"
     OVERDUE = "DeadlineExceeded"
     CANCELLED = "Cancelled"
-    """Its object was deleted before its end."""
+    """Its Job or SparkApplication was deleted before it finished."""
 
     @classmethod
     def _missing_(cls, value: object) -> "State":
@@ -51,12 +51,12 @@ class State(StrEnum):
 
     @property
     def is_final(self) -> bool:
-        """Whether it has ended."""
+        """Whether the run has finished."""
         return self in _FINAL
 
     @property
     def is_failure(self) -> bool:
-        """Whether it has ended badly."""
+        """Whether the run failed or exceeded its deadline."""
         return self in (State.FAILED, State.OVERDUE)
 
 
@@ -65,31 +65,31 @@ _FINAL = frozenset({State.SUCCEEDED, State.FAILED, State.OVERDUE, State.CANCELLE
 
 @dataclass(frozen=True)
 class Run:
-    """A run."""
+    """One run of a Compaction."""
 
     name: str
     """Name of its SparkApplication or Job."""
     trigger: Trigger
     generation: int
     due: datetime
-    """The time of the schedule that it is for; without one, when it was started."""
+    """The scheduled time, or the start time of an unscheduled run."""
     state: State
     created: datetime
     started: datetime | None = None
     ended: datetime | None = None
     attempts: int = 0
     message: str = ""
-    """Why it failed, or what keeps it."""
+    """The reason why it failed or is stuck."""
     figures: Mapping[str, Any] = field(default_factory=dict)
-    """What the job said that it did."""
+    """The statistics that the job reported."""
     failures: tuple[str, ...] = ()
-    """What it said that it did not do, and why."""
+    """The items that the job did not process, each with the reason."""
     failures_left: int = 0
-    """How many more of those there are."""
+    """Number of further failures that are not listed."""
 
     @classmethod
     def from_status(cls, body: Mapping[str, Any]) -> "Run":
-        """A run as it was written to status."""
+        """Parse a run from a Compaction's status."""
         return cls(
             body["name"],
             Trigger(body["trigger"]),
@@ -107,7 +107,7 @@ class Run:
         )
 
     def status(self) -> dict[str, Any]:
-        """The run as it is written to status."""
+        """Return the run in the form stored in the status."""
         optional = {
             "started": self.started and format_time(self.started),
             "ended": self.ended and format_time(self.ended),
@@ -129,36 +129,36 @@ class Run:
 
 
 def parse_time(text: str) -> datetime:
-    """A time that has to be there."""
+    """Parse an RFC 3339 timestamp."""
     return datetime.fromisoformat(text)
 
 
 def newest_first(runs: Iterable[Run]) -> list[Run]:
-    """Runs in the order in which they are shown."""
+    """Sort runs by creation time, newest first."""
     return sorted(runs, key=lambda run: (run.created, run.name), reverse=True)
 
 
 def format_time(parse_time: datetime) -> str:
-    """A time as text."""
+    """Format a time as Kubernetes does: UTC, in whole seconds."""
     return parse_time.astimezone(UTC).strftime(FORMAT)
 
 
 def parse_optional_time(text: str | None) -> datetime | None:
-    """A time from text, with or without parts of a second; None where there is none."""
+    """Parse an RFC 3339 timestamp; return None for a missing one."""
     return datetime.fromisoformat(text) if text else None
 
 
 @dataclass
 class RunCounts:
-    """Counts of runs."""
+    """Counters of one Compaction's runs since the operator started."""
 
     ended: Counter[State] = field(default_factory=Counter)
-    """How many have ended in each way."""
+    """Number of finished runs by final state."""
     last_success: datetime | None = None
-    """When the newest that went well had ended; None where none is known."""
+    """End time of the latest successful run, if any is known."""
 
     def note(self, before: Iterable[Run], after: Iterable[Run]) -> None:
-        """The status tells of these runs now, and told of those before."""
+        """Count the runs that finished between two versions of the status."""
         known = {run.name for run in before if run.state.is_final}
         for run in after:
             if run.state.is_final and run.name not in known:

@@ -1,8 +1,8 @@
-"""Schedules: cron's five fields in a time zone.
+"""Five-field cron schedules in a time zone, with explicit handling of daylight saving time.
 
-When clocks are put back, the same hour on the wall comes twice: a schedule of certain hours counts it once, one of
-every hour twice. When they are put forward, an hour is missing: the former has its times an hour later, the latter not
-at all.
+When clocks go back, an hour repeats: a schedule with specific hours fires in it once, an hourly schedule twice. When
+clocks go forward, an hour is skipped: the former fires an hour later, the latter omits that hour. croniter is used only
+on naive local times, so that these rules are ours.
 """
 
 from collections.abc import Iterator
@@ -14,40 +14,40 @@ from zoneinfo import ZoneInfo
 from croniter import croniter
 
 EVERY_HOUR = ("@hourly", "*")
-"""How the hours of a schedule begin that is of every hour."""
+"""Prefixes of the hour field of a schedule that fires every hour."""
 MAX_CLOCK_SHIFT = timedelta(hours=3)
-"""No clock is put back or forward by more."""
+"""No time zone transition moves the clock by more."""
 SECOND = timedelta(seconds=1)
 
 
 class ScheduleError(ValueError):
-    """A schedule or time zone that is none; the message tells which field, and what to give."""
+    """A schedule or time zone is invalid. The message names the field and the remedy."""
 
 
 class WallClock(Protocol):
-    """The times of a schedule as clocks on walls show them, which know of no zone."""
+    """An iterator over a schedule's naive local times."""
 
     def get_next(self, kind: type[datetime]) -> datetime:
-        """The next one."""
+        """Return the next time."""
 
     def get_prev(self, kind: type[datetime]) -> datetime:
-        """The one before."""
+        """Return the previous time."""
 
 
 @dataclass(frozen=True)
 class Schedule:
-    """When runs are due. All times have a zone."""
+    """A cron schedule. All arguments and results are timezone-aware."""
 
     cron: str
     zone: ZoneInfo
 
     @property
     def text(self) -> str:
-        """What tells it apart from others."""
+        """The expression and zone, as recorded in the status to detect a change."""
         return f"{self.cron} {self.zone.key}"
 
     def next(self, after: datetime) -> datetime:
-        """The first time that is later."""
+        """Return the first scheduled time later than `after`."""
         here = self._wall(after)
         wall = self._clock(here).get_next(datetime)
         if self._is_steady(after, here - MAX_CLOCK_SHIFT, wall):
@@ -60,7 +60,7 @@ class Schedule:
         return min(found)
 
     def last(self, now: datetime) -> datetime:
-        """The last time that is not later."""
+        """Return the latest scheduled time at or before `now`."""
         here = self._wall(now)
         wall = self._clock(here + SECOND).get_prev(datetime)
         if self._is_steady(now, here + MAX_CLOCK_SHIFT, wall):
@@ -80,7 +80,7 @@ class Schedule:
         return moment.astimezone(self.zone).replace(tzinfo=None, microsecond=0, fold=0)
 
     def _is_steady(self, moment: datetime, *walls: datetime) -> bool:
-        """Whether clocks are as far from UTC at other times as at this one."""
+        """Return whether all `walls` have the same UTC offset as `moment`."""
         offset = moment.astimezone(self.zone).utcoffset()
         return all(wall.replace(tzinfo=self.zone, fold=fold).utcoffset() == offset for wall in walls for fold in (0, 1))
 
@@ -88,7 +88,7 @@ class Schedule:
         return wall.replace(tzinfo=self.zone, fold=fold).astimezone(UTC)
 
     def _moments(self, wall: datetime) -> Iterator[datetime]:
-        """When clocks show that time: as a rule once."""
+        """Yield the instants at which a local time fires: one, except around a transition."""
         first, second = self._moment(wall), self._moment(wall, fold=1)
         is_missing = first > second
         if not (is_missing and self._is_hourly):
@@ -103,7 +103,7 @@ class Schedule:
 
 
 def parse_schedule(cron: str, zone: str) -> Schedule:
-    """The schedule of a spec. Raises `ScheduleError`."""
+    """Parse `spec.schedule` and `spec.timeZone`. Raises `ScheduleError`."""
     try:
         schedule = Schedule(cron, ZoneInfo(zone))
     except (KeyError, ValueError, OSError) as error:

@@ -1,6 +1,6 @@
-"""Statuses: from what is known of a resource to its conditions, figures and Events. Pure.
+"""Computes the status, conditions and Events of each resource kind. No I/O.
 
-A status is written from scratch each time out of the old one and what is known, and sent only when `patch` says so.
+A status is rebuilt from the old one and the latest observations, and written only if `status_patch` returns a patch.
 """
 
 from forebay_operator.conditions.announcer import announcer_status

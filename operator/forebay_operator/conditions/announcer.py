@@ -17,7 +17,7 @@ SUMMARY_FIELDS = ("peers", "torrents", "forwarders", "queued", "fill")
 
 
 def announcer_summary(announcer: Body, views: Sequence["PodView"]) -> Body:
-    """What it tracks, whom it passes it on to, and what waits."""
+    """Return the swarm, forwarder and queue fields; the previous ones while the pod is unconfigured."""
     reported = next(((view.queue, view.forwarders) for view in reachable_pods(views) if view.queue), None)
     if reported is None:
         return previous_fields(announcer, SUMMARY_FIELDS)
@@ -32,7 +32,7 @@ def announcer_summary(announcer: Body, views: Sequence["PodView"]) -> Body:
 
 
 def forwarders_text(forwarders: Sequence[announcer_pb2.Forwarder]) -> str:
-    """Forwarders that get announces, of all, as `2/3`."""
+    """Return enabled and total forwarders, e.g. `2/3`."""
     enabled = sum(each.condition == announcer_pb2.FORWARDER_CONDITION_ENABLED for each in forwarders)
     return f"{enabled}/{len(forwarders)}"
 

@@ -1,4 +1,7 @@
-"""Texts for people, bounded: Kubernetes allows an Event 1 KiB, and a status is read in a terminal."""
+"""Building blocks for every kind's status: conditions, message formatting and the results that pods report.
+
+Messages are bounded because Kubernetes limits an Event to 1 KiB.
+"""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import UTC, datetime
@@ -15,7 +18,6 @@ if TYPE_CHECKING:
 
 
 MAX_MESSAGE_LENGTH = 1000
-"""Characters of a message."""
 MAX_NAMES = 5
 MAX_VIOLATIONS = 5
 
@@ -26,57 +28,57 @@ PAUSED_ANNOTATION = "forebay.dev/paused"
 EXACT_UP_TO = 100
 
 NOT_CONFIGURED = "NotConfigured"
-"""The degradation of a service that has nothing in force yet."""
+"""The degradation reason of a service that has not applied any configuration yet."""
 
 SERVICE_REASONS = frozenset({"Applied", "Connected", "Refused"})
-"""Reasons of a Ready that stay true while services are away: they start with what they had."""
+"""Ready reasons that stay valid while a service is down, since it restarts with the same configuration."""
 
 
 def truncate(text: str, limit: int = MAX_MESSAGE_LENGTH) -> str:
-    """The text, its end replaced by an ellipsis when it is too long."""
+    """Shorten text to `limit` characters, ending it with an ellipsis."""
     return text if len(text) <= limit else text[: limit - 1] + "…"
 
 
 def join_names(names: Sequence[str]) -> str:
-    """The first few names, and how many more there are."""
+    """Join the first few names, and count the rest."""
     shown, more = ", ".join(names[:MAX_NAMES]), len(names) - MAX_NAMES
     return f"{shown} and {more} more" if more > 0 else shown
 
 
 def violations_text(violations: Iterable[FieldViolation | Violation]) -> str:
-    """Fields with what is wrong with them, the first few of them."""
+    """Format the first few field violations, and count the rest."""
     found = [f"{each.field}: {each.description}" if each.field else each.description for each in violations]
     shown, more = "; ".join(found[:MAX_VIOLATIONS]), len(found) - MAX_VIOLATIONS
     return f"{shown}; and {more} more fields" if more > 0 else shown
 
 
 def to_reason(text: str) -> str:
-    """A reason of a service, as NAME_UNKNOWN, in the form of conditions, as NameUnknown."""
+    """Convert a service's reason, e.g. NAME_UNKNOWN, to a condition reason, e.g. NameUnknown."""
     return "".join(part.capitalize() for part in text.split("_"))
 
 
 class ResourceIssue(NamedTuple):
-    """Makes Ready False or, as a warning, Degraded True."""
+    """A problem that the operator found itself. It sets Ready to False or, as a warning, Degraded to True."""
 
     reason: str
-    """One word in CamelCase, as `NameTaken`."""
+    """A CamelCase word, e.g. `NameTaken`."""
     message: str
-    """What is wrong, and what to do."""
+    """The problem and its remedy."""
 
 
 class ConditionState(NamedTuple):
-    """What one condition says now."""
+    """The status, reason and message of one condition."""
 
     status: str
     """True, False or Unknown."""
     reason: str
-    """One word in CamelCase."""
+    """A CamelCase word."""
     message: str
-    """Why, and what to do; for people."""
+    """A human-readable explanation, with the remedy if there is one."""
 
 
 def find_condition(conditions: Sequence[Body], kind: str) -> ConditionState | None:
-    """What the condition of a type says; None where there is none."""
+    """Return the state of the condition of type `kind`, or None."""
     for condition in conditions:
         if condition["type"] == kind:
             return ConditionState(condition["status"], condition.get("reason", ""), condition.get("message", ""))
@@ -86,7 +88,7 @@ def find_condition(conditions: Sequence[Body], kind: str) -> ConditionState | No
 def set_condition(
     conditions: Sequence[Body], kind: str, state: ConditionState, generation: int, now: datetime
 ) -> list[Body]:
-    """The conditions with that of a type set; its transition time moves only when its status changes."""
+    """Return the conditions with one of them set. Its transition time changes only with its status."""
     before = next((condition for condition in conditions if condition["type"] == kind), None)
     stays = before is not None and before["status"] == state.status
     condition = {
@@ -103,7 +105,7 @@ def set_condition(
 
 
 def build_status(resource: Body, states: Mapping[str, ConditionState], now: datetime) -> Body:
-    """What all statuses have: observedGeneration, and these conditions in their order; others of before are gone."""
+    """Return a status with `observedGeneration` and exactly the given conditions, in order."""
     before, generation = conditions_of(resource), generation_of(resource)
     conditions: list[Body] = []
     for kind, state in states.items():
@@ -113,28 +115,28 @@ def build_status(resource: Body, states: Mapping[str, ConditionState], now: date
 
 
 def conditions_of(resource: Body) -> list[Body]:
-    """The conditions of a resource, as its status has them."""
+    """Return the conditions in a resource's status."""
     found: list[Body] = resource.get("status", {}).get("conditions", [])
     return found
 
 
 def generation_of(resource: Body) -> int:
-    """How often the spec of a resource was changed."""
+    """Return a resource's `metadata.generation`."""
     return int(resource["metadata"].get("generation", 0))
 
 
 def timestamp(moment: datetime) -> str:
-    """A time as Kubernetes writes it, in whole seconds."""
+    """Format a time as Kubernetes does: UTC, in whole seconds."""
     return moment.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def is_paused(resource: Body) -> bool:
-    """Whether reconciling is stopped by the annotation `forebay.dev/paused: "true"`."""
+    """Return whether the annotation `forebay.dev/paused: "true"` suspends reconciliation."""
     return bool((resource["metadata"].get("annotations") or {}).get(PAUSED_ANNOTATION) == "true")
 
 
 def paused_status(resource: Body, now: datetime) -> Body:
-    """The whole new status of a paused resource: what it was, and Paused."""
+    """Return a resource's existing status with the Paused condition added."""
     message = f"reconciliation is paused; remove the annotation {PAUSED_ANNOTATION} to resume"
     state = ConditionState(TRUE, "ByAnnotation", message)
     conditions = set_condition(conditions_of(resource), "Paused", state, generation_of(resource), now)
@@ -142,28 +144,28 @@ def paused_status(resource: Body, now: datetime) -> Body:
 
 
 def rounded(count: int) -> int:
-    """The count with its first two digits where it is above 100."""
+    """Round a count above 100 to two significant digits, so that small changes cause no status write."""
     return count if count <= EXACT_UP_TO else round(count, 2 - len(str(count)))
 
 
 def previous_fields(resource: Body, names: Sequence[str]) -> Body:
-    """Those of these figures that the old status has."""
+    """Return the named fields of a resource's existing status."""
     before = resource.get("status", {})
     return {name: before[name] for name in names if name in before}
 
 
 def backlog(peers: Sequence[outfeed_pb2.PeerStatus]) -> int:
-    """Articles that wait on Redis, rounded."""
+    """Return the rounded number of articles queued in Redis."""
     return rounded(sum(peer.backlog.entries for peer in peers))
 
 
 def reachable_pods(views: Sequence["PodView"]) -> list["PodView"]:
-    """The pods that answered."""
+    """Return the views of the pods that responded."""
     return [view for view in views if view.reachable]
 
 
 def unconfigured_message(views: Sequence["PodView"]) -> str:
-    """Why a service has nothing in force; empty when it has, or when none answered."""
+    """Return why a service has no configuration; empty if it has one or no pod responded."""
     messages = [
         each.message for view in reachable_pods(views) for each in view.degradations if each.reason == NOT_CONFIGURED
     ]
@@ -171,14 +173,14 @@ def unconfigured_message(views: Sequence["PodView"]) -> str:
 
 
 def is_configured(views: Sequence["PodView"]) -> bool:
-    """Whether a service has a configuration in force, as far as it answered."""
+    """Return whether the pods that responded have applied a configuration."""
     return any(view.revision for view in reachable_pods(views)) and not unconfigured_message(views)
 
 
 def apply_state(resource: Body, views: Sequence["PodView"], outdated: Collection[str] = ()) -> ConditionState | None:
-    """What the services made of the newest generation of a resource; None when none answered.
+    """Return the result of applying a resource's latest generation, or None if no pod responded.
 
-    `outdated` names pods that are replaced: what these refuse may hold for as long as they run, and no longer.
+    A refusal by an `outdated` pod is not final, because that pod is about to be replaced.
     """
     results = [
         (view.name, view.result_of(resource["kind"], resource["metadata"]["uid"])) for view in reachable_pods(views)
@@ -200,7 +202,7 @@ def apply_state(resource: Body, views: Sequence["PodView"], outdated: Collection
 
 
 def last_reported_ready(resource: Body) -> ConditionState | None:
-    """What services said of this generation, by its Ready, before they went away; None when it was not they who did."""
+    """Return this generation's Ready condition if a service reported it, otherwise None."""
     for condition in conditions_of(resource):
         from_service = condition["type"] == "Ready" and condition["reason"] in SERVICE_REASONS
         if from_service and condition["observedGeneration"] == generation_of(resource):
@@ -209,6 +211,6 @@ def last_reported_ready(resource: Body) -> ConditionState | None:
 
 
 def validation_errors(resource: Body) -> str:
-    """What is wrong with a resource by itself, by the rules that services read it with; empty when it is sound."""
+    """Validate a resource by the rules that services use. Return the errors, or an empty string."""
     reading = read_object(resource, lenient=True)
     return "" if reading.resource else violations_text(reading.violations)

@@ -12,22 +12,21 @@ from forebay_operator.compactions.run import format_time
 from forebay_operator.conditions.common import FALSE, TRUE, UNKNOWN, ConditionState, ResourceIssue, build_status
 
 MAX_EARLIER_RUNS = 10
-"""Runs that a status keeps beside the last."""
 
 MINUTES = int(PICKUP_TIMEOUT.total_seconds()) // 60
 
 
 @dataclass(frozen=True)
 class CompactionProgress:
-    """What is known of a Compaction's runs."""
+    """The runs and schedule position of a Compaction."""
 
     runs: Sequence[Run] = ()
     schedule: Schedule | None = None
-    """None also while suspended."""
+    """None if there is no schedule or the Compaction is suspended."""
     until: datetime | None = None
-    """Up to when the times of the schedule are dealt with."""
+    """Scheduled times up to this one have been handled."""
     pod_issue: ResourceIssue | None = None
-    """What keeps a pod of the active run from running."""
+    """The problem that keeps a pod of the active run from starting."""
 
 
 def compaction_status(
@@ -37,7 +36,7 @@ def compaction_status(
     now: datetime,
     issue: ResourceIssue | None = None,
 ) -> Body:
-    """The whole new status of a Compaction (its Body with metadata, spec and old status)."""
+    """Return the complete new status of a Compaction."""
     runs = newest_first(progress.runs)
     states = {
         "Ready": compaction_ready(spec, issue),
@@ -50,7 +49,7 @@ def compaction_status(
     if earlier := runs[1 : MAX_EARLIER_RUNS + 1]:
         status["earlierRuns"] = [run.status() for run in earlier]
     if spec is None:
-        # It may be mended, and then goes on from there.
+        # Keep the schedule position, so that a corrected spec resumes from it.
         old = compaction.get("status", {})
         status |= {name: old[name] for name in ("schedule", "scheduledUntil") if name in old}
     if progress.schedule and progress.until:
@@ -61,7 +60,7 @@ def compaction_status(
 
 
 def compaction_ready(spec: CompactionSpec | None, issue: ResourceIssue | None) -> ConditionState:
-    """What is in the way, or what starts runs. `spec` may be None, where it can't be read, with a fault alone."""
+    """Return Ready: the blocker, or else what triggers runs. `spec` is None if it cannot be parsed."""
     if issue or spec is None:
         reason, message = issue or ResourceIssue("Invalid", "the spec cannot be parsed")
         return ConditionState(FALSE, reason, message)
@@ -75,7 +74,7 @@ def compaction_ready(spec: CompactionSpec | None, issue: ResourceIssue | None) -
 
 
 def compaction_progressing(run: Run | None) -> ConditionState:
-    """`run` is the newest one; None where there was none."""
+    """Return Progressing for the newest run, or for None if there has been none."""
     if run is None or run.state.is_final:
         return ConditionState(FALSE, "Idle", "no run is active")
     if run.state is State.RUNNING:
@@ -92,11 +91,11 @@ def compaction_progressing(run: Run | None) -> ConditionState:
 def compaction_degraded(
     runs: Sequence[Run], namespace: str, pod_issue: ResourceIssue | None, now: datetime
 ) -> ConditionState:
-    """`runs` are all that are known, the newest first; `pod_issue` is what keeps a pod of the active one from running."""
+    """Return Degraded: True if the active run is stuck or the last one failed. `runs` is newest first."""
     active = next((run for run in runs if not run.state.is_final), None)
     if active and (problem := _stuck(active, namespace, pod_issue, now)):
         return ConditionState(TRUE, problem.reason, problem.message)
-    # Whoever deletes a run knows about it.
+    # Cancelled runs are ignored: they were deleted on purpose.
     ended = next((run for run in runs if run.state.is_failure or run.state is State.SUCCEEDED), None)
     if ended is None or ended.state is State.SUCCEEDED:
         return ConditionState(FALSE, "AsExpected", "no run has failed since the last successful run")

@@ -17,9 +17,10 @@ SUMMARY_FIELDS = ("peers", "resources", "undelivered")
 
 
 def conduitnode_summary(node: Body, views: Sequence["PodView"]) -> Body:
-    """Whom its pods have sessions with, and what did not arrive.
+    """Return the peer, resource and undelivered counts; the previous ones while no pod is configured.
 
-    A peer may have a session with each pod, and so have the pods with each other; what is declared reaches them all.
+    A peer is counted once even if it has a session with every pod, and the node's own pods are not counted.
+    Declarations reach all pods.
     """
     reported = reported_nodes(views)
     if not reported:
@@ -34,7 +35,7 @@ def conduitnode_summary(node: Body, views: Sequence["PodView"]) -> Body:
 
 
 def reported_nodes(views: Sequence["PodView"]) -> list[conduit_pb2.GetNodeResponse]:
-    """How each pod of a ConduitNode is that answered and is configured."""
+    """Return the state of each responding, configured ConduitNode pod."""
     return [view.conduit for view in reachable_pods(views) if view.conduit]
 
 

@@ -1,4 +1,4 @@
-"""Events for transitions of conditions: one when something comes about, none while it stays."""
+"""Derives Kubernetes Events from status changes: one per transition, none while a state persists."""
 
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -18,31 +18,32 @@ _HEALTHY = {
     "Disabled": FALSE,
     "LinkDown": FALSE,
 }
-"""What each condition is when all is well. Those that are not here are neither good nor bad."""
+"""The healthy status of each condition type. Other types are neutral."""
 _IN_PROGRESS = frozenset(
     {"Applying", "Creating", "PodMissing", "Recovering", "ServiceNotReady", "SpillNotReady", "Starting"}
 )
-"""Reasons of a Ready that will be true by itself."""
+"""Ready reasons that resolve without intervention."""
 _STARTUP_REASONS = _IN_PROGRESS | {"ParentMissing", "ServiceUnreachable", "SpillMissing"}
-"""Reasons that a start has for a moment which goes well, since resources are applied one after the other, and a port
-is tried before it is open: they are told of what was ready before."""
+"""Reasons that appear briefly in a normal start, as resources are applied one by one and ports open late.
+
+They cause an Event only for a resource that was ready before.
+"""
 
 
 class Event(NamedTuple):
-    """An Event to be posted about a resource."""
+    """An Event to post about a resource."""
 
     type: str
     """Normal or Warning."""
     reason: str
-    """One word in CamelCase."""
+    """A CamelCase word."""
     message: str
-    """What happened, and what to do."""
 
 
 def transition_events(old: Body, new: Body) -> list[Event]:
-    """The Events that the way from one status to the next is worth.
+    """Return the Events for a change from one status to the next.
 
-    Not knowing is none, and neither is being well again after not knowing, or from the start on, but for Ready.
+    Unknown causes none. Except for Ready, neither does a healthy status that is the first one or follows Unknown.
     """
     before = {condition["type"]: condition for condition in old.get("conditions", [])}
     after = {condition["type"]: condition for condition in new["conditions"]}
@@ -77,7 +78,7 @@ def _needs_event(kind: str, before: Mapping[str, Body], after: Mapping[str, Body
 
 
 def _is_starting(conditions: Mapping[str, Body]) -> bool:
-    """Whether it is too early for what is not well to mean something; what lasts is told of when it is ready."""
+    """Return whether the resource is still starting. Problems that persist are reported once it is ready."""
     ready = conditions.get("Ready", {})
     return ready.get("status") == FALSE and ready["reason"] in _STARTUP_REASONS
 
@@ -88,7 +89,10 @@ def _event_type(kind: str, condition: Body) -> str:
 
 
 def run_changes(old: Body, new: Body) -> list[tuple[str, str]]:
-    """Reasons and messages, by the old and the new status; empty for statuses of other kinds."""
+    """Return the reason and message for a Compaction run that started or succeeded.
+
+    A failed run is reported through the Degraded condition instead.
+    """
     before, after = old.get("lastRun", {}), new.get("lastRun", {})
     if not after:
         return []

@@ -1,4 +1,4 @@
-"""The status of a Forwarder."""
+"""The status of a Forwarder, with its Disabled and Suspended conditions."""
 
 from collections.abc import Sequence
 from datetime import datetime
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 
 SUMMARY_FIELDS = ("state", "answers", "meanMilliseconds")
-"""What stays as it was while the service is away."""
+"""Fields that keep their last value while the Announcer is down."""
 STATES = {
     pb.FORWARDER_CONDITION_ENABLED: "Enabled",
     pb.FORWARDER_CONDITION_SUSPENDED: "Suspended",
@@ -41,10 +41,7 @@ REMEDY = "correct spec.url, or re-enable the forwarder with `forebay announcer f
 def forwarder_status(
     forwarder: Body, views: Sequence["PodView"], now: datetime, issue: ResourceIssue | None = None
 ) -> Body:
-    """The whole new status of a Forwarder (its Body with metadata, spec and old status).
-
-    `views` are the pods of its Announcer; `issue` as `Fault("ParentMissing", …)`.
-    """
+    """Return the complete new status of a Forwarder. `views` are the pods of its Announcer."""
     before, found = conditions_of(forwarder), find_forwarders(forwarder, views)
     parent = f"Announcer {forwarder['spec']['announcerRef']['name']}"
     states = {
@@ -56,7 +53,7 @@ def forwarder_status(
 
 
 def forwarder_summary(forwarder: Body, found: Sequence[pb.Forwarder]) -> Body:
-    """Whether it gets announces, and how its tracker answers."""
+    """Return the forwarder's state, response count and mean response time."""
     if not found:
         return previous_fields(forwarder, SUMMARY_FIELDS)
     reported = found[0]
@@ -68,7 +65,7 @@ def forwarder_summary(forwarder: Body, found: Sequence[pb.Forwarder]) -> Body:
 
 
 def forwarder_disabled(before: ConditionState | None, found: Sequence[pb.Forwarder]) -> ConditionState:
-    """`found` is the forwarder in each pod that has it; without any, what was said before is still so."""
+    """Return the Disabled condition; the previous one if no pod reports the forwarder."""
     for each in found:
         if each.condition == pb.FORWARDER_CONDITION_DISABLED:
             return ConditionState(TRUE, to_reason(each.cause) or "Unknown", f"{each.reason}; {REMEDY}")
@@ -78,12 +75,12 @@ def forwarder_disabled(before: ConditionState | None, found: Sequence[pb.Forward
 
 
 def forwarder_suspended(found: Sequence[pb.Forwarder], is_answered: bool) -> ConditionState:
-    """`found` is the forwarder in each pod that has it; `is_answered`: its service answers."""
+    """Return the Suspended condition, which is True while the tracker has asked for a pause."""
     if not is_answered:
         return ConditionState(UNKNOWN, "ServiceUnreachable", "the Announcer is not responding")
     for each in found:
         if each.condition == pb.FORWARDER_CONDITION_SUSPENDED:
-            # How long is left would be another message at each look.
+            # Omit the remaining time: it would change the message at every poll.
             return ConditionState(
                 TRUE, to_reason(each.cause) or "Unknown", f"{each.reason}; forwarding resumes automatically"
             )
@@ -93,6 +90,6 @@ def forwarder_suspended(found: Sequence[pb.Forwarder], is_answered: bool) -> Con
 
 
 def find_forwarders(forwarder: Body, views: Sequence["PodView"]) -> list[pb.Forwarder]:
-    """How a forwarder fares in each pod that answered and has it."""
+    """Return a Forwarder's state in each responding pod that has it."""
     name = forwarder["metadata"]["name"]
     return [found for view in reachable_pods(views) if (found := view.forwarder_of(name))]

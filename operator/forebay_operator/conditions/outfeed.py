@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def peers_text(views: Sequence["PodView"]) -> str:
-    """Peers that are fed, of all, as `2/3`. One that is idle is: its connection comes with the next article."""
+    """Return active and total peers, e.g. `2/3`. An idle peer counts as active: it connects on demand."""
     peers = [peer for view in reachable_pods(views) for peer in view.peers]
     fed = sum(peer.state in (outfeed_pb2.PEER_STATE_CONNECTED, outfeed_pb2.PEER_STATE_IDLE) for peer in peers)
     return f"{fed}/{len(peers)}"

@@ -1,4 +1,4 @@
-"""Whether a status is worth a write, and what is written."""
+"""Computes status patches, and throttles those that change only counters or message text."""
 
 from datetime import datetime, timedelta
 
@@ -26,15 +26,15 @@ THROTTLED_FIELDS = frozenset(
 
 
 def status_patch(old: Body, new: Body, written: datetime | None, now: datetime) -> Body | None:
-    """The merge patch of `status` that makes the old status the new one; None when nothing is to be written.
+    """Return the merge patch from the old status to the new one, or None if no write is due.
 
-    What matters is written at once. Figures and the wording of messages alone wait until a minute after `written`, when
-    the status of this resource was last written (None: not known).
+    A change to counters or message text alone waits until a minute after `written`, the time of the last write (None if
+    unknown). Every other change is written at once.
     """
     changed = _merge_patch(old, new)
     if not changed:
         return None
-    # A clock that was set back may show a time before that.
+    # The clock may have been set back.
     is_fresh = written is not None and timedelta() <= now - written < SUMMARY_INTERVAL
     return None if is_fresh and _urgent_part(old) == _urgent_part(new) else changed
 
@@ -53,6 +53,6 @@ def _merge_patch(old: Body, new: Body) -> Body:
 
 
 def _urgent_part(status: Body) -> Body:
-    """What of a status matters at once."""
+    """Return the part of a status whose changes are never throttled."""
     conditions = [{**condition, "message": ""} for condition in status.get("conditions", [])]
     return {name: value for name, value in status.items() if name not in THROTTLED_FIELDS} | {"conditions": conditions}

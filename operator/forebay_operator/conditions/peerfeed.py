@@ -1,4 +1,4 @@
-"""The status of a Peerfeed."""
+"""The status of a Peerfeed, with its Connected, Backlogged and AuthFailed conditions."""
 
 from collections.abc import Sequence
 from datetime import datetime, timedelta
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 
 CONCLUSIVE_REASONS = frozenset({"Reached", "NotReached"})
-"""Reasons that say something about the peer."""
+"""Connected reasons that result from an actual connection attempt."""
 
 _WORST_FIRST = (
     pb.PEER_STATE_BACKING_OFF,
@@ -37,7 +37,7 @@ _WORST_FIRST = (
 )
 
 BACKLOGGED_AFTER = timedelta(minutes=1)
-"""Age of the oldest waiting article that makes a backlog; a put-off article alone rests half of it."""
+"""Age of the oldest queued article that counts as a backlog. A single deferral lasts half as long."""
 
 KEEPS_UP = ConditionState(FALSE, "KeepsUp", "the peer is keeping up; no lasting backlog in Redis")
 
@@ -48,10 +48,7 @@ REMEDY = "fix spec.auth or the password in its Secret; the next connection uses 
 def peerfeed_status(
     peerfeed: Body, views: Sequence["PodView"], now: datetime, issue: ResourceIssue | None = None
 ) -> Body:
-    """The whole new status of a Peerfeed (its Body with metadata, spec and old status).
-
-    `views` are the pods of its Outfeed; `issue` as `Fault("ParentMissing", …)`.
-    """
+    """Return the complete new status of a Peerfeed. `views` are the pods of its Outfeed."""
     before, peers = conditions_of(peerfeed), find_peers(peerfeed, views)
     parent = f"Outfeed {peerfeed['spec']['outfeedRef']['name']}"
     misconfigured = any(
@@ -74,7 +71,10 @@ def peerfeed_status(
 
 
 def connected(before: ConditionState | None, peers: Sequence[pb.PeerStatus], is_answered: bool) -> ConditionState:
-    """`peers` is the peer in each pod that has it; `before` what this condition said; whether the service answers."""
+    """Return the Connected condition from the peer's state in each pod.
+
+    Connections open on demand and close when idle, so an idle peer keeps its previous condition, `before`.
+    """
     if not is_answered:
         return ConditionState(UNKNOWN, "ServiceUnreachable", "the Outfeed is not responding")
     if not peers:
@@ -92,7 +92,10 @@ def connected(before: ConditionState | None, peers: Sequence[pb.PeerStatus], is_
 
 
 def backlogged(before: ConditionState | None, peers: Sequence[pb.PeerStatus]) -> ConditionState:
-    """True once the backlog is old, False once it is empty, in between what it was; no flapping by bursts."""
+    """Return the Backlogged condition: True once the backlog is old, False once it is empty.
+
+    In between it keeps its value, so that bursts do not make it flap.
+    """
     if not peers:
         return before or ConditionState(UNKNOWN, "NotApplied", "the Outfeed has not applied this Peerfeed yet")
     waiting = [peer for peer in peers if peer.backlog.entries]
@@ -104,7 +107,7 @@ def backlogged(before: ConditionState | None, peers: Sequence[pb.PeerStatus]) ->
 
 
 def authfailed(before: ConditionState | None, peers: Sequence[pb.PeerStatus]) -> ConditionState:
-    """True after a refused login, False once a connection is up; whatever else happens says nothing about logins."""
+    """Return the AuthFailed condition: True after a refused login, False once connected, otherwise unchanged."""
     if failed := next((peer for peer in peers if peer.error_reason == AUTH_FAILED), None):
         return ConditionState(TRUE, "LoginRefused", f"{failed.last_error}; {REMEDY}")
     if any(peer.state == pb.PEER_STATE_CONNECTED for peer in peers):
@@ -113,6 +116,6 @@ def authfailed(before: ConditionState | None, peers: Sequence[pb.PeerStatus]) ->
 
 
 def find_peers(peerfeed: Body, views: Sequence["PodView"]) -> list[pb.PeerStatus]:
-    """How a peer fares in each pod that answered and has it."""
+    """Return a Peerfeed's state in each responding pod that has it."""
     uid = peerfeed["metadata"]["uid"]
     return [peer for view in reachable_pods(views) if (peer := view.peer_of(uid))]

@@ -17,9 +17,9 @@ SUMMARY_FIELDS = ("threads", "processes", "links", "alarms")
 
 
 def router_summary(router: Body, views: Sequence["PodView"]) -> Body:
-    """Who is attached, and what is linked.
+    """Return the thread, process, link and alarm counts; the previous ones while no pod is configured.
 
-    Each pod knows all threads and alarms of the domain, a new one only after a moment; processes are those of its own.
+    Every pod knows all threads and alarms of the domain (a new pod after a short delay), but only its own processes.
     """
     reported = reported_routers(views)
     if not reported:
@@ -33,7 +33,7 @@ def router_summary(router: Body, views: Sequence["PodView"]) -> Body:
 
 
 def links_text(views: Sequence["PodView"]) -> str:
-    """RouterLinks that a pod at least has up, of all, as `2/3`."""
+    """Return the RouterLinks that are up in at least one pod and their total, e.g. `2/3`."""
     reported = reachable_pods(views)
     configured = {result.name for view in reported for result in view.results if result.kind == "RouterLink"}
     up = {link.name for view in reported if view.router for link in view.router.links if link.up}
@@ -41,7 +41,7 @@ def links_text(views: Sequence["PodView"]) -> str:
 
 
 def reported_routers(views: Sequence["PodView"]) -> list[router_pb2.GetRouterResponse]:
-    """How each pod of a Router is that answered and is configured."""
+    """Return the state of each responding, configured Router pod."""
     return [view.router for view in reachable_pods(views) if view.router]
 
 

@@ -1,4 +1,4 @@
-"""The status of a RouterLink."""
+"""The status of a RouterLink, with its LinkDown and Suspended conditions."""
 
 from collections.abc import Sequence
 from datetime import datetime
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 SUMMARY_FIELDS = ("state", "router", "waiting")
-"""What stays as it was while the routers are away."""
+"""Fields that keep their last value while the Router is down."""
 
 UNREACHABLE = ConditionState(UNKNOWN, "ServiceUnreachable", "the Router's pods are not responding")
 NOT_TRIED = ConditionState(UNKNOWN, "NotTried", "no router has attempted the link yet")
@@ -33,10 +33,7 @@ NOT_TRIED = ConditionState(UNKNOWN, "NotTried", "no router has attempted the lin
 def routerlink_status(
     link: Body, views: Sequence["PodView"], now: datetime, issue: ResourceIssue | None = None
 ) -> Body:
-    """The whole new status of a RouterLink (its Body with metadata, spec and old status).
-
-    `views` are the pods of its Router; `issue` as `Fault("ParentMissing", …)`.
-    """
+    """Return the complete new status of a RouterLink. `views` are the pods of its Router."""
     found, is_answered = find_links(link, views), bool(reachable_pods(views))
     parent = f"Router {link['spec']['routerRef']['name']}"
     states = {
@@ -48,7 +45,7 @@ def routerlink_status(
 
 
 def routerlink_summary(link: Body, found: Sequence[pb.LinkStatus]) -> Body:
-    """Whether the link is up, to where, and how much waits, in all pods."""
+    """Return the link's state, remote routers and queued bytes, across all pods."""
     if not found:
         return previous_fields(link, SUMMARY_FIELDS)
     summary: Body = {"state": link_state(found), "waiting": rounded(sum(each.waiting_octets for each in found))}
@@ -58,14 +55,14 @@ def routerlink_summary(link: Body, found: Sequence[pb.LinkStatus]) -> Body:
 
 
 def link_state(found: Sequence[pb.LinkStatus]) -> str:
-    """It is up where one pod at least has it so: all the link is up then."""
+    """Return Up, Suspended or Down. One linked pod is enough for Up, since the others route through it."""
     if any(each.up for each in found):
         return "Up"
     return "Suspended" if any(each.suspended for each in found) else "Down"
 
 
 def link_down(found: Sequence[pb.LinkStatus], is_answered: bool) -> ConditionState:
-    """`found` is the link in each pod that has tried it; `is_answered`: a pod of its Router answers."""
+    """Return the LinkDown condition, which is True if every pod that attempted the link failed."""
     if not is_answered:
         return UNREACHABLE
     tried = [each for each in found if not each.suspended]
@@ -87,7 +84,7 @@ def _untried(*, is_suspended: bool) -> ConditionState:
 
 
 def link_suspended(found: Sequence[pb.LinkStatus], is_answered: bool) -> ConditionState:
-    """`found` is the link in each pod that tells of it; `is_answered`: a pod of its Router answers."""
+    """Return the Suspended condition, which follows `spec.suspended` as the pods report it."""
     if not is_answered:
         return UNREACHABLE
     if any(each.suspended for each in found):
@@ -98,6 +95,6 @@ def link_suspended(found: Sequence[pb.LinkStatus], is_answered: bool) -> Conditi
 
 
 def find_links(link: Body, views: Sequence["PodView"]) -> list[pb.LinkStatus]:
-    """How a link fares in each pod that answered and has tried it, or is not to make it."""
+    """Return a link's state in each responding pod that has attempted or suspended it."""
     name = link["metadata"]["name"]
     return [found for view in reachable_pods(views) for found in view.links_of(name)]

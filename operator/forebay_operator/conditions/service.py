@@ -1,4 +1,4 @@
-"""Ready of a service: its pods serve, and its newest generation is in force."""
+"""The Ready, Progressing and Degraded conditions of all services, and the Ready condition of their children."""
 
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
@@ -34,16 +34,16 @@ if TYPE_CHECKING:
 
 
 CHILDREN = frozenset({"Peerfeed", "StoreQueue", "Forwarder", "RouterLink"})
-"""Kinds of which one that is refused leaves its service ready."""
+"""Child kinds. A refused child does not make its service unready."""
 
 TRANSIENT_REASONS = frozenset({"DeletionHeld"})
-"""Reasons that end by themselves, and that every start has for a while."""
+"""Degradations that occur at every start and clear without intervention."""
 
 
 def service_ready(
     service: Body, workload: Workload, views: Sequence["PodView"], issue: ResourceIssue | None = None
 ) -> ConditionState:
-    """The first thing that is in the way, or what the service says of the newest generation."""
+    """Return a service's Ready condition: the first blocker, or else the result of applying its spec."""
     return readiness(service, workload, views, issue, workload.not_ready)
 
 
@@ -54,7 +54,7 @@ def readiness(
     issue: ResourceIssue | None,
     unavailable: ResourceIssue | None,
 ) -> ConditionState:
-    """Ready according to the pods in `views`. `unavailable` is why the pods that clients need do not serve."""
+    """Return Ready according to the pods in `views`. `unavailable` is why the required pods are not serving."""
     blocker = issue or _malformed(service, views) or unavailable or _unresponsive(views) or _unconfigured(views)
     if blocker:
         return ConditionState(FALSE, blocker.reason, blocker.message)
@@ -79,7 +79,7 @@ def _malformed(service: Body, views: Sequence["PodView"]) -> ResourceIssue | Non
 
 
 def _unresponsive(views: Sequence["PodView"]) -> ResourceIssue | None:
-    """A pod that did not answer, or that did not take its configuration."""
+    """Report the first pod that did not respond or failed to apply its configuration."""
     for view in views:
         if not view.reachable:
             return ResourceIssue("ServiceUnreachable", f"{view.name}: {view.problem}")
@@ -98,7 +98,7 @@ def _unconfigured(views: Sequence["PodView"]) -> ResourceIssue | None:
 
 
 def _refused_children(views: Sequence["PodView"]) -> str:
-    """A remark about children that are not in force; the conditions of each tell why."""
+    """Return a message suffix that names the children that were refused."""
     names = sorted(
         {result.name for view in views for result in view.results if result.kind in CHILDREN and not result.applied}
     )
@@ -108,15 +108,15 @@ def _refused_children(views: Sequence["PodView"]) -> str:
 def child_ready(
     child: Body, parent: str, views: Sequence["PodView"], *, is_held: bool, issue: ResourceIssue | None = None
 ) -> ConditionState:
-    """The first thing that is in the way, or what the service says of the newest generation.
+    """Return the Ready condition of a child resource, such as a Peerfeed.
 
-    `parent` is the service, as `Outfeed main`; `is_held`: it has some generation in force.
+    `parent` names the service, e.g. `Outfeed main`. `is_held` is whether it has applied any generation of the child.
     """
     if issue:
         return ConditionState(FALSE, issue.reason, issue.message)
     is_served = reachable_pods(views) and not unconfigured_message(views)
     state = apply_state(child, views) if is_served else last_reported_ready(child)
-    # To read it again costs more than all else here, and what is in force is sound.
+    # Validation is the most expensive step here, and an applied resource is known to be valid.
     if state and state.status == TRUE:
         return state
     if problem := validation_errors(child):
@@ -127,14 +127,14 @@ def child_ready(
 
 
 def _still_applied(views: Sequence["PodView"], is_held: bool) -> str:
-    """What is in force while the newest generation is not."""
+    """Describe what is in effect while the latest generation is not."""
     if is_held:
         return "the previous configuration remains in effect"
     return "it is not applied until this is fixed" if reachable_pods(views) else "fix the spec"
 
 
 def progressing(workload: Workload, views: Sequence["PodView"], revision: int, is_blocked: bool) -> ConditionState:
-    """`revision` is that of the stored configuration; `is_blocked`: nothing goes on before somebody acts."""
+    """Return the Progressing condition. `revision` is the stored one; `is_blocked` means that a user must act."""
     if is_blocked or workload.pod_issue:
         return ConditionState(FALSE, "Blocked", "blocked until the problem in the Ready condition is fixed")
     if workload.is_rolling or workload.outdated:
@@ -149,7 +149,7 @@ def progressing(workload: Workload, views: Sequence["PodView"], revision: int, i
 
 
 def degraded(views: Sequence["PodView"]) -> ConditionState:
-    """What the services in the pods do without; the reason is that of the first which lasts."""
+    """Return the Degraded condition. Its reason is the first reported degradation, preferring lasting ones."""
     current = reachable_pods(views)
     if not current:
         return ConditionState(UNKNOWN, "ServiceUnreachable", "no pod is responding, so the service's health is unknown")
@@ -184,7 +184,7 @@ def with_warnings(resource: Body, status: Body, warnings: Sequence[ResourceIssue
 
 
 def _text(degradation: "Degradation") -> str:
-    """What it does without; of many children, by the name of that one."""
+    """Return a degradation's message, prefixed with the child's name if it concerns one."""
     of_a_child = degradation.kind in CHILDREN
     return f"{degradation.name}: {degradation.message}" if of_a_child else degradation.message
 
@@ -199,11 +199,11 @@ def service_status(
     issue: ResourceIssue | None = None,
     overrides: Mapping[str, ConditionState] | None = None,
 ) -> Body:
-    """The whole new status of a service (its Body with metadata, spec and old status).
+    """Return the complete new status of a service.
 
-    `views` has one entry a Pod that has an address; `revision` is that of the stored configuration, 0 before the first;
-    `issue` is what kept the service from being brought about; `summary` are what the Pods tell of it, which stay as
-    they were while none answers; `overrides` are conditions that the kind determines in its own way.
+    `summarize` returns the kind's summary fields, which keep their values while no pod responds. `views` has one entry
+    per Pod with an IP address. `revision` is the stored configuration's, or 0. `issue` is what blocked the reconcile.
+    `overrides` are conditions that the kind computes itself.
     """
     is_blocked = issue is not None or validation_errors(service) != ""
     states = {

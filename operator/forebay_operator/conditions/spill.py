@@ -32,10 +32,10 @@ def spill_status(
     now: datetime,
     issue: ResourceIssue | None = None,
 ) -> Body:
-    """The whole new status of a Spill (its Body with metadata, spec and old status).
+    """Return the complete new status of a Spill.
 
-    `services` are the entries of `status.services` ({kind, name, uid}); `workload` runs a managed one, and is empty for
-    a given one; `views` are the pods of all services that use it.
+    `services` are the entries of `status.services`. `workload` is empty unless the Spill is managed. `views` are the
+    pods of all services that use it.
     """
     in_use = any("detachedAt" not in service for service in services)
     states = {"Ready": spill_ready(spill, in_use, workload, views, issue)}
@@ -52,7 +52,7 @@ def spill_status(
 def spill_ready(
     spill: Body, is_used: bool, workload: Workload, views: Sequence["PodView"], issue: ResourceIssue | None = None
 ) -> ConditionState:
-    """The first thing that is in the way, or what the services say that use it, if any do."""
+    """Return Ready: the first blocker, or else what the services that use the Spill report."""
     blocker = issue or _malformed(spill) or _not_running(spill, workload) or _unusable(spill, views)
     if blocker:
         return ConditionState(FALSE, blocker.reason, blocker.message)
@@ -80,7 +80,7 @@ def _not_running(spill: Body, workload: Workload) -> ResourceIssue | None:
 
 
 def _unusable(spill: Body, views: Sequence["PodView"]) -> ResourceIssue | None:
-    """What the services do without because of it."""
+    """Return the first degradation that a service attributes to this Spill."""
     for view in reachable_pods(views):
         for each in view.degradations:
             if each.kind == "Spill" and each.name == spill["metadata"]["name"]:

@@ -1,4 +1,8 @@
-"""The status of a Store."""
+"""The status of a Store, and the rollout order for the pods of a Store with mirrors.
+
+The StatefulSet controller knows neither which pod is primary nor which pods hold every confirmed message. The
+StatefulSet therefore uses the OnDelete strategy, and the operator deletes outdated pods itself.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -28,10 +32,10 @@ if TYPE_CHECKING:
 
 
 SUMMARY_FIELDS = ("queues", "messages")
-"""What keeps its last value while there is no primary: the messages are still there."""
+"""Fields that keep their last value while there is no primary, since the messages still exist."""
 
 ELECTION_TIME = timedelta(minutes=2)
-"""How long running pods are left alone to elect a primary."""
+"""Time for which running pods are left alone to elect a primary."""
 
 
 def store_status(
@@ -42,9 +46,9 @@ def store_status(
     now: datetime,
     issue: ResourceIssue | None = None,
 ) -> Body:
-    """The whole new status of a Store (its Body with metadata, spec and old status). See `service_status`.
+    """Return the complete new status of a Store. See `service_status`.
 
-    With mirrors, Ready and the figures depend on the primary alone; a missing mirror shows in Degraded.
+    With mirrors, Ready and the summary depend only on the primary; a missing mirror shows in Degraded.
     """
     if workload.replicas <= 1:
         queues = [queue for view in reachable_pods(views) for queue in view.queues]
@@ -81,7 +85,7 @@ def _ready(
 
 
 def _no_primary(store: Body, workload: Workload, views: Sequence["PodView"]) -> ResourceIssue | None:
-    """Why no pod serves; None where `readiness` finds the cause: pods do not answer, or refuse their configuration."""
+    """Return why no pod is serving, or None if `readiness` will find the cause itself."""
     reported = [each.message for view in views for each in view.degradations if each.reason == "NoPrimary"]
     if reported:
         return ResourceIssue("NoPrimary", "; ".join(dict.fromkeys(reported)))
@@ -100,7 +104,7 @@ def _no_primary(store: Body, workload: Workload, views: Sequence["PodView"]) -> 
 
 
 def _progress(store: Body, workload: Workload, views: Sequence["PodView"], now: datetime) -> ConditionState | None:
-    """What a rollout or a scale-down does or waits for; None if neither is under way and all pods can run."""
+    """Return Progressing for a rollout, a scale-down or a pod that cannot run; otherwise None."""
     step = rollout_step(store, workload, views, now)
     if step and step.delete:
         return ConditionState(TRUE, "Rolling", step.message)
@@ -120,7 +124,7 @@ def _progress(store: Body, workload: Workload, views: Sequence["PodView"], now: 
 
 @dataclass(frozen=True)
 class RolloutStep:
-    """What a rollout does now, or waits for."""
+    """The next action of a rollout, or what it is waiting for."""
 
     message: str
     delete: Sequence[Body] = ()
@@ -128,13 +132,13 @@ class RolloutStep:
 
 
 def find_primary(views: Sequence["PodView"]) -> "PodView | None":
-    """The serving primary; None if there is none, or while a deposed one still claims the role."""
+    """Return the serving primary; None if there is none, or while a deposed one still claims the role."""
     claimants = [view for view in reachable_pods(views) if view.members[:1] == (view.name,)]
     return claimants[0] if len(claimants) == 1 else None
 
 
 def out_of_sync(workload: Workload, views: Sequence["PodView"], replicas: int) -> list[str]:
-    """Which of the first `replicas` pods are not known to hold every confirmed message.
+    """Return those of the first `replicas` pods that are not known to hold every confirmed message.
 
     The primary's list can still name a pod that was just replaced, so the kubelet and the pod itself must agree.
     """
@@ -149,7 +153,7 @@ def out_of_sync(workload: Workload, views: Sequence["PodView"], replicas: int) -
 
 
 def rollout_step(store: Body, workload: Workload, views: Sequence["PodView"], now: datetime) -> RolloutStep | None:
-    """The next step; None if no pod is outdated, or if the StatefulSet controller replaces the pods itself."""
+    """Return the next step; None if no pod is outdated or the StatefulSet controller replaces the pods."""
     if not workload.superseded:
         return None
     outdated = sorted((pod for pod in workload.superseded if not is_terminating(pod)), key=name_of, reverse=True)
@@ -167,7 +171,7 @@ def rollout_step(store: Body, workload: Workload, views: Sequence["PodView"], no
 def _next_in_sync(
     workload: Workload, views: Sequence["PodView"], outdated: Sequence[Body], primary: str
 ) -> RolloutStep:
-    """One mirror at a time, then the primary."""
+    """Replace one mirror at a time, then the primary."""
     if waiting := _termination(workload):
         return waiting
     behind = out_of_sync(workload, views, workload.replicas)
@@ -208,7 +212,7 @@ def _replace(pods: Sequence[Body], why: str) -> RolloutStep:
 
 
 def _cannot_replicate(pod: Body, workload: Workload) -> bool:
-    """Whether waiting is futile: the pod was started without mirrors, or looks for its peers on another port."""
+    """Return whether a pod can never catch up: it started without mirrors, or uses another gRPC port."""
     is_alone = pod["metadata"].get("annotations", {}).get("forebay.dev/mirrored") == "false"
     return is_alone or _grpc_ports(pod) != _grpc_ports(workload.template)
 
@@ -226,7 +230,7 @@ def _unready_for(store: Body, now: datetime) -> timedelta:
 
 
 def _is_running(pod: Body) -> bool:
-    """By the store's own container: an injected sidecar may run without it."""
+    """Return whether the store container is running; an injected sidecar does not count."""
     containers = pod.get("status", {}).get("containerStatuses", ())
     return any(each["name"] == "store" and "running" in each.get("state", {}) for each in containers)
 
@@ -236,11 +240,11 @@ def _names(pods: Sequence[Body]) -> str:
 
 
 def queues_text(queues: Sequence[store_pb2.QueueStatus]) -> str:
-    """Queues that are at work, of all, as `2/3`."""
+    """Return running and total queues, e.g. `2/3`."""
     running = sum(queue.state == store_pb2.QUEUE_STATE_RUNNING for queue in queues)
     return f"{running}/{len(queues)}"
 
 
 def messages(queues: Sequence[store_pb2.QueueStatus]) -> int:
-    """Messages in queues, those that consumers hold among them, rounded."""
+    """Return the rounded number of ready and unacknowledged messages."""
     return rounded(sum(queue.ready + queue.unacked for queue in queues))

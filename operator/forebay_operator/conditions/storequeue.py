@@ -23,16 +23,13 @@ if TYPE_CHECKING:
 
 
 SUMMARY_FIELDS = ("ready", "unacknowledged")
-"""What stays as it was while the service is away: the messages are still there."""
+"""Fields that keep their last value while the Store is down, since the messages still exist."""
 
 
 def storequeue_status(
     queue: Body, views: Sequence["PodView"], now: datetime, issue: ResourceIssue | None = None
 ) -> Body:
-    """The whole new status of a StoreQueue (its Body with metadata, spec and old status).
-
-    `views` are the pods of its Store; `issue` as `Fault("ParentMissing", …)`.
-    """
+    """Return the complete new status of a StoreQueue. `views` are the pods of its Store."""
     found = find_queues(queue, views)
     summary: Body = {"consumers": sum(each.consumers for each in found)}
     if found:
@@ -53,7 +50,7 @@ def storequeue_status(
 def storequeue_ready(
     queue: Body, found: Sequence[pb.QueueStatus], views: Sequence["PodView"], issue: ResourceIssue | None
 ) -> ConditionState:
-    """Whether its newest generation is in force, and its messages can be had."""
+    """Return Ready: True if the latest generation is applied and the queue is running."""
     parent = f"Store {queue['spec']['storeRef']['name']}"
     state = child_ready(queue, parent, views, is_held=bool(found), issue=issue)
     if state.status != TRUE:
@@ -67,6 +64,6 @@ def storequeue_ready(
 
 
 def find_queues(storequeue: Body, views: Sequence["PodView"]) -> list[pb.QueueStatus]:
-    """How a queue fares in each pod that answered and has it."""
+    """Return a StoreQueue's state in each responding pod that has it."""
     uid = storequeue["metadata"]["uid"]
     return [queue for view in reachable_pods(views) if (queue := view.queue_of(uid))]

@@ -1,4 +1,4 @@
-"""What keeps a Pod from running, by what its kubelet and the scheduler say of it."""
+"""The state of a StatefulSet and its Pods, and diagnosis of Pods that cannot run."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -7,19 +7,19 @@ from forebay_operator.body import Body, name_of
 from forebay_operator.conditions.common import ResourceIssue, truncate
 
 MAX_DETAIL_LENGTH = 400
-"""Characters that are quoted of a message of Kubernetes'."""
+"""Maximum number of characters quoted from a Kubernetes message."""
 
 _PULLING = frozenset({"ImagePullBackOff", "ErrImagePull", "InvalidImageName", "ErrImageNeverPull", "ImageInspectError"})
 _CREATING = frozenset({"CreateContainerConfigError", "CreateContainerError", "RunContainerError"})
 
 
 def diagnose_pod(pod: Body) -> ResourceIssue | None:
-    """Why a Pod does not run and will not by itself; None while nothing speaks against it."""
+    """Return the problem that keeps a Pod from running until someone acts, or None."""
     return _not_scheduled(pod) or _failed(pod) or next(_container_issues(pod), None)
 
 
 def is_ready(pod: Body) -> bool:
-    """Whether a Pod takes requests, and is not about to end."""
+    """Return whether a Pod is ready and not terminating."""
     return "deletionTimestamp" not in pod["metadata"] and _condition(pod, "Ready").get("status") == "True"
 
 
@@ -60,7 +60,7 @@ def _container_issues(pod: Body) -> Iterator[ResourceIssue]:
 
 
 def _crash(container: Body) -> str:
-    """How a container ended that is not ready since; empty when it did not."""
+    """Describe how a container that is not ready last crashed; empty if it did not."""
     if container.get("ready"):
         return ""
     backs_off = container.get("state", {}).get("waiting", {}).get("reason") == "CrashLoopBackOff"
@@ -88,23 +88,22 @@ def _logs(pod: Body) -> str:
 
 @dataclass(frozen=True)
 class Workload:
-    """What runs a service, or a managed Spill."""
+    """The StatefulSet and Pods of a service or a managed Spill."""
 
     statefulset: Body | None = None
-    """None while there is none."""
+    """None until it exists."""
     pods: Sequence[Body] = ()
-    """Its Pods."""
     annotations: Mapping[str, str] = field(default_factory=dict)
-    """What the template of the Pods is to have, which they have from their start; empty where nothing was asked for."""
+    """The desired annotations of the Pod template, which stand for settings read at startup."""
 
     @property
     def replicas(self) -> int:
-        """How many Pods are wanted."""
+        """The desired number of Pods."""
         return int(self.statefulset["spec"].get("replicas", 1)) if self.statefulset else 0
 
     @property
     def pod_names(self) -> list[str]:
-        """Names of the Pods that are wanted, by ordinal."""
+        """Names of the desired Pods, by ordinal."""
         name = self.statefulset["metadata"]["name"] if self.statefulset else ""
         return [f"{name}-{ordinal}" for ordinal in range(self.replicas)]
 
@@ -139,7 +138,7 @@ class Workload:
 
     @property
     def is_ready(self) -> bool:
-        """Whether every Pod that is wanted takes requests."""
+        """Whether every desired Pod is ready."""
         return self.statefulset is not None and sum(map(is_ready, self.pods)) >= self.replicas
 
     @property
@@ -154,7 +153,7 @@ class Workload:
 
     @property
     def outdated(self) -> frozenset[str]:
-        """Names of Pods that began with something else than what is wanted now, and so are replaced."""
+        """Names of the Pods that started with settings other than the desired ones."""
         wanted = self.annotations.items()
         return frozenset(
             pod["metadata"]["name"] for pod in self.pods if not wanted <= pod["metadata"].get("annotations", {}).items()
@@ -162,12 +161,12 @@ class Workload:
 
     @property
     def pod_issue(self) -> ResourceIssue | None:
-        """What keeps a Pod from running, and will until somebody acts."""
+        """The first problem that keeps a Pod from running until someone acts."""
         return next(filter(None, map(diagnose_pod, self.pods)), None)
 
     @property
     def not_ready(self) -> ResourceIssue | None:
-        """Why it is not ready; None when it is."""
+        """The reason why the workload is not ready, or None."""
         if self.is_ready:
             return None
         if self.pod_issue:

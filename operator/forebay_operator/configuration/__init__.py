@@ -1,4 +1,4 @@
-"""The configuration of a service, composed of the resources and Secrets that make it up. Pure."""
+"""Composes a service's configuration document from its resources and Secrets. No I/O."""
 
 from forebay_operator.configuration.composition import (
     Composition,

@@ -1,4 +1,4 @@
-"""A service's configuration as one document."""
+"""Builds a service's configuration document and assigns its revision."""
 
 import json
 from collections.abc import Iterable, Mapping
@@ -12,35 +12,34 @@ from forebay_operator.body import Body, Identity, identity_of
 from forebay_operator.configuration.secrets import qualified_name, references_in, with_managed_url
 
 SecretValues = Mapping[str, Mapping[str, str]]
-"""Values by `namespace/name` of a Secret, then by key."""
+"""Secret values by `namespace/name`, then by key."""
 
 MAX_DOCUMENT_BYTES = 1024 * 1024 - 1024
-"""Octets of a document: Kubernetes allows 1 MiB for all values of a Secret, and the revision is one of them."""
+"""Kubernetes limits a Secret's values to 1 MiB in total, and the revision is one of them."""
 CHILD_KINDS = (("Outfeed", "Peerfeed"), ("Store", "StoreQueue"), ("Announcer", "Forwarder"), ("Router", "RouterLink"))
-"""The kinds of services, each with the kind of what belongs to it."""
+"""Each service kind with its child kind."""
 METADATA = ("name", "namespace", "uid", "generation")
-"""What services look at. Labels and annotations would only make new revisions."""
+"""The metadata that services read. Labels and annotations would only cause needless revisions."""
 
 
 @dataclass(frozen=True)
 class Composition:
-    """What a service is to have, without a revision."""
+    """A service's desired configuration, before a revision is assigned."""
 
     manifests: tuple[Body, ...]
-    """Spill, Outfeed, the Outfeeds that peers target, Peerfeeds; or Store, StoreQueues; or Spill, Announcer,
-    Forwarders; or Spill, Router, RouterLinks; or Spill, ConduitNode; each group by name."""
+    """The Spill, the service, the Outfeeds that peers target, then the children; each group sorted by name."""
     secrets: Mapping[str, Mapping[str, Secret]]
-    """Of each Secret, by `namespace/name`, the keys that are referred to, as far as they are there."""
+    """The referenced Secret values that exist, by `namespace/name` and key."""
     missing_secrets: Mapping[Identity, tuple[Violation, ...]]
-    """What is missing in Secrets, by the resource that refers to it."""
+    """The unresolved Secret references of each resource."""
     document: bytes = field(repr=False)
     """The encoded document."""
     digest: str
-    """SHA-256 of the content, whatever the order of keys in the manifests: hexadecimal."""
+    """Hexadecimal SHA-256 of the content, independent of key order."""
 
     @property
     def problem(self) -> str:
-        """Why it can't be stored, with the remedy; empty when it can."""
+        """The reason why the document cannot be stored, with the remedy; empty if it can."""
         if len(self.document) <= MAX_DOCUMENT_BYTES:
             return ""
         size = f"the compressed configuration takes {len(self.document):,} bytes"
@@ -54,11 +53,11 @@ class Composition:
         return sum(manifest.get("kind") == kind for manifest in self.manifests)
 
     def at(self, revision: int) -> ConfigDocument:
-        """The document under a revision."""
+        """Return the document with the given revision."""
         return ConfigDocument(revision, self.manifests, self.secrets)
 
     def is_in(self, stored: bytes) -> bool:
-        """Whether a stored document has the same content; False also when it can't be read."""
+        """Return whether a stored document is readable and has the same content."""
         try:
             return document_digest(stored) == self.digest
         except InvalidArgumentError:
@@ -68,17 +67,18 @@ class Composition:
 def compose(
     service: Body, spill: Body | None, children: Iterable[Body], targets: Iterable[Body], secrets: SecretValues
 ) -> Composition:
-    """The configuration of an Outfeed.
+    """Compose a service's configuration.
 
-    `secrets` holds what `secrets_of` the same resources tells, as far as it is there. A resource with faults, or whose
-    Secret is missing, stays in: its service keeps what was in force of it, and would detach what is left out.
+    `secrets` holds the existing Secrets among `referenced_secrets`. A child that is invalid or lacks its Secret stays
+    in the document: the service then keeps its previous version, whereas it would detach or drop the data of an omitted
+    one.
     """
     spills = [with_managed_url(spill)] if spill else []
     return composed([*spills, service, *sorted(targets, key=identity_of), *sorted(children, key=identity_of)], secrets)
 
 
 def composed(resources: Iterable[Body], secrets: SecretValues) -> Composition:
-    """The configuration that has these resources in their order, each once."""
+    """Compose a configuration from resources in the given order, without duplicates."""
     bodies = list({identity_of(body): body for body in resources}.values())
     found, missing_secrets = _resolved(bodies, secrets)
     manifests = tuple(map(to_manifest, bodies))
@@ -87,13 +87,13 @@ def composed(resources: Iterable[Body], secrets: SecretValues) -> Composition:
 
 
 def to_manifest(body: Body) -> Body:
-    """What a service needs of a resource: who it is, and its spec."""
+    """Reduce a resource to its identity and spec."""
     metadata = {name: body["metadata"][name] for name in METADATA if name in body["metadata"]}
     return {"apiVersion": body["apiVersion"], "kind": body["kind"], "metadata": metadata, "spec": body.get("spec", {})}
 
 
 def document_digest(document: bytes) -> str:
-    """SHA-256 of what an encoded document holds. Raises `InvalidArgumentError` when it can't be read."""
+    """Return the SHA-256 of an encoded document's content. Raises `InvalidArgumentError` if it is unreadable."""
     content = parsed(inflated(document))
     return sha256(json.dumps(content, sort_keys=True, separators=(",", ":")).encode()).hexdigest()
 
@@ -101,7 +101,7 @@ def document_digest(document: bytes) -> str:
 def _resolved(
     bodies: Iterable[Body], secrets: SecretValues
 ) -> tuple[dict[str, dict[str, Secret]], dict[Identity, tuple[Violation, ...]]]:
-    """The values that resources refer to, and what is missing of them."""
+    """Return the referenced Secret values, and the references that cannot be resolved."""
     found: dict[str, dict[str, Secret]] = {}
     missing_secrets: dict[Identity, tuple[Violation, ...]] = {}
     for body in bodies:
@@ -119,9 +119,9 @@ def _resolved(
 
 
 def next_revision(stored: int, reported: Iterable[int], *, changed: bool) -> int:
-    """The revision to have stored: a higher one when the content changed or a pod is ahead, else the stored one.
+    """Return the revision to store: a higher one if the content changed or a pod is ahead.
 
-    `stored` is that of the Secret, 0 where there is none; `reported` are those of the pods.
+    `stored` is the Secret's revision, or 0; `reported` are those of the pods.
     """
     highest = max(reported, default=0)
     return max(stored, highest) + 1 if changed or highest > stored else stored

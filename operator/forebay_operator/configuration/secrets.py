@@ -1,4 +1,4 @@
-"""The Secrets that resources refer to."""
+"""Finds the Secrets that resources refer to, including the implicit Secret of a managed Spill."""
 
 import json
 from base64 import b64decode
@@ -15,14 +15,13 @@ from forebay_operator.valkeysecret import URL, valkey_name
 
 PARTS = ("apiVersion", "kind", "spec")
 CACHE_SIZE = 16_384
-"""Resources of which it is remembered what they refer to."""
+"""Number of resources whose references are cached."""
 
 
 def referenced_secrets(bodies: Iterable[Body]) -> frozenset[str]:
-    """The Secrets that a configuration of these resources is made with, each as `namespace/name`.
+    """Return the `namespace/name` of every Secret that the configuration of these resources needs.
 
-    Those of references, and the one of a managed Spill. Certificates (`spec.tls` of a service) are no part of a
-    configuration.
+    A service's own certificate (`spec.tls`) is not part of its configuration.
     """
     return frozenset(
         qualified_name(body, reference) for body in bodies for _, reference in references_in(with_managed_url(body))
@@ -30,24 +29,24 @@ def referenced_secrets(bodies: Iterable[Body]) -> frozenset[str]:
 
 
 def references_in(body: Body) -> Sequence[tuple[Path, SecretReference]]:
-    """The references of a resource, each with its path; none of one with faults, which is not applied anyway."""
+    """Return a resource's Secret references with their paths; none for an invalid resource."""
     metadata = {name: value for name, value in body["metadata"].items() if name in ("name", "namespace")}
     return _references(json.dumps({**{part: body.get(part) for part in PARTS}, "metadata": metadata}))
 
 
 @lru_cache(maxsize=CACHE_SIZE)
 def _references(manifest: str) -> tuple[tuple[Path, SecretReference], ...]:
-    """Those in the JSON of a resource. To read thousands anew in each pass takes seconds."""
+    """Parse the references in a JSON manifest. Cached, because parsing thousands per reconcile takes seconds."""
     return tuple(references(read_object(json.loads(manifest), lenient=True).resource))
 
 
 def qualified_name(body: Body, reference: SecretReference) -> str:
-    """`namespace/name` of a Secret that a resource refers to."""
+    """Return the `namespace/name` of a referenced Secret."""
     return f"{body['metadata'].get('namespace', 'default')}/{reference.name}"
 
 
 def secret_texts(secret: Body) -> dict[str, str]:
-    """The values of a Secret's `data` by key, without those that are no UTF-8 text."""
+    """Decode a Secret's `data`, omitting values that are not UTF-8."""
     texts: dict[str, str] = {}
     for key, value in (secret.get("data") or {}).items():
         with suppress(ValueError):
@@ -56,7 +55,7 @@ def secret_texts(secret: Body) -> dict[str, str]:
 
 
 def with_managed_url(spill: Body) -> Body:
-    """A Spill whose server is one that it names; a managed one names its own by the Secret of it."""
+    """Return a Spill as services see it: `spec.managed` becomes a `urlFrom` for the Valkey's Secret."""
     spec = spill.get("spec")
     if not isinstance(spec, dict) or "managed" not in spec:
         return spill

@@ -1,4 +1,4 @@
-"""The client of the API server."""
+"""The Kubernetes API client."""
 
 from forebay_operator.kube.client import FIELD_MANAGER, KubeClient
 from forebay_operator.kube.connection import connect

@@ -1,4 +1,4 @@
-"""The client of the API server: few verbs, plain dictionaries, bounded tries, own errors."""
+"""A thin layer over the Kubernetes client: plain dictionaries, bounded retries and the operator's exceptions."""
 
 import asyncio
 from collections import Counter
@@ -17,11 +17,10 @@ from forebay_operator.kube.kinds import Kind, kind_of
 
 FIELD_MANAGER = "forebay-operator"
 PAGE_SIZE = 500
-"""Objects that a list asks for at a time."""
 TIMEOUT = aiohttp.ClientTimeout(total=30.0, sock_connect=10.0)
 MAX_ATTEMPTS = 4
 MAX_RETRY_SECONDS = 10.0
-"""Seconds between two tries, whatever the API server asks for: a worker waits meanwhile."""
+"""Caps the delay even if the API server asks for more, because a worker is blocked meanwhile."""
 MERGE_PATCH = "application/merge-patch+json"
 APPLY_PATCH = "application/apply-patch+yaml"
 EXPIRED = 410
@@ -31,18 +30,18 @@ _METHODS: dict[Verb, str] = {"get": "GET", "list": "GET", "create": "POST", "pat
 
 
 class KubeClient:
-    """Requests to the API server.
+    """A client for the API server. Every request can raise `KubeError`.
 
-    Each raises `KubeError`. No answer, 429 and 5xx are tried again a few times with growing waits; writes too, since
-    each of them is either safe to repeat or guarded by a resourceVersion.
+    Timeouts, 429 and 5xx are retried with backoff. That includes writes, which are all idempotent or guarded by a
+    resourceVersion.
     """
 
     def __init__(self, api: ApiClient, answered: Callable[[], None] = lambda: None) -> None:
         """`answered` is called whenever the API server proves available, also by a refusal such as 403 or 404."""
         self.may_write: Callable[[], bool] = lambda: True
-        """Asked before each write but those of `call`."""
+        """Checked before every write except those made through `call`."""
         self.requests: Counter[tuple[Verb, str]] = Counter()
-        """How many requests were sent, by verb and resource, as `outfeeds` or `outfeeds/status`."""
+        """Request counts by verb and resource, e.g. `outfeeds` or `outfeeds/status`."""
         self._dynamic = DynamicClient(api)  # type: ignore[no-untyped-call]
         self._api = api
         self._answered = answered
@@ -52,26 +51,26 @@ class KubeClient:
         await self._api.close()  # type: ignore[no-untyped-call]
 
     async def get(self, kind: Kind, namespace: str, name: str) -> Body:
-        """One object. Raises `NotFoundError`."""
+        """Return an object. Raises `NotFoundError`."""
         return await self._send("get", kind, namespace, name)
 
     async def find(self, kind: Kind, namespace: str, name: str) -> Body | None:
-        """One object, or None when there is none."""
+        """Return an object, or None if it does not exist."""
         try:
             return await self.get(kind, namespace, name)
         except NotFoundError:
             return None
 
     async def list_all(self, kind: Kind, namespace: str, labels: str = "") -> list[Body]:
-        """All objects of a kind in a namespace (or everywhere, if it is empty), as they were at one moment.
+        """Return a consistent list of the objects that match the selector `labels`.
 
-        `labels` is a label selector.
+        An empty `namespace` means all namespaces.
         """
         while True:
             try:
                 return await self._pages(kind, namespace, labels)
             except KubeError as error:
-                # The moment of the first page is no longer known. Pages of two moments could lack an object.
+                # The continue token expired. Start over: pages from two snapshots could miss an object.
                 if error.status != EXPIRED:
                     raise
 
@@ -82,21 +81,21 @@ class KubeClient:
             page = await self._send(
                 "list", kind, namespace, limit=PAGE_SIZE, label_selector=labels or None, _continue=more or None
             )
-            # Items of a list lack what the list says for all of them.
+            # List items omit apiVersion and kind.
             items += ({"apiVersion": kind.api_version, "kind": kind.kind, **item} for item in page["items"])
             more = page["metadata"].get("continue")
             if not more:
                 return items
 
     async def create(self, body: Body) -> Body:
-        """Create an object; as it is then. Raises `ConflictError` when there is one of that name."""
+        """Create an object and return it. Raises `ConflictError` if the name exists."""
         kind, metadata = kind_of(body), body["metadata"]
         return await self._send("create", kind, metadata["namespace"], body=body, field_manager=FIELD_MANAGER)
 
     async def apply(self, body: Body) -> Body:
-        """Bring an object about by server-side apply; as it is then.
+        """Apply an object server-side and return the result.
 
-        With a resourceVersion in its metadata it is written only when nobody has written since, else `ConflictError`.
+        If its metadata has a resourceVersion, a concurrent change raises `ConflictError`.
         """
         kind, metadata = kind_of(body), body["metadata"]
         return await self._send(
@@ -111,7 +110,7 @@ class KubeClient:
         )
 
     async def patch(self, kind: Kind, namespace: str, name: str, body: Body, subresource: str = "") -> Body:
-        """Change fields of an object by a merge patch; the object as it is then."""
+        """Apply a merge patch and return the resulting object."""
         return await self._send(
             "patch",
             kind,
@@ -124,7 +123,7 @@ class KubeClient:
         )
 
     async def delete(self, body: Body, propagation: Literal["Background", "Orphan"]) -> None:
-        """Delete just this object, and what it owns or not; nothing happens when it is gone already."""
+        """Delete the object with this UID, if it still exists."""
         kind, metadata = kind_of(body), body["metadata"]
         options = {"propagationPolicy": propagation, "preconditions": {"uid": metadata["uid"]}}
         try:
@@ -133,7 +132,7 @@ class KubeClient:
             return
 
     async def serves(self, kind: Kind) -> bool:
-        """Whether the API server knows a kind."""
+        """Return whether the API server serves a kind."""
         try:
             found = await self._request("GET", kind.path("").rpartition("/")[0])
         except NotFoundError:
@@ -141,7 +140,7 @@ class KubeClient:
         return any(resource["name"] == kind.plural for resource in found["resources"])
 
     async def call(self, method: str, path: str, body: Body | None = None) -> Body:
-        """Any one request, tried once."""
+        """Send an arbitrary request, without retries."""
         return await self._try(method, path, {"body": body})
 
     async def _send(
@@ -159,7 +158,7 @@ class KubeClient:
             reraise=True,
         ):
             with attempt:
-                # Before each try: a lease is lost in less time than all of them take.
+                # Check before every attempt: the Lease can expire during the retries.
                 if method != "GET" and not self.may_write():
                     raise UnavailableError(f"{method} {path}", 0, "this operator is no longer the leader")
                 return await self._try(method, path, options)
@@ -184,7 +183,7 @@ _backoff = wait_random_exponential(multiplier=0.25, max=MAX_RETRY_SECONDS)
 
 
 def _wait(state: RetryCallState) -> float:
-    """Seconds to the next try: what the API server asks for, or a growing wait."""
+    """Return the retry delay: the larger of Retry-After and the exponential backoff, capped."""
     error = state.outcome.exception() if state.outcome else None
     asked = error.retry_after if isinstance(error, UnavailableError) else 0.0
     return min(MAX_RETRY_SECONDS, max(asked, _backoff(state)))

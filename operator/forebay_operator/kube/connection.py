@@ -1,4 +1,4 @@
-"""How the API server is reached: by the pod's service account, or by a kubeconfig."""
+"""Loads the API server's address and credentials from a kubeconfig or the pod's service account."""
 
 import os
 
@@ -8,13 +8,12 @@ from kubernetes.aio.client import ApiClient, Configuration
 from forebay_operator.errors import SettingsFileError
 
 MAX_CONNECTIONS = 32
-"""Requests at once."""
 
 
 async def configuration() -> Configuration:
-    """Where the API server is and who we are: by KUBECONFIG where it is set, else by the pod's service account.
+    """Load the client configuration from KUBECONFIG if it is set, otherwise from the service account.
 
-    The token is read again from its file each minute. Raises `SettingsFileError` where neither can be used.
+    The token file is reread every minute. Raises `SettingsFileError` if neither source is usable.
     """
     loaded = Configuration()
     try:
@@ -33,5 +32,5 @@ async def configuration() -> Configuration:
 
 
 async def connect() -> ApiClient:
-    """A connection to the API server. Raises `SettingsFileError`."""
+    """Return an API client. Raises `SettingsFileError`."""
     return ApiClient(await configuration())

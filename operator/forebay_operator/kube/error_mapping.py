@@ -1,4 +1,4 @@
-"""What failed requests mean."""
+"""Maps failed API requests to the operator's exceptions."""
 
 import json
 
@@ -17,7 +17,7 @@ from forebay_operator.errors import (
 )
 
 FAILURES = (ApiException, aiohttp.ClientError, OSError, TimeoutError, ValueError)
-"""What a request can raise: refusals, no connection, no answer in time, an answer that is no JSON."""
+"""Exceptions that a request can raise: an error status, a connection failure, a timeout or invalid JSON."""
 
 _ERRORS: dict[int, type[KubeError]] = {
     400: InvalidError,
@@ -25,17 +25,17 @@ _ERRORS: dict[int, type[KubeError]] = {
     404: NotFoundError,
     409: ConflictError,
     422: InvalidError,
-    # Our token has just run out; the next try has another.
+    # The token has just expired; the next attempt uses a fresh one.
     401: UnavailableError,
     429: UnavailableError,
 }
 MAX_MESSAGE_LENGTH = 1000
 NAMESPACE_TERMINATING = "NamespaceTerminating"
-"""The cause that a 403 gives when its namespace is being deleted."""
+"""The cause in a 403 response for a namespace that is being deleted."""
 
 
 def to_kube_error(action: str, failure: Exception) -> KubeError:
-    """The error of this package that a failure stands for."""
+    """Return the `KubeError` that corresponds to a failure."""
     if not isinstance(failure, ApiException):
         return UnavailableError(action, 0, f"{type(failure).__name__} {failure}".strip()[:MAX_MESSAGE_LENGTH])
     status = int(failure.status or 0)
@@ -49,18 +49,18 @@ def to_kube_error(action: str, failure: Exception) -> KubeError:
 
 
 def status_message(failure: ApiException) -> str:
-    """The message in the Status that the API server answered with."""
+    """Return the message of the API server's Status response."""
     return str(parse_status(failure).get("message") or failure.reason or "")[:MAX_MESSAGE_LENGTH]
 
 
 def status_causes(failure: ApiException) -> list[str]:
-    """The reasons of the causes in that Status."""
+    """Return the reasons of the causes in the Status response."""
     causes = (parse_status(failure).get("details") or {}).get("causes") or []
     return [str(cause.get("reason", "")) for cause in causes]
 
 
 def parse_status(failure: ApiException) -> Body:
-    """The Status that the API server answered with; empty where it was something else, as from a proxy."""
+    """Return the Status object of a response; empty if the body is something else, e.g. from a proxy."""
     try:
         status = json.loads(failure.body or "")
     except ValueError:
@@ -69,7 +69,7 @@ def parse_status(failure: ApiException) -> Body:
 
 
 def retry_after(failure: ApiException) -> float:
-    """Seconds that the API server asks to wait; 0 where it doesn't say."""
+    """Return the Retry-After header in seconds, or 0."""
     try:
         return float((failure.headers or {}).get("Retry-After", 0))
     except ValueError:

@@ -1,4 +1,4 @@
-"""The kinds of objects that the operator deals with, and where the API server has them."""
+"""The object kinds that the operator uses, and their API paths."""
 
 from dataclasses import dataclass
 
@@ -7,7 +7,7 @@ from forebay_operator.body import Body
 
 @dataclass(frozen=True)
 class Kind:
-    """A kind of namespaced objects."""
+    """A namespaced Kubernetes kind."""
 
     group: str
     """API group; empty for the core."""
@@ -17,11 +17,11 @@ class Kind:
 
     @property
     def api_version(self) -> str:
-        """As manifests have it: `apps/v1`, or `v1` for the core."""
+        """The `apiVersion` field, e.g. `apps/v1`, or `v1` for the core group."""
         return f"{self.group}/{self.version}" if self.group else self.version
 
     def path(self, namespace: str, name: str = "", subresource: str = "") -> str:
-        """Path of a URL: of one object, of all in a namespace, or, without one, of all."""
+        """Return the URL path of an object or a collection. An empty `namespace` means all namespaces."""
         parts = [f"apis/{self.group}" if self.group else "api", self.version]
         parts += ["namespaces", namespace] if namespace else []
         return "/" + "/".join(filter(None, (*parts, self.plural, name, subresource)))
@@ -88,8 +88,5 @@ _BY_NAME = {(kind.api_version, kind.kind): kind for kind in KINDS}
 
 
 def kind_of(body: Body) -> Kind:
-    """The kind of an object, by its `apiVersion` and `kind`.
-
-    Raises `KeyError` for one that the operator has nothing to do with.
-    """
+    """Return an object's kind. Raises `KeyError` for a kind that the operator does not use."""
     return _BY_NAME[body["apiVersion"], body["kind"]]

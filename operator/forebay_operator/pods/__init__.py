@@ -1,4 +1,4 @@
-"""Calls to the services in pods: configuration in, status out."""
+"""gRPC clients that push configuration to service pods and read their status."""
 
 from forebay_operator.pods.podclient import PodClient
 from forebay_operator.pods.podclients import PodClients

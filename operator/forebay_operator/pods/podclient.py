@@ -1,4 +1,4 @@
-"""The calls to the service in one pod."""
+"""The gRPC client for one service pod."""
 
 from asyncio import Semaphore
 from dataclasses import replace
@@ -37,16 +37,16 @@ _REMEDIES = {
 
 
 class PodClient:
-    """Calls the service in one pod. Never raises for a pod that can't be reached: its view tells the problem."""
+    """Calls the service in one pod. A failed call never raises; it is reported in `PodView.problem`."""
 
     def __init__(self, name: str, channel: ClientChannel, slots: Semaphore) -> None:
-        """`name` is the pod's; `slots` bounds the calls to all pods at once."""
+        """`slots` limits the concurrent calls to all pods."""
         self.name = name
         self.channel = channel
         self._slots = slots
 
     async def view(self) -> PodView:
-        """Ask how the service fares: GetStatus, and what there is to tell of services of its kind, each within 5 s."""
+        """Query the service's status and its kind-specific details. Each call times out after 5 s."""
         async with self._slots:
             try:
                 with cancellable():
@@ -56,9 +56,9 @@ class PodClient:
                 return PodView(self.name, problem=describe_failure(error, self.channel.target))
 
     async def apply(self, document: ConfigDocument) -> PodView:
-        """Apply a configuration within 60 s, then look as `view` does.
+        """Apply a configuration, with a 60 s timeout, and return a fresh view.
 
-        A service that has a higher revision ignores it, as the view's revision shows.
+        A service that has a higher revision ignores it, which the view's revision shows.
         """
         request = config_pb2.ApplyRequest(revision=document.revision, document=encode(document))
         problem = ""
@@ -72,11 +72,7 @@ class PodClient:
         return replace(view, problem=view.problem or problem)
 
     async def _details(self, status: config_pb2.GetStatusResponse) -> dict[str, Any]:
-        """The peers of an outfeed; the queues of a store, and its pods in sync; the forwarders of an announcer;
-        what a router knows; the peers of a node of conduit.
-
-        None while it has no sound configuration, nor of a pod that only keeps a copy.
-        """
+        """Return the kind-specific fields of the view; none for an unconfigured service or a Store mirror."""
         query = DETAIL_QUERIES.get(status.service)
         if query is None or not status.revision:
             return {}
@@ -93,13 +89,13 @@ class PodClient:
 
 
 async def query_outfeed(channel: Channel) -> dict[str, Any]:
-    """The peers."""
+    """Query an outfeed's peers."""
     answer = await OutfeedServiceStub(channel).ListPeers(outfeed_pb2.ListPeersRequest(), timeout=STATUS_SECONDS)
     return {"peers": answer.peers}
 
 
 async def query_store(channel: Channel) -> dict[str, Any]:
-    """The queues, and the pods in sync."""
+    """Query a store's queues and in-sync replicas."""
     stub = StoreServiceStub(channel)
     local = ((LOCAL, "1"),)  # a mirror must not pass the primary's answer off as its own
     queues = await stub.ListQueues(store_pb2.ListQueuesRequest(), timeout=STATUS_SECONDS, metadata=local)
@@ -108,7 +104,7 @@ async def query_store(channel: Channel) -> dict[str, Any]:
 
 
 async def query_announcer(channel: Channel) -> dict[str, Any]:
-    """The forwarders, and the job queue with how much is tracked."""
+    """Query an announcer's forwarders and job queue."""
     stub = AnnouncerServiceStub(channel)
     found = await stub.ListForwarders(announcer_pb2.ListForwardersRequest(), timeout=STATUS_SECONDS)
     queue = await stub.GetQueue(announcer_pb2.GetQueueRequest(), timeout=STATUS_SECONDS)
@@ -116,13 +112,13 @@ async def query_announcer(channel: Channel) -> dict[str, Any]:
 
 
 async def query_router(channel: Channel) -> dict[str, Any]:
-    """How it is, with its links."""
+    """Query a router's state and links."""
     stub = RouterServiceStub(channel)
     return {"router": await stub.GetRouter(router_pb2.GetRouterRequest(), timeout=STATUS_SECONDS)}
 
 
 async def query_conduit(channel: Channel) -> dict[str, Any]:
-    """How it is, with its peers."""
+    """Query a conduit node's state and peers."""
     stub = ConduitServiceStub(channel)
     return {"conduit": await stub.GetNode(conduit_pb2.GetNodeRequest(), timeout=STATUS_SECONDS)}
 
@@ -134,11 +130,10 @@ DETAIL_QUERIES = {
     "router": query_router,
     "conduitnode": query_conduit,
 }
-"""What is asked of a service, by its kind."""
 
 
 def describe_failure(call_error: AioRpcError, target: str) -> str:
-    """What failed and the next step, in one line; `target` as grpc names it."""
+    """Describe a failed call and its remedy in one line. `target` is the gRPC target string."""
     error = from_rpc_error(call_error)
     if error.reason == "STARTING":
         return "the service is starting"

@@ -1,4 +1,4 @@
-"""The channels to the pods of all services, kept from one look to the next."""
+"""A cache of gRPC channels to service pods, and the certificate files that they use."""
 
 import asyncio
 import shutil
@@ -14,33 +14,33 @@ from forebay_operator.pods.podclient import PodClient
 
 MAX_CONCURRENT_CALLS = 32
 MAX_BACKOFF_SECONDS = 5.0
-"""Seconds: a pod that is back is seen soon."""
+"""Kept short, so that a recovered pod is noticed soon."""
 
 
 class PodEndpoint(NamedTuple):
-    """Where a pod is; one that was made anew, or whose network was, is elsewhere."""
+    """The cache key of a pod. It changes when the pod is recreated or gets a new IP address."""
 
     uid: str
     address: str
 
 
 class PodClients:
-    """The channels by service (`namespace/name`) and pod. `close` ends them."""
+    """Pod clients by service (`namespace/name`) and pod. Call `close` when done."""
 
     def __init__(self, directory: Path) -> None:
-        """`directory` takes the operator's certificates, a folder of files for each service."""
+        """`directory` receives the operator's certificates, in one subdirectory per service."""
         self._directory = directory
         self._slots = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
         self._certificates: dict[str, CertificateFolder] = {}
         self._clients: dict[str, dict[PodEndpoint, PodClient]] = {}
 
     def certificates(self, service: str) -> Certificates | None:
-        """What the operator shows to a service and believes of it now; None before `trust`."""
+        """Return the operator's certificate and trust bundle for a service; None before `trust`."""
         directory = self._certificates.get(service)
         return directory.current if directory else None
 
     async def trust(self, service: str, certificates: Certificates) -> None:
-        """Use these certificates of the operator for calls to a service."""
+        """Use these certificates for calls to a service."""
         if self.certificates(service) != certificates:
             await asyncio.to_thread(self._trust, service, certificates)
 
@@ -53,10 +53,9 @@ class PodClients:
             self._certificates[service] = CertificateFolder(path)
 
     def client(self, service: str, pod: Body, port: int, server_name: str) -> PodClient:
-        """The client of a pod (its Body, with an address), which serves gRPC on `port` as `server_name`.
+        """Return the client for a pod that has an IP address. Call `trust` first.
 
-        A pod that is known keeps its port: that of a new template counts for the pods that are made of it. `trust` has
-        to come first.
+        A known pod keeps its port, because a new port applies only to pods created from the new template.
         """
         clients, endpoint = self._clients.setdefault(service, {}), pod_endpoint(pod)
         if endpoint not in clients:
@@ -66,7 +65,7 @@ class PodClients:
         return clients[endpoint]
 
     async def retain(self, service: str, pods: Collection[Body]) -> None:
-        """Close the channels to other pods of the service than these; without any forget its certificates too."""
+        """Close the channels to all of a service's pods except these. With none, delete its certificates too."""
         endpoints = {pod_endpoint(pod) for pod in pods if pod.get("status", {}).get("podIP")}
         clients = self._clients.get(service, {})
         stale = [clients.pop(endpoint) for endpoint in clients.keys() - endpoints]
@@ -83,19 +82,19 @@ class PodClients:
 
 
 def pod_endpoint(pod: Body) -> PodEndpoint:
-    """Where a pod is that has an address."""
+    """Return the cache key of a pod that has an IP address."""
     return PodEndpoint(pod["metadata"]["uid"], pod["status"]["podIP"])
 
 
 def grpc_target(address: str, port: int) -> str:
-    """An IP address with a port, as grpc names it."""
+    """Format an IP address and port as a gRPC target."""
     return f"ipv6:[{address}]:{port}" if ip_address(address).version == 6 else f"ipv4:{address}:{port}"
 
 
 def write_certificates(directory: Path, certificates: Certificates) -> None:
-    """Put certificates into a folder, of which nobody else may read; each file is replaced as a whole.
+    """Write certificates to a private directory, replacing each file atomically.
 
-    A reader that comes in between finds a key without its certificate, keeps what it had, and looks again.
+    A reader that sees a key and certificate that do not match keeps its previous pair and retries.
     """
     directory.mkdir(parents=True, exist_ok=True, mode=0o700)
     chain, key, authorities, _ = certificates

@@ -1,4 +1,4 @@
-"""What one pod of a service says of itself."""
+"""A snapshot of the status that one service pod reported."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -15,61 +15,59 @@ from forebay.runtime import Degradation, FieldViolation, ResourceResult
 
 @dataclass(frozen=True)
 class PodView:
-    """One pod, as its service answered."""
+    """The status of one pod."""
 
     name: str
-    """Of the pod."""
     ready: bool = False
-    """Whether the service takes requests."""
+    """Whether the service accepts requests."""
     reachable: bool = False
-    """Whether the service answered at all."""
+    """Whether the service responded."""
     problem: str = ""
-    """Why it did not answer, or refused what was applied, with the next step; empty when all went well."""
+    """The reason why a status or apply call failed, with the remedy; empty on success."""
     revision: int = 0
-    """The configuration in force; 0 before the first."""
+    """The applied configuration revision; 0 before the first."""
     version: str = ""
-    """Of the software, as `0.1.0`."""
+    """The software version, e.g. `0.1.0`."""
     results: tuple[ResourceResult, ...] = ()
-    """What came of each resource of that configuration."""
+    """The apply result of each resource in that configuration."""
     degradations: tuple[Degradation, ...] = ()
-    """What the service does without."""
     peers: tuple[outfeed_pb2.PeerStatus, ...] = ()
-    """The peers of an outfeed by name; none before its first sound configuration."""
+    """An outfeed's peers, sorted by name. This and the following fields are empty until it is configured."""
     queues: tuple[store_pb2.QueueStatus, ...] = ()
-    """The queues of a store by name; none before its first sound configuration, nor of a pod that is not primary."""
+    """A store's queues, sorted by name; empty on a mirror."""
     members: tuple[str, ...] = ()
-    """Of a pod that is primary of a store with mirrors: pods that have all that was confirmed, itself first."""
+    """The in-sync replicas, primary first; set only on the primary of a store with mirrors."""
 
     forwarders: tuple[announcer_pb2.Forwarder, ...] = ()
-    """The forwarders of an announcer by name; none before its first sound configuration."""
+    """An announcer's forwarders, sorted by name."""
     queue: announcer_pb2.GetQueueResponse | None = None
-    """The job queue of an announcer, and how much it tracks; None as above."""
+    """An announcer's job queue and swarm counts."""
     router: router_pb2.GetRouterResponse | None = None
-    """How a router is, with its links; None as above."""
+    """A router's state and links."""
     conduit: conduit_pb2.GetNodeResponse | None = None
-    """How a node of conduit is, with its peers; None as above."""
+    """A conduit node's state and peers."""
 
     def result_of(self, kind: str, uid: str) -> ResourceResult | None:
-        """What came of one resource; None when the configuration in force does not have it."""
+        """Return a resource's apply result, or None if it is not in the applied configuration."""
         return self._results.get((kind, uid))
 
     def peer_of(self, uid: str) -> outfeed_pb2.PeerStatus | None:
-        """How one peer fares; None when the service does not have it."""
+        """Return the status of the peer with this UID, or None."""
         return self._peers.get(uid)
 
     def queue_of(self, uid: str) -> store_pb2.QueueStatus | None:
-        """How one queue fares; None when the service does not have it."""
+        """Return the status of the queue with this UID, or None."""
         return self._queues.get(uid)
 
     def forwarder_of(self, name: str) -> announcer_pb2.Forwarder | None:
-        """How one forwarder fares; None when the service does not have it."""
+        """Return the status of the named forwarder, or None."""
         return self._forwarders.get(name)
 
     def links_of(self, name: str) -> list[router_pb2.LinkStatus]:
-        """How the links of one RouterLink fare; none when the router does not make it, or has not tried yet."""
+        """Return the links of the named RouterLink; none if the router has not attempted it."""
         return [link for link in self.router.links if link.name == name] if self.router else []
 
-    # Looked up for each of thousands of children.
+    # Indexes, because a service can have thousands of children.
     @cached_property
     def _results(self) -> dict[tuple[str, str], ResourceResult]:
         return {(result.kind, result.uid): result for result in self.results}
@@ -98,7 +96,7 @@ def build_view(
     router: router_pb2.GetRouterResponse | None = None,
     conduit: conduit_pb2.GetNodeResponse | None = None,
 ) -> PodView:
-    """The view of a pod that answered."""
+    """Build the view of a pod that responded."""
     return PodView(
         name,
         ready=status.ready,

@@ -1,4 +1,4 @@
-"""Reconciling: what the resources want is compared with what there is, and brought about."""
+"""The reconcilers, which bring the cluster's state in line with the custom resources."""
 
 from forebay_operator.reconcile.context import ReconcileContext, make_context
 from forebay_operator.reconcile.reconciler import Reconciler

@@ -1,4 +1,4 @@
-"""The certificate authorities: one a namespace, each kept in a Secret of the operator's own namespace."""
+"""Persists each namespace's certificate authority in a Secret in the operator's namespace."""
 
 import asyncio
 from base64 import b64encode
@@ -19,10 +19,10 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class AuthorityStore:
-    """Makes, renews and hands out the authorities."""
+    """Creates, rotates and caches the CAs."""
 
     def __init__(self, secrets: SecretStore, namespace: str, now: Callable[[], datetime]) -> None:
-        """`namespace` is the operator's own."""
+        """`namespace` is the namespace that the operator runs in."""
         self._secrets = secrets
         self._namespace = namespace
         self._now = now
@@ -30,7 +30,7 @@ class AuthorityStore:
         self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
 
     async def of(self, namespace: str, depth: Depth) -> Authority:
-        """The authority of a namespace as it has to be now; stored before anything is signed by it."""
+        """Return a namespace's up-to-date CA. It is always persisted before it signs anything."""
         async with self._locks[namespace]:
             known = self._known.get(namespace)
             if known is None or depth >= Depth.VERIFY or known.advance(self._now()) is not known:
@@ -38,7 +38,9 @@ class AuthorityStore:
             return known
 
     async def _stored(self, namespace: str, known: Authority | None) -> Authority:
-        """What is stored, or else what is known, since certificates of it are in use, or else a new one."""
+        """Rotate and persist the stored CA; failing that the cached one, whose certificates are in use, or a new
+        one.
+        """
         found = await self._secrets.find(self._namespace, secret_name(namespace))
         current = self._readable(namespace, found, known) or known or Authority.make(namespace, self._now())
         current.check(self._now())
@@ -47,7 +49,7 @@ class AuthorityStore:
         return wanted
 
     def _readable(self, namespace: str, found: Body | None, known: Authority | None) -> Authority | None:
-        """The authority in its Secret, if there is one. Raises `AuthorityError` when it is damaged, and none known."""
+        """Parse the CA's Secret, if any. Raises `AuthorityError` if it is damaged and no CA is cached."""
         if found is None:
             return None
         try:
@@ -60,12 +62,12 @@ class AuthorityStore:
 
 
 def secret_name(namespace: str) -> str:
-    """The Secret of a namespace's authority."""
+    """Return the name of the Secret that holds a namespace's CA."""
     return f"forebay-ca-{namespace}"
 
 
 def authority_secret(authority: Authority, namespace: str, own_namespace: str) -> Body:
-    """The Secret of an authority: nobody's, for it outlives every resource."""
+    """Build a CA's Secret. It has no owner, because it outlives every resource."""
     data = {key: b64encode(value).decode() for key, value in authority.to_secret().items()}
     metadata = {"name": secret_name(namespace), "namespace": own_namespace, "labels": MANAGED_LABELS}
     return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": "Opaque", "data": data}

@@ -1,4 +1,4 @@
-"""The certificates of a service and of its clients, in Secrets; and the operator's own for calls to it."""
+"""Maintains the certificate Secrets of services and their clients, and the operator's own certificates."""
 
 import asyncio
 from collections.abc import Collection
@@ -16,11 +16,11 @@ from forebay_operator.reconcile.secretstore import secret_bytes
 from forebay_operator.resources import ServiceNames, recorded_clients, server_secret, tls_secret
 
 KUBECTL = "kubectl"
-"""The client that every service has: the kubectl plugin."""
+"""The client that every service has, for the kubectl plugin."""
 
 
 class CertificateManager:
-    """Keeps the certificates of services."""
+    """Issues and renews the certificates of services."""
 
     def __init__(self, context: ReconcileContext) -> None:
         self._context = context
@@ -28,16 +28,16 @@ class CertificateManager:
         """The operator's own certificate, by namespace."""
 
     async def certify(self, service: Service, depth: Depth) -> None:
-        """Bring about the certificates of a service, and trust it.
+        """Issue or renew a service's certificates, and configure the operator's clients to trust them.
 
-        Raises `MissingError` where it names a Secret that can't serve.
+        Raises `MissingError` if `spec.tls` names an unusable Secret.
         """
         names = ServiceNames.of(service)
         authority = await self._context.authorities.of(names.namespace, depth)
         found = await self._context.secrets.find(names.namespace, names.tls)
         served = await self._server_certificates(service, names, authority, found)
         recorded = recorded_clients(found) if found else set()
-        # Before any is issued: whatever happens then, none is forgotten.
+        # Record the clients before issuing, so that a crash cannot leave an untracked Secret.
         await self._put_server(service, served, found, recorded.union(service.spec.clients))
         await self._issue(service, names, authority, served.authorities)
         if removed := recorded.difference(service.spec.clients):
@@ -50,14 +50,14 @@ class CertificateManager:
     async def _server_certificates(
         self, service: Service, names: ServiceNames, authority: Authority, found: Body | None
     ) -> Certificates:
-        """The certificate that the service shows: the one its users bring, or the one that was found, or another."""
+        """Return the user-provided certificate, or else the existing or a newly issued one."""
         if service.spec.tls is None:
             current = certificates_in(secret_bytes(found)) if found else None
             return renewed(current, authority, server_names(names.main, names.namespace), self._context.now())
         return with_operator_ca(await self._read_user_secret(names, service.spec.tls.secret_ref.name), authority)
 
     async def _read_user_secret(self, names: ServiceNames, name: str) -> dict[str, bytes]:
-        """What is in the Secret that its users bring."""
+        """Read and validate the Secret that `spec.tls` names."""
         where = f"Secret {name} (spec.tls.secretRef)"
         if name == names.tls:
             raise MissingError(
@@ -77,7 +77,7 @@ class CertificateManager:
         await self._context.secrets.put(server_secret(service, *served[:3], clients), found)
 
     async def _issue(self, service: Service, names: ServiceNames, authority: Authority, trusted: bytes) -> None:
-        """Keep the certificates of the clients, who believe the authorities that are given."""
+        """Ensure that every client has a certificate, with `trusted` as its CA bundle."""
         clients = {KUBECTL, *service.spec.clients}
         await asyncio.gather(
             *(self._ensure_client_secret(service, names, client, authority, trusted) for client in clients)
@@ -86,7 +86,7 @@ class CertificateManager:
     async def _ensure_client_secret(
         self, service: Service, names: ServiceNames, client: str, authority: Authority, trusted: bytes
     ) -> None:
-        """Keep the certificate that is in the Secret of a client, or put another there where one is due."""
+        """Write a client's Secret, reissuing its certificate if that is due."""
         found = await self._context.secrets.find(names.namespace, names.client(client))
         current = certificates_in(secret_bytes(found)) if found else None
         wanted = client_names(client, names.namespace)
@@ -94,7 +94,7 @@ class CertificateManager:
         await self._context.secrets.put(tls_secret(service, names.client(client), chain, key, authorities), found)
 
     async def _delete_client_secrets(self, service: Service, names: ServiceNames, clients: Collection[str]) -> None:
-        """Delete the Secrets of clients that are none any more."""
+        """Delete the Secrets of clients that were removed from the spec."""
         for client in set(clients) - {KUBECTL}:
             await self._context.objects.remove(SECRET, service, names.client(client))
 
@@ -105,5 +105,5 @@ class CertificateManager:
 
 
 def service_key(names: ServiceNames) -> str:
-    """A service to the clients of its pods."""
+    """Return the key of a service in `PodClients`."""
     return f"{names.namespace}/{names.main}"

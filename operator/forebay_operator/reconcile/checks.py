@@ -1,4 +1,4 @@
-"""Whether a resource is reconciled at all. Pure."""
+"""Preconditions of a reconcile (namespace, validity, ownership), and the mapping of its errors to conditions."""
 
 from collections.abc import Mapping
 from typing import Any, TypeVar
@@ -16,11 +16,11 @@ from forebay_operator.workers import Outcome
 R = TypeVar("R", bound=Resource)
 
 REPORTED_ERRORS = (ReconcileError, ForbiddenError, InvalidError)
-"""What somebody has to act upon. Other errors pass by themselves, and are tried again without a word."""
+"""Errors that need a user's action and appear in a condition. Other errors are only retried."""
 
 
 def check_allowed(resource: Body, settings: Settings) -> None:
-    """Raise `ReconcileError` where the operator may not reach the Secrets of the resource's namespace."""
+    """Raise `ReconcileError` if the operator has no access to Secrets in the resource's namespace."""
     namespace = resource["metadata"]["namespace"]
     if namespace not in settings.namespaces:
         raise ReconcileError(
@@ -30,9 +30,9 @@ def check_allowed(resource: Body, settings: Settings) -> None:
 
 
 def parse_resource(resource: Body, model: type[R]) -> R:
-    """The resource as a model; fields that are unknown to this version are left aside, as services do.
+    """Parse a resource into its model, ignoring unknown fields as services do.
 
-    Raises `ReconcileError` where it does not fit, as one may that an older schema let through.
+    Raises `ReconcileError` if it is invalid, e.g. because an older schema admitted it.
     """
     reading = read_object(resource, lenient=True)
     if not isinstance(reading.resource, model):
@@ -41,7 +41,7 @@ def parse_resource(resource: Body, model: type[R]) -> R:
 
 
 def to_issue(error: ReconcileError | ForbiddenError | InvalidError) -> ResourceIssue:
-    """What a condition says of an error."""
+    """Convert an error to a condition's reason and message."""
     if isinstance(error, ReconcileError):
         return ResourceIssue(error.reason, str(error))
     remedy = "compare the operator's RBAC and settings with its chart, and check quotas and admission policies"
@@ -49,7 +49,7 @@ def to_issue(error: ReconcileError | ForbiddenError | InvalidError) -> ResourceI
 
 
 def to_outcome(error: ReconcileError | ForbiddenError | InvalidError | None) -> Outcome:
-    """What a pass with this error comes to. Raises it where another try may help though nobody acts."""
+    """Return the outcome of a reconcile. Re-raise an API server refusal, so that it is retried."""
     if error is None:
         return Outcome.OK
     if isinstance(error, ReconcileError):
@@ -58,11 +58,10 @@ def to_outcome(error: ReconcileError | ForbiddenError | InvalidError | None) -> 
 
 
 def check_ours(found: Body, wanted: Body) -> None:
-    """Raise `NameTakenError` unless an object that was found may become the one that is wanted.
+    """Raise `NameTakenError` unless the existing object may be updated to the wanted one.
 
-    It may when its controller is the same resource. One without a controller may when we made it: it was left by an
-    operator, or by a resource that was deleted without its objects. One of a namesake that was there before goes with
-    it: it raises `PendingError`.
+    It may if it has the same controller, or has none and carries the operator's label (it was orphaned). An object of a
+    deleted resource with the same name is about to be garbage-collected, and raises `PendingError`.
     """
     controller, ours = controller_of(found), controller_of(wanted)
     is_managed = found["metadata"].get("labels", {}).get(MANAGED_BY) == MANAGER
@@ -75,6 +74,6 @@ def check_ours(found: Body, wanted: Body) -> None:
 
 
 def controller_of(body: Mapping[str, Any]) -> Body:
-    """The reference to the resource that controls an object; empty when none does."""
+    """Return an object's controller reference, or an empty dict."""
     owners = body["metadata"].get("ownerReferences", [])
     return next((owner for owner in owners if owner.get("controller")), {})

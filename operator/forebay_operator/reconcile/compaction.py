@@ -1,4 +1,4 @@
-"""Compactions: runs are started when they are due, followed, and cleared away."""
+"""Reconciles Compactions: starts runs when they are due, tracks them, and prunes old ones."""
 
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
@@ -37,27 +37,27 @@ from forebay_operator.settings import Settings
 from forebay_operator.workers import Outcome
 
 BacklogSize = Callable[[str, str], int]
-"""Octets that are spilled for the peer for which there is most, on the Spill of a namespace and name."""
+"""Returns the bytes in the largest peer backlog on a Spill, given its namespace and name."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 @dataclass(frozen=True)
 class CompactionTarget:
-    """What a run works on."""
+    """The Spill or Outfeed that a run works on."""
 
     resource: Spill | Outfeed
     services: Sequence[Mapping[str, str]] = ()
-    """Those that use it, if it is a Spill."""
+    """The services that use the target, if it is a Spill."""
 
 
 @dataclass
 class ObservedCompaction:
-    """A Compaction as its last pass saw it."""
+    """The state of a Compaction as of its last reconcile."""
 
     compaction: Body
     spec: CompactionSpec | None = None
-    """None while it is not known to be sound."""
+    """None until the spec has been validated."""
     runs: list[Run] = field(default_factory=list)
     lingering: bool = False
     schedule: Schedule | None = None
@@ -67,7 +67,7 @@ class ObservedCompaction:
 
     @property
     def progress(self) -> CompactionProgress:
-        """What its status tells of its runs."""
+        """The run information for the status."""
         return CompactionProgress(self.runs, self.schedule, self.until, self.pod_issue)
 
 
@@ -81,7 +81,7 @@ class CompactionReconciler:
         self._size = size
 
     async def reconcile(self, key: Key, depth: Depth) -> Outcome:
-        """One pass over a Compaction, whether it is there or not."""
+        """Reconcile one Compaction, which may have been deleted."""
         if depth is Depth.OBSERVE:
             return await self._observe(key)
         body = await self._context.kube.find(COMPACTION, key.namespace, key.name)
@@ -92,7 +92,7 @@ class CompactionReconciler:
         return await self._present(key, ObservedCompaction(body, runs=recorded_runs(body)))
 
     async def _absent(self, key: Key, body: Body | None) -> Outcome:
-        """There is nothing to do: what was run goes with its owner."""
+        """Handle a deleted or paused Compaction. Kubernetes garbage-collects the runs of a deleted one."""
         if body is None:
             self._context.known.discard(key)
             self._context.dependents.forget(key)
@@ -132,7 +132,7 @@ class CompactionReconciler:
     async def _execute(
         self, observed: ObservedCompaction, compaction: Compaction, decision: Decision, objects: RunObjects
     ) -> None:
-        """Note which runs are ended, and start one; where that can't be, its time stays due."""
+        """End and start runs as decided. If a run cannot start, its scheduled time stays due."""
         for run, state, message in decision.ends:
             ended = replace(run, state=state, message=message, ended=self._context.now())
             observed.runs = [ended if each.name == run.name else each for each in observed.runs]
@@ -147,7 +147,7 @@ class CompactionReconciler:
         observed.until = decision.until
 
     async def _start(self, compaction: Compaction, target: CompactionTarget, trigger: Trigger, due: datetime) -> Run:
-        """Make the object of a run; one that is there already was made by a pass that was cut short."""
+        """Create a run's object, or adopt the one that an interrupted reconcile created."""
         run = SparkRun(compaction, target.resource, target.services, trigger, due)
         build = spark_application if compaction.spec.engine is Engine.SPARK_APPLICATION else spark_job
         body = build(run, self._context.settings)
@@ -163,14 +163,14 @@ class CompactionReconciler:
         return observe_run(created, (), None, self._context.now())
 
     async def _prune(self, observed: ObservedCompaction, objects: RunObjects) -> None:
-        """Delete the objects of runs that are over, now that the status tells what came of them."""
+        """Delete the objects of finished runs, once the status has recorded their results."""
         if observed.spec is None:
             return
         for body in objects.to_delete(observed.runs, prunable_runs(observed.spec, observed.runs)):
             await self._context.kube.delete(body, "Background")
 
     async def _observe(self, key: Key) -> Outcome:
-        """See whether a time has come, by what is known."""
+        """Check from cached state whether an action is due."""
         observed = self.states.get(key)
         if observed is None or observed.spec is None:
             return Outcome.OK
@@ -178,7 +178,7 @@ class CompactionReconciler:
         decision = decide(inputs, self._context.now())
         is_blocked = observed.issue is not None and not decision.ends
         if decision.acts(inputs) and not is_blocked:
-            # By a pass of its own: one that fails is tried again as one.
+            # Queue a full reconcile, so that a failure is retried as one.
             self._context.put(key, Depth.RECONCILE, 0.0)
         else:
             await self._write_status(observed)
@@ -186,7 +186,7 @@ class CompactionReconciler:
 
     def _plan_input(self, observed: ObservedCompaction) -> PlanInput:
         spec, metadata = observed.spec, observed.compaction["metadata"]
-        assert spec is not None  # noqa: S101 whoever asks has looked
+        assert spec is not None  # noqa: S101 callers have checked
         size = self._size(metadata["namespace"], spec.target_ref.name) if spec.threshold else 0
         until = observed.until or self._context.now()
         return PlanInput(
@@ -198,16 +198,16 @@ class CompactionReconciler:
         status = compaction_status(observed.compaction, observed.spec, observed.progress, now, observed.issue)
         before = recorded_runs(observed.compaction)
         await self._context.statuses.write(observed.compaction, status)
-        # What could not be written is told, and so counted, by another pass.
+        # If the write failed, a later reconcile records and counts the run.
         self.counts[Key(*identity_of(observed.compaction))].note(before, recorded_runs(observed.compaction))
 
 
 def schedule_in(
     observed: ObservedCompaction, spec: CompactionSpec, now: datetime
 ) -> tuple[Schedule | None, datetime | None]:
-    """The schedule that is in force, and up to when its times are dealt with. Raises `ReconcileError`.
+    """Return the active schedule and the time up to which it has been handled. Raises `ReconcileError`.
 
-    Another schedule, or one that was suspended, begins now; a new resource's at its creation.
+    A changed or resumed schedule starts now; that of a new resource starts at its creation.
     """
     if spec.schedule is None or spec.suspend:
         return None, None
@@ -220,17 +220,17 @@ def schedule_in(
         until = parse_time(observed.compaction["metadata"]["creationTimestamp"])
     else:
         until = parse_time(status["scheduledUntil"]) if status.get("schedule") == schedule.text else now
-    # A pass may have been cut short after it had started a run.
+    # A reconcile may have been interrupted after it started a run.
     return schedule, max([until, *due_times(observed.runs)])
 
 
 def due_times(runs: Sequence[Run]) -> list[datetime]:
-    """The times of the schedule for which there are runs."""
+    """Return the scheduled times for which runs exist."""
     return [run.due for run in runs if run.trigger is Trigger.SCHEDULE]
 
 
 async def find_target(kube: KubeClient, compaction: Compaction) -> CompactionTarget:
-    """The target of a Compaction. Raises `ReconcileError` where there is none, or nothing on it."""
+    """Return a Compaction's target. Raises `ReconcileError` if it is missing or unused."""
     wanted, namespace = compaction.spec.target_ref, compaction.metadata.namespace
     kind = SPILL if wanted.kind is TargetKind.SPILL else OUTFEED
     body = await kube.find(kind, namespace, wanted.name)
@@ -247,7 +247,7 @@ async def find_target(kube: KubeClient, compaction: Compaction) -> CompactionTar
 
 
 def check_engine(compaction: Compaction, settings: Settings, *, has_spark_operator: bool) -> None:
-    """Raise `ReconcileError` where nothing could run a Compaction."""
+    """Raise `ReconcileError` if the Spark image or the Spark operator is missing."""
     spec = compaction.spec
     if not spec.image and settings.spark.image is None:
         raise ReconcileError(

@@ -1,4 +1,4 @@
-"""The configuration of a service: stored in its Secret, and sent to its pods."""
+"""Stores a service's configuration in its Secret and pushes it to the pods."""
 
 import asyncio
 from collections.abc import Mapping, Sequence
@@ -20,27 +20,27 @@ from forebay_operator.resources import ServiceNames, config_secret
 from forebay_operator.resources.secrets import DOCUMENT, REVISION
 
 MAX_REVISION_DIGITS = 18
-"""Digits that fit into the 64 bits of a message, with room for more revisions."""
+"""Keeps a revision within 64 bits, with headroom for increments."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class StoredConfig:
-    """What the Secret of a service's configuration holds."""
+    """The contents of a service's configuration Secret."""
 
     def __init__(self, secret: Body | None) -> None:
         data = secret_bytes(secret) if secret else {}
         self.secret = secret
         self.document = data.get(DOCUMENT, b"")
         self.revision = parse_revision(data.get(REVISION, b""))
-        """0 where there is none, or none that can be."""
+        """0 if it is missing or invalid."""
 
     def holds(self, composition: Composition) -> bool:
-        """Whether it is a configuration of this content, which a service can start with."""
+        """Return whether this has a valid revision and the same content as `composition`."""
         return self.revision > 0 and composition.is_in(self.document)
 
     def manifests(self) -> Mapping[Identity, Body]:
-        """The manifests in it, by identity; none when it can't be read."""
+        """Return the stored manifests by identity; none if the document is unreadable."""
         try:
             found = decode(max(self.revision, 1), self.document).manifests
             return {identity_of(manifest): manifest for manifest in found}
@@ -49,19 +49,19 @@ class StoredConfig:
 
 
 class ConfigPublisher:
-    """Stores and sends configurations."""
+    """Stores configurations and pushes them to pods."""
 
     def __init__(self, context: ReconcileContext) -> None:
         self._context = context
 
     def clients(self, service: Service, pods: Sequence[Body]) -> list[PodClient]:
-        """The clients of the pods that have an address."""
+        """Return clients for the pods that have an IP address."""
         names = ServiceNames.of(service)
         port, checked = service.spec.listeners.grpc.port, server_name(names.main, names.namespace)
         return [self._context.pods.client(service_key(names), pod, port, checked) for pod in pods if has_address(pod)]
 
     async def stored(self, key: Key) -> StoredConfig:
-        """What is stored of a service's configuration; nothing where Secrets can't be read."""
+        """Read a service's stored configuration; empty if the namespace's Secrets are not accessible."""
         if key.namespace not in self._context.settings.namespaces:
             return StoredConfig(None)
         return StoredConfig(await self._context.secrets.find(key.namespace, ServiceNames(*key).config))
@@ -69,12 +69,12 @@ class ConfigPublisher:
     async def configure(
         self, service: Service, stored: StoredConfig, composition: Composition, clients: Sequence[PodClient]
     ) -> tuple[int, list[PodView]]:
-        """Store the configuration where it differs, and send it to each pod that has an older one.
+        """Store the configuration if it changed, and push it to every pod that has an older revision.
 
-        The revision that is stored then, and what the pods say. Raises `ConflictError` when somebody else has written.
+        Returns the stored revision and the pods' views. Raises `ConflictError` on a concurrent write.
         """
         views = await poll_pods(clients)
-        # Beside the loop: with thousands of children it takes a while.
+        # In a thread: comparing thousands of children would block the event loop.
         changed = not await asyncio.to_thread(stored.holds, composition)
         revision = next_revision(stored.revision, [view.revision for view in views], changed=changed)
         document = composition.document if changed else stored.document
@@ -90,20 +90,20 @@ class ConfigPublisher:
 
 
 def parse_revision(text: bytes) -> int:
-    """The revision that a Secret tells; 0 where somebody has written what can't be one."""
+    """Parse a stored revision; return 0 if it is invalid."""
     return int(text) if text.isdigit() and len(text) <= MAX_REVISION_DIGITS else 0
 
 
 async def push_if_outdated(client: PodClient, view: PodView, document: ConfigDocument) -> PodView:
-    """Send a configuration to a pod that has an older one; what the pod says then."""
+    """Push a configuration to a pod that has an older one, and return the pod's latest view."""
     return await client.apply(document) if view.reachable and view.revision < document.revision else view
 
 
 async def poll_pods(clients: Sequence[PodClient]) -> list[PodView]:
-    """What the pods say."""
+    """Query all pods concurrently."""
     return list(await asyncio.gather(*(client.view() for client in clients)))
 
 
 def has_address(pod: Body) -> bool:
-    """Whether a pod can be called."""
+    """Return whether a pod has an IP address and has not finished."""
     return bool(pod.get("status", {}).get("podIP")) and pod["status"].get("phase") not in ("Succeeded", "Failed")

@@ -1,4 +1,4 @@
-"""What an Outfeed is made of: its Spill, its Peerfeeds, the Outfeeds that they target, and Secrets."""
+"""Reads the inputs of a service's configuration: its Spill, children, target Outfeeds and Secrets."""
 
 import asyncio
 from collections.abc import Mapping, Sequence
@@ -80,7 +80,7 @@ def dependencies(service: Body, children: Sequence[Body]) -> list[Key]:
 
 
 def spill_url(composition: Composition) -> str:
-    """The URL of the Spill in a sound composition, with its password if it has one."""
+    """Return the Spill's URL, including any password, from a valid composition."""
     spill = next(manifest for manifest in composition.manifests if manifest["kind"] == SPILL.kind)
     if "url" in spill["spec"]:
         return str(spill["spec"]["url"])
@@ -89,10 +89,10 @@ def spill_url(composition: Composition) -> str:
 
 
 async def list_children(context: ReconcileContext, key: Key, kind: Kind, field: str) -> list[Body]:
-    """The children of a service, which may be missing itself, by their kind and the field that names the service.
+    """Return the resources of `kind` whose `spec.<field>` names the service, which need not exist.
 
-    They come from one consistent list: a service detaches the data of a child that its configuration lacks. For the
-    same reason one that does not tell whose it is, as another version's may, raises `ReconcileError`.
+    A service detaches the data of a child that its configuration omits. The children therefore come from one consistent
+    list, and one that names no parent, e.g. from another API version, raises `ReconcileError`.
     """
     children = await context.kube.list_all(kind, key.namespace)
     for child in children:
@@ -102,12 +102,12 @@ async def list_children(context: ReconcileContext, key: Key, kind: Kind, field: 
 
 
 def target_names(children: Sequence[Body]) -> set[str]:
-    """The names of the Outfeeds that Peerfeeds target."""
+    """Return the names of the Outfeeds that Peerfeeds target."""
     return {referenced_name(child, "target") for child in children if child["kind"] == PEERFEED.kind} - {""}
 
 
 async def usable_spill(context: ReconcileContext, key: Key, name: str, uid: str) -> Body:
-    """The Spill of a service, once it knows that the service uses it: what is left on it is cleaned up then."""
+    """Return a service's Spill once its status lists the service, which guarantees later cleanup of its keys."""
     spill = await context.kube.find(SPILL, key.namespace, name)
     if spill is None:
         raise MissingError("SpillMissing", f"Spill {name} does not exist; create it, or correct spec.spillRef.name")

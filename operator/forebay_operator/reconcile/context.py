@@ -1,4 +1,4 @@
-"""What the reconcilers share."""
+"""The clients and caches that all reconcilers share."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -17,15 +17,15 @@ from forebay_operator.settings import Settings
 
 
 class Enqueue(Protocol):
-    """Puts a resource into the work queue."""
+    """A function that adds a resource to the work queue."""
 
     def __call__(self, key: Key, depth: Depth = ..., delay: float | None = ...) -> None:
-        """Put it."""
+        """Queue the resource."""
 
 
 @dataclass
 class ReconcileContext:
-    """The API server, the pods, and what is remembered of both."""
+    """The clients for the API server and pods, and the state cached between reconciles."""
 
     kube: KubeClient
     pods: PodClients
@@ -38,12 +38,12 @@ class ReconcileContext:
     statuses: StatusWriter
     dependents: Dependents
     known: set[Key] = field(default_factory=set)
-    """The resources that are there, and those that are missing to others."""
+    """Existing resources, and missing ones that others refer to. All are verified periodically."""
     monitoring: bool = False
-    """Whether the cluster knows ServiceMonitors."""
+    """Whether the ServiceMonitor CRD is installed."""
 
     def forget(self, key: Key) -> None:
-        """Keep nothing of a resource that is gone."""
+        """Drop all cached state of a deleted resource."""
         self.known.discard(key)
         self.dependents.forget(key)
         self.objects.forget_all(key)
@@ -53,7 +53,7 @@ class ReconcileContext:
 def make_context(
     kube: KubeClient, pods: PodClients, settings: Settings, namespace: str, put: Enqueue, now: Callable[[], datetime]
 ) -> ReconcileContext:
-    """A world of which nothing is remembered yet; `namespace` is the operator's own."""
+    """Create a context with empty caches. `namespace` is the namespace that the operator runs in."""
     secrets = SecretStore(kube)
     return ReconcileContext(
         kube=kube,

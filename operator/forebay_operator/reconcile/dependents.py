@@ -1,4 +1,4 @@
-"""Which resources have to be looked at again when another changes. Pure."""
+"""A dependency index that finds the resources to reconcile when another one changes."""
 
 from collections.abc import Iterable
 
@@ -6,19 +6,19 @@ from forebay_operator.queue import Key
 
 
 class Dependents:
-    """What each resource was made of when it was last reconciled, whether it was there or missing."""
+    """The dependencies of each resource as of its last reconcile, including missing ones."""
 
     def __init__(self) -> None:
         self._needs: dict[Key, frozenset[Key]] = {}
 
     def depend(self, dependent: Key, needs: Iterable[Key]) -> None:
-        """Note what a resource is made of, in place of what was noted before."""
+        """Replace the recorded dependencies of a resource."""
         self._needs[dependent] = frozenset(needs)
 
     def forget(self, dependent: Key) -> None:
-        """The resource is gone."""
+        """Remove a deleted resource."""
         self._needs.pop(dependent, None)
 
     def of(self, key: Key) -> set[Key]:
-        """The resources that are made of this one."""
+        """Return the resources that depend on `key`."""
         return {dependent for dependent, needs in self._needs.items() if key in needs}

@@ -1,4 +1,4 @@
-"""The objects that a resource owns: applied when they have to change or were changed by others, and only then."""
+"""Applies owned objects, but only when their desired state changed or they have drifted."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -18,28 +18,27 @@ log = structlog.stdlib.get_logger(__name__)
 
 @dataclass(frozen=True)
 class AppliedRecord:
-    """How an object was last applied."""
+    """The record of an object's last apply."""
 
     owner: Identity
-    """The resource that it belongs to."""
     wanted: str
     """Digest of what was sent."""
     seen: str
-    """The fingerprint of what came of it."""
+    """Fingerprint of the resulting object."""
 
 
 class OwnedObjects:
-    """Applies objects and remembers what came of it."""
+    """Applies owned objects and caches the results."""
 
     def __init__(self, kube: KubeClient) -> None:
         self._kube = kube
         self._applied: dict[Identity, AppliedRecord] = {}
 
     async def ensure(self, body: Body, depth: Depth) -> None:
-        """Bring an object about.
+        """Apply an object if necessary.
 
-        Nothing is asked of the API server where the object was applied just so and no watch told of a change, unless
-        it is to be verified. Raises `NameTakenError` when there is one of its name that is somebody else's.
+        Below `Depth.VERIFY`, no request is made if the same body was applied before and no watch has reported a change.
+        Raises `NameTakenError` if the name belongs to another owner.
         """
         identity, wanted = identity_of(body), digest(body)
         applied = self._applied.get(identity)
@@ -56,7 +55,7 @@ class OwnedObjects:
         log.info("applied", object="/".join(identity))
 
     async def remove(self, kind: Kind, owner: Resource, name: str) -> None:
-        """Delete an object that a resource no longer wants. What others have of that name stays."""
+        """Delete the named object if `owner` controls it."""
         found = await self._kube.find(kind, owner.metadata.namespace, name)
         if found is not None and controller_of(found).get("uid") == owner.metadata.uid:
             await self._kube.delete(found, "Background")
@@ -64,7 +63,7 @@ class OwnedObjects:
             log.info("deleted", object="/".join(identity_of(found)))
 
     def handle_event(self, body: Mapping[str, Any], *, deleted: bool) -> bool:
-        """A watch showed an object; whether it is no longer as it was applied."""
+        """Record a watch event, and return whether the object differs from what was applied."""
         applied = self._applied.get(identity_of(body))
         if applied is not None and not deleted and applied.seen == fingerprint(body):
             return False
@@ -72,22 +71,22 @@ class OwnedObjects:
         return True
 
     def forget(self, body: Body) -> None:
-        """Apply an object the next time, whatever is known of it."""
+        """Drop an object from the cache, so that it is applied next time."""
         self._applied.pop(identity_of(body), None)
 
     def forget_all(self, owner: Identity) -> None:
-        """Forget the objects of a resource, which is gone."""
+        """Drop all objects of a deleted resource from the cache."""
         self._applied = {identity: each for identity, each in self._applied.items() if each.owner != owner}
 
 
 def owner_of(body: Mapping[str, Any]) -> Identity:
-    """Kind, namespace and name of the resource that an object belongs to."""
+    """Return the identity of the resource that controls an object."""
     controller = controller_of(body)
     return controller["kind"], body["metadata"]["namespace"], controller["name"]
 
 
 def fingerprint(body: Mapping[str, Any]) -> str:
-    """What changes with an object, but for its status where the API server tells that apart."""
+    """Return a digest that changes with an object. Status changes are excluded if it has a generation."""
     metadata = body["metadata"]
     version = metadata.get("generation") or metadata.get("resourceVersion")
     names = ("uid", "labels", "annotations", "ownerReferences", "deletionTimestamp")

@@ -1,4 +1,4 @@
-"""The kinds of other operators: what the cluster knows of them now."""
+"""Detects whether the CRDs of the Prometheus and Spark operators are installed."""
 
 import asyncio
 from typing import TYPE_CHECKING
@@ -18,17 +18,17 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class OptionalKinds:
-    """Looked for from time to time: they may come and go."""
+    """The optional kinds that the cluster serves. They can be installed or removed at any time."""
 
     def __init__(self, context: ReconcileContext) -> None:
         self.watched: Sequence[Kind] = ()
-        """Those that are to be followed."""
+        """The optional kinds to watch."""
         self.changed = asyncio.Event()
-        """Set when there are others to be followed."""
+        """Set when `watched` changes."""
         self._context = context
 
     async def detect(self) -> None:
-        """See which there are; while that can't be told, what was known counts."""
+        """Refresh the installed kinds. If discovery fails, keep the previous result."""
         try:
             self._context.monitoring = await self._context.kube.serves(SERVICE_MONITOR)
             watched = (SPARK_APPLICATION,) if await self._context.kube.serves(SPARK_APPLICATION) else ()

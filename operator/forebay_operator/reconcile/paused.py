@@ -1,4 +1,4 @@
-"""Paused resources: in a configuration they stay as they were when they were carried out last. Pure."""
+"""Keeps paused resources in a service's configuration in the form in which they were last applied."""
 
 from collections.abc import Callable, Iterable, Mapping
 
@@ -6,11 +6,11 @@ from forebay_operator.body import Body, Identity, identity_of
 from forebay_operator.conditions import is_paused
 
 Manifests = Callable[[], Mapping[Identity, Body]]
-"""What is stored of a service's configuration, by identity."""
+"""Returns the manifests of a service's stored configuration, by identity."""
 
 
 def frozen(resource: Body, stored: Manifests) -> Body:
-    """A resource, or what is stored of it while it is paused; itself where nothing is, as after the Secret was lost."""
+    """Return the stored form of a paused resource; the resource itself if it is not paused or not stored."""
     if not is_paused(resource):
         return resource
     previous = stored().get(identity_of(resource))
@@ -18,14 +18,14 @@ def frozen(resource: Body, stored: Manifests) -> Body:
 
 
 def frozen_children(children: Iterable[Body], stored: Manifests) -> list[Body]:
-    """Peerfeeds or StoreQueues, without those that were paused before they were ever carried out.
+    """Return the children with paused ones frozen, omitting those that were paused since their creation.
 
-    All others stay in whatever happens: a service detaches the data of one that its configuration lacks.
+    Every other child must stay: a service detaches the data of one that its configuration omits.
     """
     previous = ((child, frozen(child, stored)) for child in children)
     return [former for child, former in previous if former is not child or not never_reconciled(child)]
 
 
 def never_reconciled(resource: Body) -> bool:
-    """Whether a resource was paused from the start on: its status has no generation then."""
+    """Return whether a resource has been paused since its creation, so that it has no observed generation."""
     return is_paused(resource) and "observedGeneration" not in resource.get("status", {})

@@ -1,4 +1,4 @@
-"""All reconcilers behind one face: a pass over a resource of any kind, and the timers that ask for passes."""
+"""Dispatches each reconcile to the reconciler for its kind, and runs the periodic timers."""
 
 import asyncio
 from collections.abc import Sequence
@@ -58,12 +58,12 @@ class Reconciler:
         }
 
     async def reconcile(self, key: Key, depth: Depth) -> Outcome:
-        """One pass over a resource. A resource of a namespace that denies access is forgotten instead."""
+        """Reconcile one resource, or forget it if its namespace denies access."""
         if key.namespace not in self.namespaces.denied:
             try:
                 return await self._by_kind[key.kind].reconcile(key, depth)
             except NamespaceTerminatingError as error:
-                # The resource is about to go as well: there is nobody to tell, and nothing to try again.
+                # The resource is about to be deleted too, so there is nothing to report or retry.
                 log.debug("namespace is terminating", problem=str(error))
                 return Outcome.OK
             except ForbiddenError:
@@ -85,12 +85,12 @@ class Reconciler:
         self.watches_changed.set()
 
     def handle_event(self, kind: Kind, body: WatchedObject, *, deleted: bool) -> None:
-        """A watch showed an object."""
+        """Queue the resources that a watch event affects."""
         for key in self._event_mapper.take(kind, body, deleted=deleted):
             self._context.put(key)
 
     async def observe(self) -> None:
-        """Ask for a look at the pods of all services, again and again."""
+        """Periodically queue a status poll of every active resource."""
         while True:
             await asyncio.sleep(OBSERVE_SECONDS)
             for reconciler in self._by_kind.values():
@@ -98,7 +98,7 @@ class Reconciler:
                     self._context.put(key, Depth.OBSERVE)
 
     async def verify(self) -> None:
-        """Ask for a closer look at all resources, again and again."""
+        """Periodically queue a full verification of every known resource."""
         while True:
             await self.optional_kinds.detect()
             await asyncio.sleep(VERIFY_SECONDS)
@@ -115,6 +115,6 @@ class Reconciler:
         ]
 
     def _largest_backlog(self, namespace: str, spill: str) -> int:
-        """Octets that are spilled for the peer for which there is most."""
+        """Return the bytes in the largest peer backlog on a Spill."""
         peers = (peer for view in self._views(namespace, spill) for peer in view.peers)
         return max((peer.backlog.bytes for peer in peers), default=0)

@@ -17,7 +17,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 async def with_needed_mirrors(store: Body, workload: Workload, clients: Sequence[PodClient], stored: Manifests) -> Body:
-    """The Store with its previous number of mirrors, until the pods that a lower number keeps are in sync.
+    """Return the Store with its previous mirror count until the pods that will remain are in sync.
 
     The configuration waits together with the StatefulSet: a primary stops replicating to pods beyond `spec.mirrors`.
     """

@@ -1,4 +1,4 @@
-"""The runs of a Compaction, as the API server and its status show them now."""
+"""Reads the Jobs, SparkApplications and pods of a Compaction's runs."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -15,22 +15,21 @@ from forebay_operator.resources.sparkpods import COMPONENT, DRIVER
 from forebay_operator.resources.sparkrun import RUN
 
 FINAL_PHASES = ("Succeeded", "Failed")
-"""Phases of pods."""
 
 
 @dataclass(frozen=True)
 class RunObjects:
-    """What there is of a Compaction's runs."""
+    """The Kubernetes objects of a Compaction's runs."""
 
     objects: Sequence[Body]
     """SparkApplications and Jobs."""
     pods: Sequence[Body]
-    """Of drivers and executors, in the order in which they were made."""
+    """Driver and executor pods, oldest first."""
     has_spark_operator: bool
-    """Whether the cluster knows SparkApplications."""
+    """Whether the SparkApplication CRD is installed."""
 
     def runs(self, known: Sequence[Run], now: datetime) -> list[Run]:
-        """All runs; `known` are those of the status."""
+        """Return all runs, merging the live objects with the `known` runs from the status."""
         before = {run.name: run for run in known}
         found = {
             name_of(body): observe_run(body, self._drivers(body), before.get(name_of(body)), now)
@@ -40,20 +39,20 @@ class RunObjects:
         return [*found.values(), *deleted]
 
     def lingering(self, runs: Sequence[Run]) -> bool:
-        """Whether a driver runs on whose run is over."""
+        """Return whether a driver is still running although its run has ended."""
         active = {run.name for run in runs if not run.state.is_final}
         return any(
             run_name(pod) not in active for pod in self.pods if is_driver(pod) and pod_phase(pod) not in FINAL_PHASES
         )
 
     def pod_issue(self, runs: Sequence[Run]) -> ResourceIssue | None:
-        """What keeps a pod of an active run from starting."""
+        """Return the problem that keeps a pod of an active run from starting, if any."""
         active = {run.name for run in runs if not run.state.is_final}
         waiting = (pod for pod in self.pods if pod_phase(pod) == "Pending" and run_name(pod) in active)
         return next(filter(None, map(diagnose_pod, waiting)), None)
 
     def to_delete(self, known: Sequence[Run], prunable: Sequence[Run]) -> list[Body]:
-        """The objects of runs that are superfluous, or that we ended; `known` is what the status tells by now."""
+        """Return the objects of prunable runs and of runs that the operator ended."""
         records = {run.name: run for run in known}
         names = {run.name for run in prunable}
         return [
@@ -65,7 +64,7 @@ class RunObjects:
 
 
 async def list_run_objects(kube: KubeClient, compaction: Body) -> RunObjects:
-    """See what there is."""
+    """List a Compaction's run objects and pods."""
     metadata = compaction["metadata"]
     labels = f"{UID}={metadata['uid']}"
     jobs = await kube.list_all(JOB, metadata["namespace"], labels)
@@ -79,22 +78,22 @@ async def list_run_objects(kube: KubeClient, compaction: Body) -> RunObjects:
 
 
 def recorded_runs(compaction: Body) -> list[Run]:
-    """The runs that a status tells of."""
+    """Return the runs recorded in a Compaction's status."""
     status = compaction.get("status", {})
     bodies = [*filter(None, [status.get("lastRun")]), *status.get("earlierRuns", [])]
     return [Run.from_status(body) for body in bodies]
 
 
 def run_name(pod: Body) -> str:
-    """The run that a pod is of."""
+    """Return the name of the run that a pod belongs to."""
     return str(pod["metadata"]["labels"].get(RUN, ""))
 
 
 def is_driver(pod: Body) -> bool:
-    """Whether a pod leads its run."""
+    """Return whether a pod is a Spark driver."""
     return bool(pod["metadata"]["labels"].get(COMPONENT) == DRIVER)
 
 
 def pod_phase(pod: Body) -> str:
-    """How far a pod is."""
+    """Return a pod's phase."""
     return str(pod.get("status", {}).get("phase", "Pending"))

@@ -1,4 +1,4 @@
-"""Secrets: those that we keep, and those of users that resources refer to."""
+"""Reads the Secrets that resources refer to, and writes the operator's own."""
 
 import asyncio
 from base64 import b64decode
@@ -15,22 +15,24 @@ Texts = Mapping[str, str]
 
 
 class SecretStore:
-    """Reads Secrets and writes our own by compare-and-swap."""
+    """Caches user Secrets, and writes the operator's Secrets by compare-and-swap."""
 
     def __init__(self, kube: KubeClient) -> None:
         self._kube = kube
         self._texts: dict[Identity, dict[str, Texts]] = {}
-        """Of users' Secrets, by the resource that is made with them, then by `namespace/name`: no watch tells of them,
-        and there may be one for each peer."""
+        """User Secret values by referring resource and `namespace/name`.
+
+        Cached, because Secrets are not watched and each peer may have its own.
+        """
 
     async def find(self, namespace: str, name: str) -> Body | None:
-        """A Secret, or None."""
+        """Return a Secret, or None."""
         return await self._kube.find(SECRET, namespace, name)
 
     async def put(self, body: Body, found: Body | None) -> None:
-        """Write a Secret of ours unless `found`, which is what there is of that name, holds the same.
+        """Write a Secret unless `found`, the existing one, is already up to date.
 
-        Raises `ConflictError` when somebody was faster, `NameTakenError` when it is somebody else's.
+        Raises `ConflictError` on a concurrent write, and `NameTakenError` if it has another owner.
         """
         if found is None:
             await self._kube.create(body)
@@ -39,15 +41,15 @@ class SecretStore:
         if is_up_to_date(found, body):
             return
         if others := secret_data(found).keys() - body["data"].keys():
-            # What somebody else has put there, no apply takes away.
+            # Server-side apply does not remove keys that another manager added.
             patch = {"metadata": {"resourceVersion": resource_version(found)}, "data": dict.fromkeys(others)}
             found = await self._kube.patch(SECRET, found["metadata"]["namespace"], found["metadata"]["name"], patch)
         await self._kube.apply({**body, "metadata": {**body["metadata"], "resourceVersion": resource_version(found)}})
 
     async def texts(self, resource: Identity, names: Collection[str], depth: Depth) -> dict[str, Texts]:
-        """The values of users' Secrets that a resource is made with, by `namespace/name`, without those missing.
+        """Return the values of the named Secrets that exist, by `namespace/name`.
 
-        Each is read once, and again when it is to be verified or was missing.
+        A Secret is read again only at `Depth.VERIFY`, or if it was missing.
         """
         known = {} if depth >= Depth.VERIFY else self._texts.get(resource, {})
         wanted = [name for name in names if name not in known]
@@ -58,7 +60,7 @@ class SecretStore:
         return found
 
     def forget(self, resource: Identity) -> None:
-        """Keep nothing of what a resource was made with, which is gone."""
+        """Drop the cached Secrets of a deleted resource."""
         self._texts.pop(resource, None)
 
     async def _read(self, name: str) -> Texts | None:
@@ -68,7 +70,7 @@ class SecretStore:
 
 
 def is_up_to_date(found: Body, wanted: Body) -> bool:
-    """Whether a Secret has exactly the wanted data, and the wanted labels, annotations and controller."""
+    """Return whether a Secret has exactly the wanted data, and the wanted labels, annotations and controller."""
     has, needs = found["metadata"], wanted["metadata"]
     return (
         secret_data(found) == wanted["data"]
@@ -78,15 +80,15 @@ def is_up_to_date(found: Body, wanted: Body) -> bool:
 
 
 def secret_bytes(secret: Body) -> dict[str, bytes]:
-    """The values of a Secret's `data` by key."""
+    """Return a Secret's decoded values by key."""
     return {key: b64decode(value) for key, value in secret_data(secret).items()}
 
 
 def secret_data(secret: Body) -> Mapping[str, str]:
-    """A Secret's `data`, in base64."""
+    """Return a Secret's base64-encoded `data`."""
     return secret.get("data") or {}
 
 
 def resource_version(secret: Body) -> str:
-    """A Secret's resourceVersion, with which a write is refused when somebody was faster."""
+    """Return a Secret's resourceVersion, for compare-and-swap."""
     return str(secret["metadata"]["resourceVersion"])

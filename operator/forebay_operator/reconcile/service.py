@@ -1,4 +1,4 @@
-"""Services with their children: one pass brings about what differs, and tells in statuses what came of it."""
+"""Reconciles a service and its children: certificates, configuration, owned objects and statuses."""
 
 import asyncio
 from collections.abc import Mapping, Sequence
@@ -26,7 +26,7 @@ from forebay_operator.workers import Outcome
 
 @dataclass
 class ObservedService:
-    """A service as its last pass saw it."""
+    """The state of a service as of its last reconcile."""
 
     service: Body
     children: Sequence[Body] = ()
@@ -35,9 +35,9 @@ class ObservedService:
     views: Sequence[PodView] = ()
     revision: int = 0
     issue: ResourceIssue | None = None
-    """What keeps the service from being brought about."""
+    """The problem that blocked the reconcile."""
     child_issues: Mapping[Identity, ResourceIssue] = field(default_factory=dict)
-    """What single children lack."""
+    """Missing Secrets, by the resource that refers to them."""
     warnings: Sequence[ResourceIssue] = ()
     """Problems that make the service Degraded and block nothing."""
     is_held: bool = False
@@ -45,21 +45,21 @@ class ObservedService:
 
 
 class ServiceReconciler(Generic[S]):
-    """Reconciles the services of a kind."""
+    """Reconciles the services of one kind."""
 
     def __init__(self, context: ReconcileContext, kind: ServiceKind[S]) -> None:
         self.states: dict[Key, ObservedService] = {}
-        """Those that have been brought about, or can't be for now."""
+        """The services that exist and are not paused."""
         self._context = context
         self._kind: ServiceKind[S] = kind
         self._certificates = CertificateManager(context)
         self._publisher = ConfigPublisher(context)
 
     async def reconcile(self, key: Key, depth: Depth) -> Outcome:
-        """One pass over a service and its children, whether it is there or not."""
+        """Reconcile one service, which may have been deleted, and its children."""
         if depth is Depth.OBSERVE:
             return await self._observe(key)
-        # Before all that goes into another one: where somebody else stores one meanwhile, ours is a conflict then.
+        # Read this before the inputs, so that a configuration stored concurrently makes our write conflict.
         stored = await self._publisher.stored(key)
         body = await self._context.kube.find(self._kind.kind, key.namespace, key.name)
         child = self._kind.child
@@ -116,10 +116,10 @@ class ServiceReconciler(Generic[S]):
             await self._delete_leftovers(service)
 
     async def _roll(self, service: S, observed: ObservedService) -> None:
-        """Delete the outdated pods whose turn it is."""
+        """Delete the outdated pods that are next in the rollout."""
         if not self._due_step(observed):
             return
-        # Decide on fresh facts: this pass may have changed the StatefulSet, and configuring pods can take a minute.
+        # Decide on fresh facts: this reconcile may have changed the StatefulSet, and configuring can take a minute.
         annotations = observed.workload.annotations
         await self._refresh_pods(service, observed)
         observed.workload = replace(observed.workload, annotations=annotations)
@@ -128,7 +128,7 @@ class ServiceReconciler(Generic[S]):
             await delete_pods(self._context, step)
 
     def _due_step(self, observed: ObservedService) -> RolloutStep | None:
-        """The step of a rollout, if it has pods to delete."""
+        """Return the next rollout step if it deletes pods."""
         rollout = self._kind.rollout
         step = (
             rollout.step(observed.service, observed.workload, observed.views, self._context.now()) if rollout else None
@@ -136,20 +136,20 @@ class ServiceReconciler(Generic[S]):
         return step if step and step.delete else None
 
     async def _delete_leftovers(self, service: S) -> None:
-        """Delete what the service had with other settings or another spec, and does not want any more."""
+        """Delete objects that an earlier spec or earlier settings required."""
         found = service_leftovers(service, self._context.settings, monitoring=self._context.monitoring)
         for leftover in found + self._kind.leftovers(service):
             await self._context.objects.remove(leftover[0], service, leftover[1])
 
     async def _refresh_pods(self, service: S, observed: ObservedService) -> None:
-        """See which pods there are."""
+        """Read the workload and update the pod clients."""
         names = ServiceNames.of(service)
         observed.workload = await read_workload(self._context, service, names.role, names.main)
         await self._context.pods.retain(service_key(names), observed.workload.pods)
         observed.clients = self._publisher.clients(service, observed.workload.pods)
 
     async def _observe(self, key: Key) -> Outcome:
-        """Ask the pods, and write what has changed since they were asked last."""
+        """Poll the pods and update the statuses."""
         observed = self.states.get(key)
         if observed is None or not observed.clients:
             return Outcome.OK
@@ -162,7 +162,7 @@ class ServiceReconciler(Generic[S]):
         return Outcome.FAULT if observed.issue else Outcome.OK
 
     async def _orphaned(self, key: Key, children: Sequence[Body]) -> Outcome:
-        """There is no such service: tell its children, and forget it."""
+        """Forget a service that does not exist, and report that on its children."""
         self.states.pop(key, None)
         self._context.forget(key)
         await self._context.pods.retain(service_key(ServiceNames(*key)), [])
@@ -176,7 +176,7 @@ class ServiceReconciler(Generic[S]):
         return Outcome.FAULT
 
     def _continued(self, key: Key, service: Body, children: Sequence[Body]) -> ObservedService:
-        """A new scene, with the pods of the one before: they run on also while something is missing."""
+        """Start a new observation that keeps the known pods, which run on even if this reconcile is blocked."""
         former = self.states.get(key, ObservedService(service))
         if former.service["metadata"]["uid"] != service["metadata"]["uid"]:
             return ObservedService(service, children)
@@ -191,7 +191,7 @@ class ServiceReconciler(Generic[S]):
         await self._context.statuses.write(observed.service, status)
         if self._kind.child is None:
             return
-        # While pods run, they tell more of a child than what holds up its service.
+        # Responding pods know more about a child than the service's own problem says.
         shared = None if any(view.reachable for view in observed.views) else observed.issue
         await self._write_child_statuses(
             self._kind.child, observed.children, observed.views, observed.child_issues, shared
@@ -216,11 +216,11 @@ class ServiceReconciler(Generic[S]):
 
 
 async def write_paused_status(context: ReconcileContext, resource: Body) -> None:
-    """Write that a resource is paused; one that is being deleted is not even told that."""
+    """Write the Paused condition, unless the resource is being deleted."""
     if not is_terminating(resource):
         await context.statuses.write(resource, paused_status(resource, context.now()))
 
 
 def missing_secret(found: Sequence[Violation]) -> ResourceIssue:
-    """Something that a resource refers to is not there."""
+    """Convert unresolved Secret references to a SecretMissing issue."""
     return ResourceIssue("SecretMissing", violations_text(found))

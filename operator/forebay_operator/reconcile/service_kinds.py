@@ -1,4 +1,4 @@
-"""A kind of services as data: what it has of its own. All else is the same for every kind."""
+"""The five service kinds, described as data for the generic `ServiceReconciler`."""
 
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
@@ -64,49 +64,47 @@ class ObjectBuilder(Protocol[S_contra]):
 
 @dataclass(frozen=True)
 class ChildKind:
-    """A kind of resources that belong to a service."""
+    """A kind of resource that belongs to a service."""
 
     kind: Kind
     parent_field: str
     """The field of a child's spec that names its service."""
     status: Callable[[Body, Sequence[PodView], datetime, ResourceIssue | None], Body]
-    """The new status of a child: by what the pods of its service say, the time, and what it lacks."""
+    """Computes a child's status from the service's pods, the time and any issue."""
 
 
 @dataclass(frozen=True)
 class Rollout:
-    """How the operator replaces and removes the pods of a kind that cannot leave this to the StatefulSet controller."""
+    """The hooks of a kind whose pods the operator replaces and removes itself."""
 
     admit: Callable[[Body, Workload, Sequence[PodClient], Manifests], Awaitable[Body]]
-    """The service with only those changes of its spec that are safe to carry out now."""
+    """Returns the service with only those spec changes that are safe to apply now."""
     step: Callable[[Body, Workload, Sequence[PodView], datetime], RolloutStep | None]
-    """The next step in replacing its outdated pods; None if there are none."""
+    """Returns the next step in replacing outdated pods, or None."""
 
 
 def no_leftovers(_: object) -> list[tuple[Kind, str]]:
-    """There are none."""
+    """Return no objects."""
     return []
 
 
 @dataclass(frozen=True)
 class ServiceKind(Generic[S]):
-    """One kind of services."""
+    """The behavior that is specific to one service kind."""
 
     kind: Kind
     model: type[S]
     objects: ObjectBuilder[S]
-    """All objects of a service but its Secrets, in the order to apply them."""
     status: Callable[[Body, Workload, Sequence[PodView], int, datetime, ResourceIssue | None], Body]
-    """The new status of a service: by what runs it, what its pods say, the stored revision, the time, and what keeps it
-    from being brought about."""
+    """Computes a service's status; see `service_status` for the arguments."""
     has_secrets: bool = True
     """Whether the service or its children can refer to Secrets."""
     child: ChildKind | None = None
-    """What belongs to a service of the kind, and is reconciled with it; None: nothing does."""
+    """The child kind that is reconciled together with the service, if any."""
     leftovers: Callable[[S], list[tuple[Kind, str]]] = no_leftovers
-    """Kinds and names of objects that a service with another spec had, and does not want any more."""
+    """Returns the kinds and names of objects that only an earlier spec required."""
     rollout: Rollout | None = None
-    """None: the StatefulSet controller replaces and removes its pods."""
+    """None if the StatefulSet controller replaces and removes the pods."""
 
 
 OUTFEEDS = ServiceKind(

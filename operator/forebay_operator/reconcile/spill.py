@@ -1,4 +1,4 @@
-"""Spills: the Valkey that is run for a managed one, who uses it, and what is left on it by services that are gone."""
+"""Reconciles Spills: runs a managed Valkey, records the services that use it, and purges deleted ones."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -22,14 +22,14 @@ from forebay_operator.valkeysecret import PASSWORD
 from forebay_operator.workers import Outcome
 
 USERS = (OUTFEED, ANNOUNCER, ROUTER, CONDUIT_NODE)
-"""Kinds of services that use Spills."""
+"""Service kinds that can use a Spill."""
 Views = Callable[[str, str], Sequence[PodView]]
-"""The pods of all services that use the Spill of a namespace and name, as they were seen last."""
+"""Returns the latest pod views of all services that use a Spill, given its namespace and name."""
 
 
 @dataclass
 class ObservedSpill:
-    """A Spill as its last pass saw it."""
+    """The state of a Spill as of its last reconcile."""
 
     spill: Body
     services: list[Body] = field(default_factory=list)
@@ -48,7 +48,7 @@ class SpillReconciler:
         self._purger = SpillPurger(context)
 
     async def reconcile(self, key: Key, depth: Depth) -> Outcome:
-        """One pass over a Spill, whether it is there or not."""
+        """Reconcile one Spill, which may have been deleted."""
         if depth is Depth.OBSERVE:
             return await self._observe(key)
         body = await self._context.kube.find(SPILL, key.namespace, key.name)
@@ -59,7 +59,7 @@ class SpillReconciler:
         return await self._present(key, ObservedSpill(body, list(recorded_services(body))), depth)
 
     async def _absent(self, key: Key, body: Body | None) -> Outcome:
-        """There is nothing to do."""
+        """Handle a deleted or paused Spill."""
         if body is None:
             self._context.forget(key)
         elif not is_terminating(body):
@@ -69,7 +69,7 @@ class SpillReconciler:
     async def _present(self, key: Key, observed: ObservedSpill, depth: Depth) -> Outcome:
         known, failure = recorded_services(observed.spill), None
         if key in self.states:
-            # A pass that ends early must not clear them.
+            # A reconcile that ends early must not clear them.
             observed.warnings = self.states[key].warnings
         self.states[key] = observed
         try:
@@ -79,7 +79,7 @@ class SpillReconciler:
         await self._write_status(key, observed)
         for service in observed.services:
             if service not in known and DETACHED_AT not in service:
-                # It waits for being known here.
+                # The service is waiting to be recorded here.
                 self._context.put(Key(service["kind"], key.namespace, service["name"]))
         return to_outcome(failure)
 
@@ -99,12 +99,12 @@ class SpillReconciler:
         await self._check_url(spill, depth)
 
     async def _users(self, kind: Kind, key: Key, observed: ObservedSpill) -> list[Body]:
-        """Services of a kind that may use the Spill, or another of its namespace."""
+        """List the services of one kind in the Spill's namespace."""
         try:
             return await self._context.kube.list_all(kind, key.namespace)
         except ForbiddenError:
-            # The chart of an older release gives no right to look, and nothing to look for. But nobody who is known may
-            # be taken for gone.
+            # An older chart grants no permission for kinds that it does not define. But a recorded service must
+            # never be mistaken for a deleted one.
             if kind is OUTFEED or any(service["kind"] == kind.kind for service in observed.services):
                 raise
             return []
@@ -117,7 +117,7 @@ class SpillReconciler:
         return await ensure_all(context, valkey_objects(spill, digest(password), context.settings), depth)
 
     async def _check_url(self, spill: Spill, depth: Depth) -> None:
-        """Raise `MissingError` where there is no URL in the Secret that is to hold it."""
+        """Raise `MissingError` if the Secret key that `spec.urlFrom` names is missing."""
         if spill.spec.url_from is None:
             return
         name, key = spill.spec.url_from.secret_ref.name, spill.spec.url_from.secret_ref.key
@@ -128,7 +128,7 @@ class SpillReconciler:
             raise MissingError("SecretMissing", problem)
 
     async def _observe(self, key: Key) -> Outcome:
-        """Write what the services' pods have shown since."""
+        """Update the status from the latest pod views."""
         observed = self.states.get(key)
         if observed is not None:
             await self._write_status(key, observed)
@@ -143,11 +143,11 @@ class SpillReconciler:
 
 
 def recorded_services(spill: Body) -> list[Body]:
-    """The services that a Spill knows to use it."""
+    """Return the entries of a Spill's `status.services`."""
     services: list[Body] = spill.get("status", {}).get("services", [])
     return services
 
 
 def service_entry(resource: Body) -> Body:
-    """A service as a Spill knows it."""
+    """Build a service's entry for `status.services`."""
     return {"kind": resource["kind"], "name": name_of(resource), "uid": resource["metadata"]["uid"]}

@@ -1,4 +1,4 @@
-"""What services that are gone have left on a Spill: it is retained for a time, then a Job deletes it."""
+"""Purges the keys of deleted services from a Spill with a Job, after their retention period."""
 
 from collections.abc import Collection, Sequence
 from datetime import datetime
@@ -20,13 +20,12 @@ DETACHED_AT = "detachedAt"
 PURGE_ANNOTATION = "forebay.dev/purge"
 """On a Spill: the UIDs of deleted services to purge now, separated by commas."""
 POD_POLL_SECONDS = 5.0
-"""Between two looks whether the pods of a service have ended."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class SpillPurger:
-    """Runs the Jobs."""
+    """Creates and tracks purge Jobs."""
 
     def __init__(self, context: ReconcileContext) -> None:
         self._context = context
@@ -54,7 +53,7 @@ class SpillPurger:
             check_ours(job, wanted)
             return has_succeeded(job)
         if await self._context.kube.list_all(POD, key.namespace, f"{UID}={uid}"):
-            # A pod that ends yet may still write.
+            # A terminating pod may still write.
             self._context.put(key, Depth.RECONCILE, POD_POLL_SECONDS)
             return False
         try:
@@ -74,6 +73,6 @@ def is_due(spill: Spill, service: Body, now: datetime) -> bool:
 
 
 def has_succeeded(job: Body) -> bool:
-    """Whether a Job has done its work."""
+    """Return whether a Job completed successfully."""
     conditions = job.get("status", {}).get("conditions", [])
     return any(each["type"] == "Complete" and each["status"] == "True" for each in conditions)

@@ -1,4 +1,4 @@
-"""Statuses and Events: written when they differ, a bounded number at a time."""
+"""Writes statuses and posts Events, with bounded concurrency and a per-resource Event rate limit."""
 
 import asyncio
 import os
@@ -17,16 +17,15 @@ from forebay_operator.kube import FIELD_MANAGER, KubeClient, kind_of
 MAX_CONCURRENT_WRITES = 16
 BATCH = 100
 MAX_NAME_LENGTH = 253
-"""Characters of the name of an object."""
 WRITE_TIME_RETENTION = timedelta(minutes=1)
-"""How long it matters when a status was written."""
+"""Time for which the last write of a status is remembered, for throttling."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 MAX_EVENTS = 25
-"""Events of a resource in a row; as many as Kubernetes' own clients allow."""
+"""Burst size per resource; the same as in Kubernetes' own clients."""
 REFILL = timedelta(minutes=5)
-"""After which there is one more, up to the most."""
+"""Interval at which one more Event is allowed."""
 
 
 class StatusWriter:
@@ -36,15 +35,15 @@ class StatusWriter:
         self._kube = kube
         self._now = now
         self._written: dict[str, datetime] = {}
-        """By uid, the oldest first."""
+        """Time of the last write by UID, oldest first."""
         self._budget = EventBudget(now)
         self._slots = asyncio.Semaphore(MAX_CONCURRENT_WRITES)
 
     async def write_all(self, statuses: Iterable[tuple[Body, Body]]) -> None:
-        """Write the new status of each resource; raises the first error after all were tried."""
+        """Write the status of each resource. Raises the first error after all were attempted."""
         failures: list[BaseException] = []
         rest = iter(statuses)
-        # To make thousands at once would hold up all else meanwhile.
+        # Computing thousands at once would block the event loop.
         while some := list(islice(rest, BATCH)):
             results = await asyncio.gather(*(self.write(*each) for each in some), return_exceptions=True)
             failures += [result for result in results if result is not None]
@@ -52,9 +51,9 @@ class StatusWriter:
             raise failures[0]
 
     async def write(self, resource: Body, status: Body) -> None:
-        """Write the new status of a resource where it differs, and into the resource what was written.
+        """Patch a resource's status if it changed, and update `resource` in place.
 
-        Nothing happens when the resource is gone, or another than it was.
+        Does nothing if the resource was deleted or modified since it was read.
         """
         uid, old = resource["metadata"]["uid"], resource.get("status", {})
         patch = status_patch(old, status, self._written.get(uid), self._now())
@@ -70,7 +69,7 @@ class StatusWriter:
                     await self._post(resource, event)
 
     async def _send(self, resource: Body, patch: Body) -> bool:
-        """Whether it was written. When somebody has changed the resource since it was read, its next pass knows."""
+        """Send the patch and return whether it succeeded. After a conflict, the next reconcile writes the status."""
         metadata = resource["metadata"]
         body = {"metadata": {"resourceVersion": metadata["resourceVersion"]}, "status": patch}
         target = kind_of(resource), metadata["namespace"], metadata["name"]
@@ -85,7 +84,7 @@ class StatusWriter:
         try:
             await self._kube.create(event_body(resource, event, self._now()))
         except KubeError as error:
-            # An Event tells nothing that the condition does not, and a namespace that is being deleted takes none.
+            # The condition carries the same information, and a terminating namespace rejects Events.
             log.info("failed to post an Event", problem=str(error))
 
     def _remember(self, uid: str) -> None:
@@ -97,7 +96,7 @@ class StatusWriter:
 
 
 def event_body(resource: Body, event: Event, now: datetime) -> Body:
-    """The Event about a resource."""
+    """Build a core/v1 Event about a resource."""
     metadata, suffix = resource["metadata"], uuid.uuid4().hex[:16]
     moment = now.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
     return {
@@ -125,23 +124,23 @@ def event_body(resource: Body, event: Event, now: datetime) -> Body:
 
 
 def event_name(resource: str, suffix: str) -> str:
-    """A name for an Event about a resource of that name."""
+    """Return an Event name that fits the length limit."""
     return f"{resource[: MAX_NAME_LENGTH - len(suffix) - 1].rstrip('.-')}.{suffix}"
 
 
 class EventBudget:
-    """Counts the Events of each resource."""
+    """A token bucket per resource, so that a flapping peer cannot flood the cluster with Events."""
 
     def __init__(self, now: Callable[[], datetime]) -> None:
         self._now = now
         self._full: dict[str, datetime] = {}
-        """When each resource has all of its Events again, by uid; those that have are forgotten."""
+        """The time at which each bucket is full again, by UID. Full buckets are dropped."""
 
     def take(self, uid: str) -> bool:
-        """Whether there may be one more about the resource of that uid."""
+        """Consume a token for a resource, and return whether one was available."""
         now = self._now()
         latest = now + MAX_EVENTS * REFILL
-        # Not later than that, for the clock may have been set back.
+        # Capped, because the clock may have been set back.
         full = min(max(now, self._full.pop(uid, now)), latest)
         is_left = full + REFILL <= latest
         self._full[uid] = full + REFILL if is_left else full

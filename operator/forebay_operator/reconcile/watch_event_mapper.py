@@ -1,4 +1,4 @@
-"""What watches tell, and which resources have to be looked at for it. Pure."""
+"""Maps watch events to the resources that must be reconciled."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -39,9 +39,9 @@ OWNERS = {
     "purge": SPILL.kind,
     "compaction": COMPACTION.kind,
 }
-"""Whose object it is, by its label `app.kubernetes.io/name`."""
+"""The owner's kind, by an object's label `app.kubernetes.io/name`."""
 STATUS_KINDS = {STATEFUL_SET.kind, POD.kind, JOB.kind, SPARK_APPLICATION.kind}
-"""Kinds whose statuses say how their resource fares."""
+"""Owned kinds whose status changes affect the status of their owner."""
 CHILDREN = {PEERFEED.kind, STORE_QUEUE.kind, FORWARDER.kind, ROUTER_LINK.kind}
 """Kinds that are reconciled with their parents."""
 PARENTS = {
@@ -54,11 +54,11 @@ PARENTS = {
     ROUTER_LINK.kind: ("routerRef", ROUTER),
     CONDUIT_NODE.kind: ("spillRef", SPILL),
 }
-"""The field of a spec that names the resource that a kind has its effect through, and the kind of that."""
+"""For each kind, the spec field that names its parent or Spill, and the kind that it names."""
 
 
 class WatchEventMapper:
-    """Turns what was seen into keys."""
+    """Converts watch events into work queue keys."""
 
     def __init__(self, dependents: Dependents, objects: OwnedObjects) -> None:
         self._dependents = dependents
@@ -66,7 +66,7 @@ class WatchEventMapper:
         self._seen: dict[Identity, str] = {}
 
     def take(self, kind: Kind, body: WatchedObject, *, deleted: bool) -> set[Key]:
-        """The resources to look at, since an object was added, changed or deleted."""
+        """Return the resources to reconcile after an object was added, changed or deleted."""
         if kind in RESOURCES:
             return self._affected(body) if self._is_new(body, deleted) else set()
         changed = self._objects.handle_event(body, deleted=deleted)
@@ -77,7 +77,7 @@ class WatchEventMapper:
         self._seen = {each: seen for each, seen in self._seen.items() if Key(*each).namespace != namespace}
 
     def _is_new(self, body: WatchedObject, deleted: bool) -> bool:
-        """Whether more than the status has changed: that comes from us."""
+        """Return whether more than the status changed; the operator writes the status itself."""
         before, now = self._seen.get(identity_of(body)), fingerprint(body)
         self._seen[identity_of(body)] = now
         if deleted:
@@ -91,7 +91,7 @@ class WatchEventMapper:
 
 
 def parent_keys(body: WatchedObject) -> Iterator[Key]:
-    """The resources that a resource has its effect through."""
+    """Yield the parent service or the Spill that a resource refers to."""
     kind, namespace, _ = identity_of(body)
     if kind in PARENTS:
         field, parent = PARENTS[kind]
@@ -100,7 +100,7 @@ def parent_keys(body: WatchedObject) -> Iterator[Key]:
 
 
 def owner_keys(body: WatchedObject) -> Iterator[Key]:
-    """The resource that an object was made for, by its labels."""
+    """Yield the resource that owns an object, according to its labels."""
     labels = body["metadata"].get("labels") or {}
     if (kind := OWNERS.get(labels.get(NAME, ""))) and (name := labels.get(INSTANCE)):
         yield Key(kind, body["metadata"]["namespace"], name)

@@ -1,4 +1,4 @@
-"""What runs a resource: a StatefulSet, its pods, and the objects around them."""
+"""Reads a resource's StatefulSet and pods, and applies its objects."""
 
 from collections.abc import Mapping, Sequence
 
@@ -14,7 +14,7 @@ from forebay_operator.resources.labels import UID, selector
 
 
 async def read_workload(context: ReconcileContext, owner: Resource, role: str, name: str) -> Workload:
-    """The StatefulSet of that name, and its pods of this resource, as they are now."""
+    """Read the named StatefulSet and the pods of it that belong to `owner`."""
     namespace = owner.metadata.namespace
     labels = ",".join(f"{label}={value}" for label, value in selector(owner, role).items())
     found = await context.kube.find(STATEFUL_SET, namespace, name)
@@ -23,14 +23,14 @@ async def read_workload(context: ReconcileContext, owner: Resource, role: str, n
 
 
 def is_member(pod: Body, owner: Resource, name: str) -> bool:
-    """Whether a pod with the labels is of the StatefulSet, and no copy of such a pod nor one of a former namesake."""
+    """Return whether a pod belongs to the StatefulSet, and not to a copy or a deleted resource of the same name."""
     stateful_set, _, ordinal = name_of(pod).rpartition("-")
     uid = pod["metadata"]["labels"].get(UID, owner.metadata.uid)
     return stateful_set == name and ordinal.isdecimal() and bool(uid == owner.metadata.uid)
 
 
 def template_annotations(objects: Sequence[Body]) -> Mapping[str, str]:
-    """Those of the template of the pods, among the objects of a resource."""
+    """Return the pod template annotations of the StatefulSet among `objects`."""
     templates = [body["spec"]["template"] for body in objects if kind_of(body) is STATEFUL_SET]
     return {name: text for each in templates for name, text in each["metadata"].get("annotations", {}).items()}
 

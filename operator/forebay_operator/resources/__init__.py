@@ -1,4 +1,4 @@
-"""Pure builders of all Kubernetes objects that the operator makes, as plain dictionaries for server-side apply."""
+"""Builds every Kubernetes object that the operator creates, as dictionaries for server-side apply. No I/O."""
 
 from forebay_operator.resources.announcer import announcer_leftovers, announcer_objects
 from forebay_operator.resources.checksums import digest, server_digest

@@ -1,4 +1,4 @@
-"""The objects of an Announcer."""
+"""Builds the Kubernetes objects of an Announcer."""
 
 from collections.abc import Iterator, Sequence
 
@@ -14,13 +14,12 @@ from forebay_operator.settings import Settings
 
 
 def announcer_objects(announcer: Announcer, spill_hash: str, settings: Settings, *, monitoring: bool) -> list[Body]:
-    """All objects of an Announcer but its Secrets, in the order to apply them.
+    """Return all objects of an Announcer except Secrets, in the order to apply them.
 
-    `spill_hash` is the `server_digest` of its Spill, empty without one; `monitoring` tells whether the cluster knows
-    ServiceMonitors.
+    `spill_hash` is its Spill's `server_digest`, or empty; `monitoring` is whether the ServiceMonitor CRD is installed.
     """
     frontends, memory = list(tracker_listeners(announcer)), announcer.spec.memory
-    # All of it is asked for: what has more than it asked for is the first to go where memory is short.
+    # Request the full limit: a pod that exceeds its request is evicted first under memory pressure.
     resources = with_memory(settings.service.resources, memory, memory)
     listeners = [grpc_listener(announcer), *frontends, health_listener(announcer)]
     objects = service_objects(
@@ -36,7 +35,7 @@ def announcer_objects(announcer: Announcer, spill_hash: str, settings: Settings,
 
 
 def tracker_listeners(announcer: Announcer) -> Iterator[Listener]:
-    """The ways in for BitTorrent clients, who may be anywhere. `torrents` says what they may announce."""
+    """Yield the listeners for BitTorrent clients, which are open to any address."""
     configured = announcer.spec.listeners
     if configured.http.enabled:
         yield Listener("http", configured.http.port, "http", protocol=TCP, outside=True)
@@ -45,12 +44,12 @@ def tracker_listeners(announcer: Announcer) -> Iterator[Listener]:
 
 
 def announce_service(announcer: Announcer, frontends: Sequence[Listener]) -> Body:
-    """The Service that BitTorrent clients use."""
+    """Build the Service for BitTorrent clients."""
     names = ServiceNames.of(announcer)
     ports = [listener_port(each) for each in frontends]
     return external_service(announcer, names.role, names.announce, ports, announcer.spec.external_service)
 
 
 def announcer_leftovers(announcer: Announcer) -> list[tuple[Kind, str]]:
-    """Kinds and names of what an Announcer had with other listeners, and does not want any more."""
+    """Return the announce Service for deletion if both tracker listeners are disabled."""
     return [] if any(tracker_listeners(announcer)) else [(SERVICE, ServiceNames.of(announcer).announce)]

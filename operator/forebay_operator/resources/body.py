@@ -1,4 +1,4 @@
-"""Kubernetes objects as plain dictionaries, in the form in which an API server keeps them."""
+"""Helpers for building objects in the canonical form that the API server returns."""
 
 from typing import Any
 
@@ -7,18 +7,18 @@ from forebay_operator.body import Body
 
 
 def non_empty(**fields: Any) -> Body:
-    """The fields that have something in them: what is not applied stays the API server's to fill in."""
+    """Return the fields that have a value, leaving the others to the API server's defaults."""
     return {name: value for name, value in fields.items() if value}
 
 
 def with_memory(wanted: Body, requested: int, limit: int) -> Body:
-    """Requests and limits as the settings want them, but for memory, which the resource decides."""
+    """Return resource requirements with the memory request and limit replaced."""
     memory = {"requests": requested, "limits": limit}
     sections = {part: {**wanted.get(part, {}), "memory": quantity(size)} for part, size in memory.items()}
     return {**wanted, **sections}
 
 
 def quantity(size: int) -> str:
-    """An amount of octets in Kubernetes' canonical form, so that it reads back as it was written."""
+    """Format bytes as a canonical Kubernetes quantity, so that it reads back unchanged."""
     text = format_size(size).removesuffix("B")
     return text if text.endswith("i") else text.replace("K", "k")

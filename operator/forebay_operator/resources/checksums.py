@@ -1,4 +1,4 @@
-"""Checksums, which tell whether something changed."""
+"""Digests for change detection."""
 
 import hashlib
 import json
@@ -8,18 +8,18 @@ LENGTH = 32
 
 
 def digest(value: Any) -> str:
-    """Of an object, a pod template or any other JSON value: 32 hexadecimal digits, the same for the same content.
+    """Return a 32-digit hexadecimal digest of a JSON value.
 
-    Of a secret it may be shown only where nobody could find the secret by trying: of 128 random bits, say.
+    The digest of a secret may be exposed only if the secret cannot be guessed, e.g. 128 random bits.
     """
     text = json.dumps(value, sort_keys=True, separators=(",", ":"))
     return hashlib.sha256(text.encode()).hexdigest()[:LENGTH]
 
 
 def server_digest(url: str) -> str:
-    """Of the server in the URL of a Redis, whoever logs in there.
+    """Return a digest of the server in a Redis URL, without the credentials.
 
-    The text may come from a Secret and be no URL at all, so all that could be a password is left out.
+    The text may come from a Secret and be malformed, so everything that could be a password is omitted.
     """
     scheme, separator, rest = url.partition("://")
     rest = rest.partition("?")[0]

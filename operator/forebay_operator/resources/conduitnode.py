@@ -1,4 +1,4 @@
-"""The objects of a ConduitNode."""
+"""Builds the Kubernetes objects of a ConduitNode."""
 
 from collections.abc import Iterator, Sequence
 from typing import Any
@@ -32,19 +32,19 @@ LIVE_FIELDS: dict[str, Any] = {
     "service": True,
     "external_service": True,
 }
-"""What of a spec pods take over while they run, or what is none of theirs."""
+"""Spec fields that pods apply without a restart, or that do not concern them."""
 POD_NAME = "statefulset.kubernetes.io/pod-name"
-"""Label that a pod of a StatefulSet has."""
+"""The label that identifies one pod of a StatefulSet."""
 
 
 def conduitnode_objects(node: ConduitNode, spill_hash: str, settings: Settings, *, monitoring: bool) -> list[Body]:
-    """All objects of a ConduitNode but its Secrets, in the order to apply them.
+    """Return all objects of a ConduitNode except Secrets, in the order to apply them.
 
-    `spill_hash` is the `server_digest` of its Spill, empty without one; `monitoring` tells whether the cluster knows
-    ServiceMonitors. A pod's name tells peers from a restarted one who it is; nothing is kept on disk.
+    `spill_hash` is its Spill's `server_digest`, or empty; `monitoring` is whether the ServiceMonitor CRD is installed.
+    Pods have no volume; peers recognize a restarted pod by its stable name.
     """
     outside, memory = list(peer_listeners(node)), node.spec.memory
-    # All of it is asked for: what has more than it asked for is the first to go where memory is short.
+    # Request the full limit: a pod that exceeds its request is evicted first under memory pressure.
     resources = with_memory(settings.service.resources, memory, memory)
     objects = service_objects(
         node,
@@ -55,7 +55,7 @@ def conduitnode_objects(node: ConduitNode, spill_hash: str, settings: Settings, 
         storage=0,
         replicas=node.spec.replicas,
         host_network=node.spec.host_network,
-        # It is looked at when a pod starts: sessions stand on it.
+        # Sessions depend on these fields, so a change restarts the pods.
         node=digest(restart_fields(node)),
         **non_empty(spill=spill_hash),
     )
@@ -63,12 +63,12 @@ def conduitnode_objects(node: ConduitNode, spill_hash: str, settings: Settings, 
 
 
 def restart_fields(node: ConduitNode) -> Body:
-    """What of a spec holds for as long as a pod runs."""
+    """Return the part of the spec that pods read only at startup."""
     return node.spec.model_dump(mode="json", exclude=LIVE_FIELDS)
 
 
 def peer_listeners(node: ConduitNode) -> Iterator[Listener]:
-    """The ways in for peers, who may be anywhere. Where it matters, a key says who may take part."""
+    """Yield the listeners for peers, which are open to any address."""
     configured = node.spec.listeners
     yield Listener("udp", configured.udp.port, protocol=UDP, outside=True)
     if configured.tcp:
@@ -76,9 +76,9 @@ def peer_listeners(node: ConduitNode) -> Iterator[Listener]:
 
 
 def multicast_listeners(node: ConduitNode) -> Iterator[Listener]:
-    """Where datagrams of the multicast group come in.
+    """Yield the multicast listener, if any.
 
-    Pods on the network of their hosts do not claim that port: several programs of one host may be in the group.
+    Host-network pods do not claim its port, because several programs on one host may join the group.
     """
     multicast = node.spec.listeners.multicast
     if multicast and not node.spec.host_network:
@@ -86,12 +86,12 @@ def multicast_listeners(node: ConduitNode) -> Iterator[Listener]:
 
 
 def peer_service_count(node: ConduitNode) -> int:
-    """How many pods have a Service of their own: none of those that are reached at their hosts' addresses."""
+    """Return the number of pods that get their own Service; 0 on the host network."""
     return 0 if node.spec.host_network else node.spec.replicas
 
 
 def peer_service(node: ConduitNode, pod: int, outside: Sequence[Listener]) -> Body:
-    """The Service that peers outside the cluster use for one pod: a session is with one node, not with any of them."""
+    """Build the external Service for one pod. A peer's session is with one specific node."""
     names = ServiceNames.of(node)
     ports = [listener_port(each) for each in outside]
     body = external_service(node, names.role, names.conduit(pod), ports, node.spec.external_service)
@@ -100,6 +100,6 @@ def peer_service(node: ConduitNode, pod: int, outside: Sequence[Listener]) -> Bo
 
 
 def conduitnode_leftovers(node: ConduitNode) -> list[tuple[Kind, str]]:
-    """Kinds and names of what a ConduitNode had with more pods, or without its hosts' network, and wants no more."""
+    """Return the per-pod Services that are unused after a scale-down or a move to the host network."""
     names = ServiceNames.of(node)
     return [(SERVICE, names.conduit(pod)) for pod in range(peer_service_count(node), MOST_NODES)]

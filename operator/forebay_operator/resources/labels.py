@@ -1,4 +1,4 @@
-"""Labels: what an object is, of which resource, and who made it."""
+"""The labels and selectors of the objects that the operator creates."""
 
 from forebay.api.v1alpha1 import Resource
 
@@ -10,23 +10,23 @@ UID = "forebay.dev/uid"
 
 MANAGER = "forebay-operator"
 MANAGED_LABELS = {PART_OF: "forebay", MANAGED_BY: MANAGER}
-"""Labels of everything that the operator makes, and of nothing else of Forebay."""
+"""Labels on every object that the operator creates, and on no other Forebay object."""
 
 
 def role_selector(role: str) -> dict[str, str]:
-    """What selects the pods of one role, whatever resource they are of."""
+    """Return the selector for all pods of a role, across resources."""
     return {NAME: role, PART_OF: MANAGED_LABELS[PART_OF]}
 
 
 def selector(owner: Resource, role: str) -> dict[str, str]:
-    """What selects the pods of a resource.
+    """Return the selector for a resource's pods.
 
-    A StatefulSet never changes it, and a re-created resource takes over what its namesake left: no uid is in it.
-    `part-of` keeps out the pods of others' charts that are named alike.
+    It omits the UID, because a StatefulSet's selector is immutable and a recreated resource adopts the objects of its
+    predecessor. `part-of` excludes similarly named pods of other charts.
     """
     return {**role_selector(role), INSTANCE: owner.metadata.name}
 
 
 def labels(owner: Resource, role: str) -> dict[str, str]:
-    """All labels of an object; `role` is what it has a part in, as `outfeed`."""
+    """Return all labels of an owned object. `role` is the component, e.g. `outfeed`."""
     return {**selector(owner, role), **MANAGED_LABELS, UID: owner.metadata.uid}

@@ -1,4 +1,4 @@
-"""The right of a service's pods to keep the Lease that says which of them is primary."""
+"""Builds the RBAC objects that let a Store's pods hold the Lease that names their primary."""
 
 from forebay.api.v1alpha1 import Resource
 from forebay_operator.body import Body
@@ -8,10 +8,10 @@ GROUP = "rbac.authorization.k8s.io"
 
 
 def lease_rbac(owner: Resource, role: str, name: str) -> list[Body]:
-    """A Role and its binding to the service account of that name; the Lease has it too."""
+    """Build a Role and RoleBinding. The service account and the Lease are both called `name`."""
     leases = {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"]}
     rules = [
-        # What is to be created has no name yet that a rule could go by.
+        # RBAC cannot restrict create by resource name.
         {**leases, "verbs": ["create"]},
         {**leases, "resourceNames": [name], "verbs": ["get", "update"]},
     ]

@@ -1,6 +1,6 @@
-"""Names of all objects that a resource is brought about with.
+"""The names of the objects that the operator creates for a resource.
 
-A resource's name has at most 40 characters, so that all of these fit: a StatefulSet's into 52, a label into 63.
+Resource names have at most 40 characters, so that a StatefulSet's name fits in 52 and a label value in 63.
 """
 
 from dataclasses import dataclass
@@ -19,15 +19,12 @@ class Names:
     """Names of the objects of one resource."""
 
     kind: str
-    """Its kind, as Outfeed."""
     namespace: str
-    """Its namespace."""
     name: str
-    """Its name."""
 
     @classmethod
     def of(cls, resource: Resource) -> Self:
-        """Names of the objects of a resource."""
+        """Return the object names for a resource."""
         return cls(*resource.identity)
 
 
@@ -36,12 +33,12 @@ class ServiceNames(Names):
 
     @property
     def role(self) -> str:
-        """What it is in labels."""
+        """The component name used in labels."""
         return self.kind.lower()
 
     @property
     def main(self) -> str:
-        """Its StatefulSet, the Service that clients use, and all else there is one of."""
+        """The StatefulSet, the client Service, and every other object that exists once per service."""
         return f"{self.name}-{self.role}"
 
     @property
@@ -60,7 +57,7 @@ class ServiceNames(Names):
         return f"{self.name}-links"
 
     def conduit(self, pod: int) -> str:
-        """The Service by which peers outside the cluster reach one pod of a ConduitNode."""
+        """Return the name of the external Service for one pod of a ConduitNode."""
         return f"{self.name}-conduit-{pod}"
 
     @property
@@ -74,7 +71,7 @@ class ServiceNames(Names):
         return f"{self.main}-tls"
 
     def client(self, client: str) -> str:
-        """The Secret with the certificate of a client."""
+        """Return the name of the Secret with a client's certificate."""
         return f"{self.main}-client-{client}"
 
 
@@ -83,7 +80,7 @@ class SpillNames(Names):
 
     @property
     def valkey(self) -> str:
-        """All objects of the Valkey that is run for it."""
+        """The name of all objects of the managed Valkey."""
         return valkey_name(self.name)
 
     @property
@@ -92,10 +89,7 @@ class SpillNames(Names):
         return f"{self.valkey}.{self.namespace}.svc:{VALKEY_PORT}"
 
     def purge(self, uid: str) -> str:
-        """The Job that deletes the keys of a service from it.
-
-        A service may have used several Spills, each of which gets a Job of its own.
-        """
+        """Return the name of the Job that purges a service's keys. It is unique per Spill and service."""
         return f"purge-{uid}-{digest(self.name)[:8]}"
 
 
@@ -103,5 +97,5 @@ class CompactionNames(Names):
     """Names of the objects of a Compaction."""
 
     def run(self, generation: int, due: datetime) -> str:
-        """A run: a label of RFC 1035, as Spark operators need it. Its minute (UTC) makes it one of a kind."""
+        """Return a run's name: an RFC 1035 label, as the Spark operator requires, made unique by the UTC minute."""
         return f"{self.name}-{generation}-{due.astimezone(UTC):%Y%m%d%H%M}"

@@ -1,4 +1,4 @@
-"""How pods are reached, and by whom: Services, NetworkPolicies and ServiceMonitors."""
+"""Builds Services, NetworkPolicies and ServiceMonitors."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -12,13 +12,13 @@ from forebay_operator.resources.ownership import owned
 
 TCP, UDP = "TCP", "UDP"
 MANAGED_PODS = {"podSelector": {"matchLabels": MANAGED_LABELS}}
-"""Pods of the same namespace that the operator made."""
+"""The operator-managed pods of the same namespace."""
 ANY_POD: Body = {"namespaceSelector": {}}
 """Every pod of the cluster."""
 
 
 def service(owner: Resource, role: str, name: str, ports: Sequence[Body], **more: Any) -> Body:
-    """A Service for the pods of a resource."""
+    """Build a Service for a resource's pods."""
     spec = {"type": "ClusterIP", "selector": selector(owner, role), "ports": list(ports), **more}
     return owned(owner, role, "v1", "Service", name, spec=spec)
 
@@ -31,21 +31,21 @@ def configured_service(body: Body, options: ServiceOptions | None, default: Serv
 
 
 def headless_service(owner: Resource, role: str, name: str, ports: Sequence[Body]) -> Body:
-    """A Service that gives each pod a name, ready or not: the operator calls pods that are just starting."""
+    """Build a headless Service that includes unready pods, so that starting pods can be reached."""
     return service(owner, role, name, ports, clusterIP="None", publishNotReadyAddresses=True)
 
 
 def service_port(name: str, port: int, application: str = "", protocol: str = TCP) -> Body:
-    """A port of a Service, and the pods' port of the same name; `application` is the protocol above."""
+    """Build a Service port that targets the pod port of the same name. `application` is its `appProtocol`."""
     return {"name": name, "port": port, "protocol": protocol, "targetPort": name, **non_empty(appProtocol=application)}
 
 
 def external_service(
     owner: Resource, role: str, name: str, ports: Sequence[Body], options: ServiceOptions | None
 ) -> Body:
-    """A Service for clients outside the cluster, of whichever IP versions the cluster has.
+    """Build a dual-stack Service for clients outside the cluster.
 
-    Pods see who calls, and no traffic goes from node to node: only the pod's own node takes it.
+    Its traffic policy is Local, which preserves client addresses and avoids a hop between nodes.
     """
     body = service(owner, role, name, ports, ipFamilyPolicy="PreferDualStack")
     body = configured_service(body, options, ServiceType.LOAD_BALANCER)
@@ -56,10 +56,9 @@ def external_service(
 
 
 def network_policy(owner: Resource, role: str, name: str, ingress: Sequence[Body]) -> Body:
-    """Who may connect to the pods of a resource.
+    """Build an ingress NetworkPolicy for a resource's pods.
 
-    What they connect to is left open: peers and a given Redis may be anywhere, on any port, and are known by names,
-    which a NetworkPolicy has no notion of.
+    Egress is unrestricted: peers and an external Redis are known by host name, which a NetworkPolicy cannot express.
     """
     spec = {
         "podSelector": {"matchLabels": selector(owner, role)},
@@ -70,12 +69,12 @@ def network_policy(owner: Resource, role: str, name: str, ingress: Sequence[Body
 
 
 def ingress_rule(port: int, *peers: Body, protocol: str = TCP) -> Body:
-    """Lets peers in to a port; without any, everybody, from outside the cluster too."""
+    """Build a rule that admits `peers` to a port; without peers, it admits any address."""
     return {"ports": [{"port": port, "protocol": protocol}], **non_empty(**{"from": list(peers)})}
 
 
 def service_monitor(owner: Resource, role: str, name: str, more_labels: Mapping[str, str]) -> Body:
-    """Has Prometheus' operator scrape the Services of a resource that have a port `health`."""
+    """Build a ServiceMonitor that scrapes the `health` port of a resource's Services."""
     spec = {
         "selector": {"matchLabels": labels(owner, role)},
         "endpoints": [{"port": "health", "path": "/metrics"}],

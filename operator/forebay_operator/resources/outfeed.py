@@ -1,4 +1,4 @@
-"""The objects of an Outfeed."""
+"""Builds the Kubernetes objects of an Outfeed."""
 
 from forebay.api.v1alpha1 import Outfeed
 from forebay_operator.body import Body
@@ -8,9 +8,9 @@ from forebay_operator.settings import Settings
 
 
 def outfeed_objects(outfeed: Outfeed, spill_hash: str, settings: Settings, *, monitoring: bool) -> list[Body]:
-    """All objects of an Outfeed but its Secrets, in the order to apply them.
+    """Return all objects of an Outfeed except Secrets, in the order to apply them.
 
-    `spill_hash` is the `server_digest` of its Spill; `monitoring` tells whether the cluster knows ServiceMonitors.
+    `spill_hash` is its Spill's `server_digest`; `monitoring` is whether the ServiceMonitor CRD is installed.
     """
     resources = settings.service.resources
     return service_objects(
@@ -25,7 +25,7 @@ def outfeed_objects(outfeed: Outfeed, spill_hash: str, settings: Settings, *, mo
 
 
 def listeners(outfeed: Outfeed) -> list[Listener]:
-    """The ways into an Outfeed. NNTP knows nobody, so that only our own pods may come in by it."""
+    """Return an Outfeed's listeners. NNTP is unauthenticated, so only operator-managed pods may connect to it."""
     feeding = outfeed.spec.listeners.nntp
     nntp = [Listener("nntp", feeding.port, callers=(MANAGED_PODS,))] if feeding else []
     return [grpc_listener(outfeed), *nntp, health_listener(outfeed)]

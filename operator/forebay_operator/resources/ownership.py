@@ -1,4 +1,4 @@
-"""Ownership: objects that go with the resource that they were made for."""
+"""Owner references, through which Kubernetes deletes objects together with their resource."""
 
 from typing import Any
 
@@ -8,9 +8,10 @@ from forebay_operator.resources.labels import labels
 
 
 def owner_reference(owner: Resource) -> Body:
-    """Makes a resource the controller of an object.
+    """Build a controller reference to a resource.
 
-    `blockOwnerDeletion` is left out: to set it can take a right to the resource's finalizers, and nothing waits for it.
+    `blockOwnerDeletion` is omitted: setting it can require permission on the resource's finalizers, and nothing needs
+    it.
     """
     return {
         "apiVersion": owner.api_version,
@@ -22,7 +23,7 @@ def owner_reference(owner: Resource) -> Body:
 
 
 def owned(owner: Resource, role: str, api_version: str, kind: str, name: str, **content: Any) -> Body:
-    """An object of a resource, in its namespace; `content` are its fields beside the metadata."""
+    """Build an object owned by a resource, in its namespace. `content` holds the fields other than metadata."""
     return {
         "apiVersion": api_version,
         "kind": kind,

@@ -1,4 +1,4 @@
-"""Pods: what all of them share, and what holds them to the restricted Pod Security Standard."""
+"""Builds pod templates that meet the restricted Pod Security Standard."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
@@ -31,21 +31,21 @@ CONTAINER_SECURITY = {
 
 @dataclass(frozen=True)
 class Volume:
-    """A volume and where it is seen."""
+    """A volume and its mount path."""
 
     name: str
     path: str
     source: Body = field(default_factory=dict)
-    """Where its files come from, as a pod has it. Empty: a claim of the StatefulSet."""
+    """The volume source for the pod spec; empty for a StatefulSet claim."""
 
     @property
     def is_read_only(self) -> bool:
-        """Whether its files come from elsewhere, and are only read."""
+        """Whether the volume's files are provided from outside, as a Secret's are."""
         return bool(self.source) and "emptyDir" not in self.source
 
 
 class Port(NamedTuple):
-    """What a process listens on."""
+    """A port that a container listens on."""
 
     number: int
     protocol: str = TCP
@@ -53,7 +53,7 @@ class Port(NamedTuple):
 
 @dataclass(frozen=True)
 class ContainerSpec:
-    """What a pod runs."""
+    """The description of a pod's single container."""
 
     name: str
     """Name of the container."""
@@ -63,13 +63,13 @@ class ContainerSpec:
     resources: Body
     """Requests and limits."""
     ports: Mapping[str, Port] = field(default_factory=dict)
-    """What it listens on, by name."""
+    """Ports by name."""
     probes: Body = field(default_factory=dict)
-    """Its probes, by their names in a container."""
+    """Probes by their field name in a container."""
 
 
 def secret_volume(name: str, path: str, secret: str, items: Mapping[str, str] | None = None) -> Volume:
-    """A Secret as files, followed as it changes; `items` are the names of its files by key, else there are all keys."""
+    """Describe a Secret volume. `items` maps keys to file names; by default every key is mounted."""
     files = [{"key": key, "path": file} for key, file in (items or {}).items()]
     return Volume(name, path, {"secret": {"secretName": secret, "defaultMode": SECRET_MODE, **non_empty(items=files)}})
 
@@ -83,9 +83,9 @@ def pod_template(
     options: PodOptions,
     **digests: str,
 ) -> Body:
-    """The template of a pod that runs one process.
+    """Build the template of a single-container pod.
 
-    `digests`, as annotations of our domain, roll it when what it depends on has changed.
+    `digests` become `forebay.dev/` annotations, so that a change in one of them rolls the pods.
     """
     annotations = {f"forebay.dev/{name}": digest for name, digest in digests.items()}
     identity = pod_identity(options, settings)
@@ -95,7 +95,7 @@ def pod_template(
             "containers": [container(process, settings)],
             "volumes": volumes(process, identity),
             "securityContext": pod_security(identity, (port.number for port in process.ports.values())),
-            # Services reach nothing of the API server, nor do they need an environment that lists all Services.
+            # By default, services need neither an API token nor environment variables for every Service.
             "automountServiceAccountToken": False,
             "enableServiceLinks": False,
             **non_empty(imagePullSecrets=[{"name": name} for name in settings.image.pull_secrets]),
@@ -116,13 +116,13 @@ def pod_identity(options: PodOptions, settings: Settings) -> PodSecurityContext:
 
 
 def container(process: ContainerSpec, settings: Settings) -> Body:
-    """The container of a process."""
+    """Build the container."""
     return {
         "name": process.name,
         "image": process.image,
         "imagePullPolicy": settings.image.pull_policy,
         "command": list(process.command),
-        "volumeMounts": [mount(volume) for volume in process.volumes] + [{"name": "tmp", "mountPath": "/tmp"}],  # noqa: S108 a volume of the pod alone
+        "volumeMounts": [mount(volume) for volume in process.volumes] + [{"name": "tmp", "mountPath": "/tmp"}],  # noqa: S108 private to the pod
         "securityContext": CONTAINER_SECURITY,
         **non_empty(ports=container_ports(process), resources=process.resources),
         **process.probes,
@@ -130,13 +130,13 @@ def container(process: ContainerSpec, settings: Settings) -> Body:
 
 
 def container_ports(process: ContainerSpec) -> list[Body]:
-    """The ports of a process. The protocol is part of their key in server-side apply, so it is given."""
+    """Build a container's ports. The protocol is explicit, because server-side apply uses it as a key."""
     ports = process.ports.items()
     return [{"name": name, "containerPort": port.number, "protocol": port.protocol} for name, port in ports]
 
 
 def mount(volume: Volume) -> Body:
-    """Where a volume is seen."""
+    """Build a volume mount."""
     return {"name": volume.name, "mountPath": volume.path, **non_empty(readOnly=volume.is_read_only)}
 
 
@@ -148,20 +148,20 @@ def volume_source(volume: Volume, identity: PodSecurityContext) -> Body:
 
 
 def volumes(process: ContainerSpec, identity: PodSecurityContext) -> list[Body]:
-    """The volumes of a pod beside its claims; /tmp is the one place of it that can be written to."""
+    """Build a pod's volumes other than claims, including a writable /tmp."""
     sources = [volume_source(volume, identity) for volume in process.volumes if volume.source]
     return [*sources, {"name": "tmp", "emptyDir": {"sizeLimit": TEMPORARY_SIZE}}]
 
 
 def pod_security(identity: PodSecurityContext, ports: Iterable[int] = ()) -> Body:
-    """The security context of a pod that listens on some ports."""
+    """Build the security context of a pod that listens on `ports`."""
     low = [port for port in ports if port < FIRST_UNPRIVILEGED_PORT]
-    # A safe sysctl: it holds in the pod's own network alone, and no capability has to be given instead.
+    # This safe sysctl affects only the pod's network namespace, and avoids granting a capability.
     sysctls = [{"name": "net.ipv4.ip_unprivileged_port_start", "value": str(min(low))}] if low else []
     return {
         "runAsNonRoot": True,
         **identity.given(),
-        # Without it every start walks through all files of the volume.
+        # Otherwise every start changes the ownership of all files on the volume.
         "fsGroupChangePolicy": "OnRootMismatch",
         "seccompProfile": {"type": "RuntimeDefault"},
         **non_empty(sysctls=sysctls),

@@ -1,13 +1,13 @@
-"""Probes of containers."""
+"""Builds container probes."""
 
 from forebay_operator.body import Body
 
 
 def http_probes() -> Body:
-    """Probes on the plain HTTP port of a service, named `health`: they need no certificate.
+    """Build probes for a service's plain HTTP `health` port, which needs no certificate.
 
-    To read a large log at the start may take minutes. While the process lives, half a minute without an answer is more
-    than a full disk or a busy node takes.
+    Reading a large log at startup can take minutes. Liveness allows 30 seconds, longer than a full disk or a busy node
+    stalls a live process.
     """
     return {
         "startupProbe": probe(http_get("/healthz"), period=2, failures=300),
@@ -17,9 +17,9 @@ def http_probes() -> Body:
 
 
 def tcp_probes(port: str) -> Body:
-    """Probes of a server that can be connected to; a Valkey image need not have a client to ask it more.
+    """Build TCP probes, because a Valkey image need not contain a client.
 
-    It listens before it has loaded its data, and clients are told to wait until then.
+    Valkey listens before it has loaded its data, and tells clients to wait until then.
     """
     connect = {"tcpSocket": {"port": port}}
     return {
@@ -30,10 +30,10 @@ def tcp_probes(port: str) -> Body:
 
 
 def http_get(path: str) -> Body:
-    """A page that has to answer with success."""
+    """Build an HTTP GET action for the health port."""
     return {"httpGet": {"path": path, "port": "health", "scheme": "HTTP"}}
 
 
 def probe(action: Body, period: int, failures: int) -> Body:
-    """A probe each `period` seconds; so many failures in a row count."""
+    """Build a probe that runs every `period` seconds and fails after `failures` consecutive errors."""
     return {**action, "periodSeconds": period, "failureThreshold": failures, "timeoutSeconds": 5}

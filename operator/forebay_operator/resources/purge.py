@@ -1,4 +1,4 @@
-"""The Job that deletes what a service that is gone has left on a Spill."""
+"""Builds the Job that deletes a deleted service's keys from a Spill."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -14,16 +14,16 @@ from forebay_operator.settings import Settings
 from forebay_operator.valkeysecret import URL
 
 ROLE = "purge"
-SECRET = "/etc/forebay/spill"  # noqa: S105 a folder
+SECRET = "/etc/forebay/spill"  # noqa: S105 a directory
 RESOURCES = {"requests": {"cpu": "10m", "memory": "64Mi"}, "limits": {"memory": "256Mi"}}
 MAX_ATTEMPTS = 5
 DEADLINE_SECONDS = 900
 TTL_SECONDS = 600
-"""How long a Job that ended stays to be looked at. One that failed is made again then."""
+"""Time for which a finished Job is kept for inspection. A failed Job is recreated afterwards."""
 
 
 def purge_job(spill: Spill, kind: str, uid: str, settings: Settings) -> Body:
-    """Deletes the keys of the service of that kind and uid. A Job never changes: create it, don't apply it again."""
+    """Build the purge Job for a service. Jobs are immutable: create it, never re-apply it."""
     template = pod_template(spill, ROLE, process(spill, kind, uid, settings), settings, settings.service, PodOptions())
     template["spec"]["restartPolicy"] = "Never"
     spec: dict[str, Any] = {
@@ -37,12 +37,12 @@ def purge_job(spill: Spill, kind: str, uid: str, settings: Settings) -> Body:
 
 
 def ignore_disruptions() -> Body:
-    """A drained node is no failure of the Job."""
+    """Build the rule that keeps an eviction from counting as a Job failure."""
     return {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]}
 
 
 def process(spill: Spill, kind: str, uid: str, settings: Settings) -> ContainerSpec:
-    """What the pod runs."""
+    """Describe the Job's container."""
     url, volumes = server(spill)
     return ContainerSpec(
         name=ROLE,
@@ -75,7 +75,7 @@ def _certificates(spill: Spill) -> Iterator[tuple[str, str, PemSource]]:
 
 
 def _url(spill: Spill) -> tuple[tuple[str, str], tuple[Volume, ...]]:
-    """The option that tells where the Spill is, and the volume that it needs: no password is on a command line."""
+    """Return the URL option and the volume that it needs. A password never appears on the command line."""
     if spill.spec.url:
         return ("--url", spill.spec.url), ()
     source = spill.spec.url_from

@@ -1,4 +1,4 @@
-"""The objects of a Router."""
+"""Builds the Kubernetes objects of a Router."""
 
 from collections.abc import Sequence
 
@@ -14,13 +14,13 @@ from forebay_operator.settings import Settings
 
 
 def router_objects(router: Router, spill_hash: str, settings: Settings, *, monitoring: bool) -> list[Body]:
-    """All objects of a Router but its Secrets, in the order to apply them.
+    """Return all objects of a Router except Secrets, in the order to apply them.
 
-    `spill_hash` is the `server_digest` of its Spill, empty without one; `monitoring` tells whether the cluster knows
-    ServiceMonitors. Its pods are equal, and keep nothing on disk: what lasts is with senders, and on the Spill.
+    `spill_hash` is its Spill's `server_digest`, or empty; `monitoring` is whether the ServiceMonitor CRD is installed.
+    The pods are interchangeable and have no volume: pending messages stay with their senders or in the Spill.
     """
     outside, memory = link_listeners(router), router.spec.memory
-    # All of it is asked for: what has more than it asked for is the first to go where memory is short.
+    # Request the full limit: a pod that exceeds its request is evicted first under memory pressure.
     resources = with_memory(settings.service.resources, memory, memory)
     objects = service_objects(
         router,
@@ -30,7 +30,7 @@ def router_objects(router: Router, spill_hash: str, settings: Settings, *, monit
         monitoring=monitoring,
         storage=0,
         replicas=router.spec.replicas,
-        # It is looked at when a pod starts.
+        # Read only at startup, so a change restarts the pods.
         domain=router.spec.domain,
         **non_empty(spill=spill_hash),
     )
@@ -38,18 +38,18 @@ def router_objects(router: Router, spill_hash: str, settings: Settings, *, monit
 
 
 def link_listeners(router: Router) -> list[Listener]:
-    """The way in for links over UDP, whose routers may be anywhere. The key says who may come in."""
+    """Return the listener for UDP links, if any. It is open to any address; the shared key authenticates."""
     listener = router.spec.listeners.udp
     return [Listener("udp", listener.port, protocol=UDP, outside=True)] if listener else []
 
 
 def links_service(router: Router, outside: Sequence[Listener]) -> Body:
-    """The Service that routers use which link over UDP."""
+    """Build the external Service for UDP links."""
     names = ServiceNames.of(router)
     ports = [listener_port(each) for each in outside]
     return external_service(router, names.role, names.links, ports, router.spec.external_service)
 
 
 def router_leftovers(router: Router) -> list[tuple[Kind, str]]:
-    """Kinds and names of what a Router had with other listeners, and does not want any more."""
+    """Return the links Service for deletion if there is no UDP listener."""
     return [] if link_listeners(router) else [(SERVICE, ServiceNames.of(router).links)]

@@ -1,4 +1,4 @@
-"""Secrets: the one kind of object that holds any."""
+"""Builds the Secrets for configurations, certificates and Valkey passwords."""
 
 from base64 import b64encode
 from collections.abc import Collection, Mapping
@@ -14,18 +14,18 @@ from forebay_operator.valkeysecret import PASSWORD, URL, VALKEY_CONF
 REVISION, DOCUMENT = "revision", "document"
 """Keys of the Secret with a service's configuration."""
 CLIENTS = "forebay.dev/clients"
-"""The annotation of a service's certificate that names the clients to which any may have been issued."""
+"""The annotation on a server certificate's Secret that lists the clients that may have a Secret."""
 
 
 def config_secret(service: Resource, revision: int, document: bytes) -> Body:
-    """The configuration that a service starts with; `document` is what `forebay.runtime.document.encode` gives."""
+    """Build the Secret with a service's startup configuration. `document` is the encoded document."""
     names = ServiceNames.of(service)
     data = {REVISION: str(revision).encode(), DOCUMENT: document}
     return secret(service, names.role, names.config, "Opaque", data)
 
 
 def tls_secret(service: Resource, name: str, chain: bytes, key: bytes, authorities: bytes) -> Body:
-    """A certificate of a client of a service, all as PEM."""
+    """Build a TLS Secret from PEM data."""
     data = {CHAIN: chain, KEY: key, AUTHORITIES: authorities}
     return secret(service, ServiceNames.of(service).role, name, "kubernetes.io/tls", data)
 
@@ -33,19 +33,19 @@ def tls_secret(service: Resource, name: str, chain: bytes, key: bytes, authoriti
 def server_secret(
     service: Resource, chain: bytes, key: bytes, authorities: bytes, clients: Collection[str] = ()
 ) -> Body:
-    """The certificate of a service itself, with a note of the clients that have, or may have, one as well."""
+    """Build a service's own TLS Secret, annotated with the names of its clients."""
     body = tls_secret(service, ServiceNames.of(service).tls, chain, key, authorities)
     body["metadata"]["annotations"] = {CLIENTS: ",".join(sorted(clients))}
     return body
 
 
 def recorded_clients(secret: Body) -> set[str]:
-    """The clients that such a Secret names."""
+    """Return the client names in the annotation of a server Secret."""
     return set(filter(None, secret["metadata"].get("annotations", {}).get(CLIENTS, "").split(",")))
 
 
 def valkey_secret(spill: Spill, password: str) -> Body:
-    """The password of a managed Valkey, for its clients as part of its URL, for itself as its configuration."""
+    """Build a managed Valkey's Secret, with the password in a client URL and in the server's configuration."""
     names = SpillNames.of(spill)
     data = {
         URL: f"redis://:{quote(password, safe='')}@{names.address}/0".encode(),
@@ -56,11 +56,11 @@ def valkey_secret(spill: Spill, password: str) -> Body:
 
 
 def quoted(text: str) -> str:
-    """A text in Valkey's configuration, each octet as a number, so that none can end the line."""
+    """Quote text for valkey.conf, escaping every byte so that none can end the line."""
     return '"' + "".join(f"\\x{byte:02x}" for byte in text.encode()) + '"'
 
 
 def secret(owner: Resource, role: str, name: str, secret_type: str, data: Mapping[str, bytes]) -> Body:
-    """A Secret of a resource; `secret_type` is its type."""
+    """Build a Secret owned by a resource."""
     encoded = {key: b64encode(value).decode() for key, value in data.items()}
     return owned(owner, role, "v1", "Secret", name, type=secret_type, data=encoded)

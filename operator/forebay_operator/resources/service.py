@@ -1,4 +1,4 @@
-"""The objects of a service, whatever kind it is of."""
+"""Builds the Kubernetes objects that all service kinds have in common."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -37,39 +37,39 @@ from forebay_operator.settings import Settings
 
 CONFIG, TLS, DATA = "/etc/forebay/config", "/etc/forebay/tls", "/var/lib/forebay"
 VOLATILE_SIZE = "64Mi"
-"""Of what a pod writes that has no volume of its own."""
+"""Size limit of the data directory of a pod without a persistent volume."""
 POD_VARIABLE = "FOREBAY_POD"
 """Environment variable with the name of a pod."""
 ENDPOINTS_SECONDS = 3
-"""For load balancers to turn away from a pod that ends."""
+"""Time for load balancers to stop routing to a terminating pod."""
 GRACE_SECONDS = 45
-"""For a pod to end: its drain ends after 28 s, and then it flushes what it has."""
+"""Termination grace period: draining takes up to 28 s, and a final flush follows."""
 
 
 @dataclass(frozen=True)
 class Listener:
-    """One way into a service."""
+    """A port on which a service listens."""
 
     name: str
     port: int
     application: str = ""
-    """The protocol above."""
+    """The Service port's `appProtocol`."""
     callers: tuple[Body, ...] = ()
-    """Who may connect, as a NetworkPolicy has it. Empty: everybody."""
+    """The NetworkPolicy peers that may connect. Empty allows any address."""
     protocol: str = TCP
     outside: bool = False
-    """Whether it is for clients outside the cluster, by a Service of its own that the Service of others leaves out."""
+    """Whether the port is exposed through an external Service instead of the client Service."""
 
 
 def grpc_listener(resource: Service) -> Listener:
-    """gRPC requires a certificate. It is open to all pods, and to everyone if its Service is exposed."""
+    """Return the gRPC listener. It is open to all pods, and to any address if its Service is exposed."""
     options = resource.spec.service
     exposed = options is not None and options.type in (ServiceType.NODE_PORT, ServiceType.LOAD_BALANCER)
     return Listener("grpc", resource.spec.listeners.grpc.port, "grpc", () if exposed else (ANY_POD,))
 
 
 def health_listener(resource: Service) -> Listener:
-    """Health and metrics tell no secret."""
+    """Return the health and metrics listener, which is open to all because it reveals no secrets."""
     return Listener("health", resource.spec.listeners.health.port, "http")
 
 
@@ -86,11 +86,14 @@ def service_objects(
     host_network: bool = False,
     **digests: str,
 ) -> list[Body]:
-    """All objects of a service but its Secrets, in the order to apply them.
+    """Return all objects of a service except Secrets, in the order to apply them.
 
-    `resources` are its pods' requests and limits; `digests` roll the pods; `monitoring` tells whether the cluster knows
-    ServiceMonitors. `storage` are the octets of each pod's volume; 0: what it writes goes with it. `uses_lease`: one of the
-    `replicas` is primary, by a Lease that they may keep. `host_network`: pods have the addresses of their hosts.
+    Args:
+        resources: The pods' requests and limits.
+        monitoring: Whether the ServiceMonitor CRD is installed.
+        storage: Bytes of each pod's persistent volume; 0 for none.
+        uses_lease: Whether the pods elect a primary through a Lease.
+        digests: Values whose change rolls the pods.
     """
     names = ServiceNames.of(resource)
     container = process(names, listeners, resources, settings, volatile=not storage)
@@ -119,29 +122,29 @@ def service_objects(
 
 
 def service_leftovers(resource: Service, settings: Settings, *, monitoring: bool) -> list[tuple[Kind, str]]:
-    """Kinds and names of what an operator with other settings, or an older one, has made and nobody wants any more."""
+    """Return the ServiceMonitor for deletion if the settings have disabled it."""
     is_unwanted = monitoring and not settings.monitoring.service_monitor
     return [(SERVICE_MONITOR, ServiceNames.of(resource).main)] if is_unwanted else []
 
 
 def account(resource: Service, names: ServiceNames) -> Body:
-    """Who the pods are to the API server: somebody whom no pod takes for another, and who has no rights by itself."""
+    """Build the service's own ServiceAccount, which has no permissions by default."""
     return owned(resource, names.role, "v1", "ServiceAccount", names.main, automountServiceAccountToken=False)
 
 
 def client_service(resource: Service, names: ServiceNames, listeners: Sequence[Listener]) -> Body:
-    """The Service that clients and Prometheus use."""
+    """Build the Service for clients and Prometheus."""
     body = service(resource, names.role, names.main, [listener_port(each) for each in listeners if not each.outside])
     return configured_service(body, resource.spec.service, ServiceType.CLUSTER_IP)
 
 
 def listener_port(listener: Listener) -> Body:
-    """The port of a Service for a listener."""
+    """Build the Service port for a listener."""
     return service_port(listener.name, listener.port, listener.application, listener.protocol)
 
 
 def service_policy(resource: Service, names: ServiceNames, listeners: Sequence[Listener]) -> Body:
-    """Who may connect. Policies add up: one more lets in others."""
+    """Build the service's NetworkPolicy. Policies are additive, so users can admit more clients."""
     ingress = [ingress_rule(each.port, *each.callers, protocol=each.protocol) for each in listeners]
     return network_policy(resource, names.role, names.main, ingress)
 
@@ -158,7 +161,7 @@ def service_set(
     host_network: bool,
     **digests: str,
 ) -> Body:
-    """The StatefulSet."""
+    """Build the service's StatefulSet."""
     options = resource.spec.pod or PodOptions()
     template = pod_template(resource, names.role, container, settings, settings.service, options, **digests)
     template["spec"] |= {
@@ -184,21 +187,21 @@ def service_set(
 
 
 def use_host_network(pod: Body) -> None:
-    """Give a pod the network of its host, where it still finds names of the cluster.
+    """Put a pod on the host network, with cluster DNS.
 
-    Its own name is not that of the host, so the pod is told.
+    The host name is then the node's, so the pod's name is passed in an environment variable.
     """
     name = {"name": POD_VARIABLE, "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}
     pod["containers"][0]["env"] = [name]
     pod |= {"hostNetwork": True, "dnsPolicy": "ClusterFirstWithHostNet"}
-    # A pod may not change the network of its host.
+    # Network sysctls are not allowed on the host network.
     pod["securityContext"].pop("sysctls", None)
 
 
 def process(
     names: ServiceNames, listeners: Sequence[Listener], resources: Body, settings: Settings, *, volatile: bool
 ) -> ContainerSpec:
-    """What the pod runs. volatile: what it writes goes with the pod."""
+    """Describe the service's container. With `volatile`, its data directory is an emptyDir."""
     return ContainerSpec(
         name=names.role,
         image=settings.image.name,
@@ -215,7 +218,7 @@ def process(
 
 
 def command(names: ServiceNames) -> tuple[str, ...]:
-    """The command line of the service."""
+    """Return the service's command line."""
     options = {
         "config": CONFIG,
         "name": f"{names.namespace}/{names.name}",

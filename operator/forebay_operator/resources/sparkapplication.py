@@ -1,4 +1,4 @@
-"""A run of a Compaction as a SparkApplication of kubeflow's Spark operator (`sparkoperator.k8s.io/v1beta2`)."""
+"""Builds a Compaction run as a SparkApplication for the Kubeflow Spark operator."""
 
 from forebay.api.v1alpha1 import SparkDriver, SparkExecutor
 from forebay_operator.body import Body
@@ -9,24 +9,24 @@ from forebay_operator.settings import Settings
 
 API_VERSION, KIND = "sparkoperator.k8s.io/v1beta2", "SparkApplication"
 CONFIGURATION = {
-    # Else the submission makes a NetworkPolicy, which a Spark operator's account may have no right to.
+    # Otherwise submission creates a NetworkPolicy, which the Spark operator may not be permitted to do.
     "spark.kubernetes.driver.pod.excludedFeatureSteps": (
         "org.apache.spark.deploy.k8s.features.NetworkPolicyFeatureStep"
     ),
-    # A driver may make and delete pods alone, so it has no claims, Services or files to clear away.
+    # A driver may only create and delete pods, so it must not manage claims, Services or ConfigMaps.
     "spark.kubernetes.driver.ownPersistentVolumeClaim": "false",
     "spark.kubernetes.driver.service.deleteOnTermination": "false",
     "spark.kubernetes.executor.disableConfigMap": "true",
 }
 RETRY_SECONDS = 30
 SUBMISSION_RETRIES, SUBMISSION_RETRY_SECONDS = 3, 20
-"""Tries of the Spark operator to make a driver, which does not work while it starts itself, say."""
+"""Retries for creating the driver, which fails while the Spark operator itself is starting, for example."""
 
 
 def spark_application(run: SparkRun, settings: Settings) -> Body:
-    """The SparkApplication of a run. Create it, and don't apply it again: any change begins the run anew.
+    """Build a run's SparkApplication. Create it, never re-apply it: any change restarts the run.
 
-    Pods are told by templates, which Spark itself reads: so nothing depends on the webhook of the Spark operator.
+    Pods are configured through templates that Spark reads itself, so the Spark operator's webhook is not required.
     """
     spec, spark = run.compaction.spec, settings.spark
     pull = spark.image
@@ -53,7 +53,7 @@ def spark_application(run: SparkRun, settings: Settings) -> Body:
         "driver": {
             **_size(spec.driver),
             "serviceAccount": spark.service_account,
-            # It makes the executors.
+            # The driver needs a token to create executors.
             "template": _template(run, DRIVER, settings, has_token=True),
         },
         "executor": {

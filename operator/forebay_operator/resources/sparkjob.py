@@ -1,4 +1,4 @@
-"""A run of a Compaction as a Job of Kubernetes: one pod in which Spark does all, for clusters without its operator."""
+"""Builds a Compaction run as a single-pod Job in Spark's local mode, for clusters without the Spark operator."""
 
 from forebay.api.v1alpha1 import SparkDriver
 from forebay_operator.body import Body
@@ -13,7 +13,7 @@ MIN_OVERHEAD = 384 * MEBIBYTE
 
 
 def spark_job(run: SparkRun, settings: Settings) -> Body:
-    """The Job of a run. A Job never changes: create it, don't apply it again."""
+    """Build a run's Job. Jobs are immutable: create it, never re-apply it."""
     spec, pull = run.compaction.spec, settings.spark.image
     container = {
         "name": "spark",
@@ -38,7 +38,7 @@ def spark_job(run: SparkRun, settings: Settings) -> Body:
 
 
 def command(run: SparkRun) -> list[str]:
-    """The command line of its pod."""
+    """Return the spark-submit command line."""
     driver = run.compaction.spec.driver
     configuration = run.configuration({"spark.local.dir": LOCAL})
     options = [word for name, value in configuration.items() for word in ("--conf", f"{name}={value}")]
@@ -47,6 +47,6 @@ def command(run: SparkRun) -> list[str]:
 
 
 def resources(driver: SparkDriver) -> Body:
-    """Requests and limits: beside the heap, as much for Python as Spark itself would ask for."""
+    """Return requests and limits: the heap plus the overhead that Spark would request for Python."""
     memory = quantity(driver.memory + max(MIN_OVERHEAD, driver.memory * 2 // 5 // MEBIBYTE * MEBIBYTE))
     return {"requests": {"cpu": driver.core_request, "memory": memory}, "limits": {"memory": memory}}

@@ -1,4 +1,4 @@
-"""The pods of a run of a Compaction: what all of them see, and what holds them to the restricted standard."""
+"""Builds the driver and executor pod templates of a Compaction run."""
 
 from typing import Any
 
@@ -30,16 +30,16 @@ COMPONENT = "app.kubernetes.io/component"
 DRIVER, EXECUTOR = "driver", "executor"
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 LOCAL = "/var/data"
-"""Where Spark keeps what it shuffles. It takes volumes for it whose names begin so."""
-SCRATCH = (("tmp", "/tmp"), ("spark-local-dir-1", LOCAL))  # noqa: S108 the pod's alone
-"""What can be written to beside volumes of claims, and is gone with the pod."""
+"""Spark's shuffle directory. Spark uses volumes whose names start with `spark-local-dir-` for it."""
+SCRATCH = (("tmp", "/tmp"), ("spark-local-dir-1", LOCAL))  # noqa: S108 private to the pod
+"""Writable emptyDir volumes, as name and mount path."""
 PASSWD = "forebay.dev/passwd"  # noqa: S105 the name of an annotation
 
 
 def pod_template(run: SparkRun, component: str, settings: Settings, container: Body, **more: Any) -> Body:
-    """The template of the pods of one part of a run; `container` has what is its own of its one container.
+    """Build the pod template for the driver or the executors.
 
-    The name of that container is what Spark expects.
+    `container` holds the component's own container fields, including the name that Spark expects.
     """
     claims = run_volumes(run)
     secrets = server(run.target)[1] if isinstance(run.target, Spill) else ()
@@ -54,7 +54,7 @@ def pod_template(run: SparkRun, component: str, settings: Settings, container: B
                     **container,
                     "volumeMounts": [*(mount(volume) for volume in secrets), *(own[1] for own in claims), *scratch],
                     "securityContext": CONTAINER_SECURITY,
-                    # Of a job that could not write its figures the end of its log is kept.
+                    # If a job cannot write its result, keep the end of its log.
                     "terminationMessagePolicy": "FallbackToLogsOnError",
                 }
             ],
@@ -93,7 +93,7 @@ def add_passwd(template: Body, entry: str) -> None:
 
 
 def run_volumes(run: SparkRun) -> list[tuple[Body, Body]]:
-    """The claims that pods see, each as a volume and as a mount."""
+    """Return a volume and a mount for each claim that a run uses."""
     wanted = [(each.claim, each.path, each.read_only) for each in run.compaction.spec.volumes]
     if isinstance(run.target, Outfeed):
         only_reads = run.compaction.spec.job is Job.VERIFY_MESSAGES
@@ -107,9 +107,9 @@ def run_volumes(run: SparkRun) -> list[tuple[Body, Body]]:
 
 
 def run_placement(run: SparkRun, settings: Settings, options: PodOptions) -> Body:
-    """Where pods run: as the settings say and, if they see the volume of an Outfeed, on its node.
+    """Return the scheduling fields of a run's pods.
 
-    Such a volume may be one that a single node at a time can have.
+    A run on an Outfeed's volume must share that pod's node, because the volume may be ReadWriteOnce.
     """
     wanted = placement(run.compaction, ROLE, settings.spark, options)
     if not isinstance(run.target, Outfeed):

@@ -1,4 +1,4 @@
-"""One run of a Compaction: the command line of its job, whoever runs it."""
+"""The name, arguments and Spark configuration of a Compaction run, for either engine."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -17,17 +17,17 @@ from forebay_operator.settings import Settings
 
 ROLE = "compaction"
 RUN = "forebay.dev/run"
-"""Label of the pods of a run, beside those of its Compaction."""
+"""The pod label that holds the run's name."""
 MAIN_FILE = "local:///opt/forebay/jobs.py"
-"""The jobs, in the image."""
+"""The jobs' entry point in the image."""
 RESULT_FILE = "/dev/termination-log"
-"""Where a job leaves its figures: Kubernetes keeps them with the pod."""
+"""The file for a job's statistics, which Kubernetes copies into the pod's status."""
 MEBIBYTE = 1024**2
 
 
 @dataclass(frozen=True)
 class SparkRun:
-    """A run that is to be made."""
+    """A run that is about to be created."""
 
     compaction: Compaction
     target: Spill | Outfeed
@@ -35,26 +35,26 @@ class SparkRun:
     """The services that use the target, if it is a Spill: kind, name and uid of each."""
     trigger: Trigger
     due: datetime
-    """The time of the schedule that it is for; without one, now."""
+    """The scheduled time, or the current time for an unscheduled run."""
 
     @property
     def name(self) -> str:
-        """Of its object. Two runs of a Compaction at the same minute are the same."""
+        """The object's name. Two runs of one generation in the same minute have the same name."""
         return CompactionNames.of(self.compaction).run(self.compaction.metadata.generation, self.due)
 
     @property
     def arguments(self) -> list[str]:
-        """What the job is told."""
+        """The job's command-line arguments."""
         return [self.compaction.spec.job.value, *_ARGUMENTS[self.compaction.spec.job](self), "--figures", RESULT_FILE]
 
     def configuration(self, needed: Mapping[str, str]) -> dict[str, str]:
-        """Of Spark: what is needed by who runs it, and what the user gives, which counts."""
-        # Nobody is to look at a run but by its figures.
+        """Return the Spark configuration: the engine's `needed` settings, overridden by `spec.sparkConf`."""
+        # A run reports through its statistics, not through the Spark UI.
         return {"spark.ui.enabled": "false", **needed, **self.compaction.spec.spark_conf}
 
 
 def run_object(run: SparkRun, api_version: str, kind: str, spec: Body) -> Body:
-    """The object of a run. It never changes: a Spark operator would begin the run anew."""
+    """Build a run's object. It must never change, or the Spark operator would restart the run."""
     body = owned(run.compaction, ROLE, api_version, kind, run.name, spec=spec)
     annotations = {
         DUE: format_time(run.due),
@@ -66,17 +66,17 @@ def run_object(run: SparkRun, api_version: str, kind: str, spec: Body) -> Body:
 
 
 def run_image(run: SparkRun, settings: Settings) -> str:
-    """The image of all its pods."""
+    """Return the image for a run's pods."""
     return run.compaction.spec.image or (settings.spark.image.name if settings.spark.image else "")
 
 
 def mebibytes(size: int) -> str:
-    """An amount of memory as Java has it."""
+    """Format bytes as a JVM memory size."""
     return f"{size // MEBIBYTE}m"
 
 
 def _spill_arguments(run: SparkRun) -> Iterator[str]:
-    assert isinstance(run.target, Spill)  # noqa: S101 the rules of the spec
+    assert isinstance(run.target, Spill)  # noqa: S101 guaranteed by validation
     yield from server(run.target)[0]
     for service in run.services:
         yield from ("--service", service["kind"].lower(), "--uid", service["uid"])
@@ -101,7 +101,7 @@ def _verify_arguments(run: SparkRun) -> Iterator[str]:
 
 
 def _data(run: SparkRun) -> str:
-    """Where an Outfeed keeps what it has on its volume."""
+    """Return the Outfeed's data directory on its mounted volume."""
     metadata = run.target.metadata
     return f"{OUTFEED_DATA}/outfeed/{metadata.namespace}.{metadata.name}"
 

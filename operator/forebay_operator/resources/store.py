@@ -1,4 +1,4 @@
-"""The objects of a Store."""
+"""Builds the Kubernetes objects of a Store."""
 
 from forebay.api.v1alpha1 import Store
 from forebay_operator.body import Body
@@ -8,13 +8,13 @@ from forebay_operator.settings import Settings
 
 
 def store_objects(store: Store, settings: Settings, *, monitoring: bool) -> list[Body]:
-    """All objects of a Store but its Secrets, in the order to apply them.
+    """Return all objects of a Store except Secrets, in the order to apply them.
 
-    `monitoring` tells whether the cluster knows ServiceMonitors.
+    `monitoring` is whether the ServiceMonitor CRD is installed.
     """
     listeners = [grpc_listener(store), health_listener(store)]
     memory = store.spec.memory.limit
-    # All of it is asked for: what has more than it asked for is the first to go where memory is short.
+    # Request the full limit: a pod that exceeds its request is evicted first under memory pressure.
     resources = with_memory(settings.service.resources, memory, memory)
     objects = service_objects(
         store,
@@ -25,7 +25,7 @@ def store_objects(store: Store, settings: Settings, *, monitoring: bool) -> list
         storage=store.spec.storage.size,
         replicas=1 + store.spec.mirrors,
         uses_lease=store.spec.mirrors > 0,
-        # Both are looked at when a pod starts: of mirrors, whether there are any.
+        # The index type, and whether there are mirrors at all, are read only at startup.
         index=store.spec.index.value,
         mirrored=str(bool(store.spec.mirrors)).lower(),
     )

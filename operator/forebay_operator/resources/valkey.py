@@ -1,4 +1,4 @@
-"""The Valkey that is run for a managed Spill: one server that keeps all it has on its volume."""
+"""Builds the Valkey of a managed Spill: a single server that persists to its volume."""
 
 from forebay.api.v1alpha1 import ManagedSpill, Spill
 from forebay.api.v1alpha1.workload import PodOptions
@@ -16,16 +16,15 @@ from forebay_operator.valkeysecret import VALKEY_CONF
 ROLE = "valkey"
 CONFIG, DATA = "/etc/forebay/valkey", "/data"
 GRACE_SECONDS = 60
-"""For the server to write what it has and end."""
+"""Time for the server to flush its data and exit."""
 MEBIBYTE = 1024**2
 
 
 def valkey_objects(spill: Spill, password_hash: str, settings: Settings) -> list[Body]:
-    """All objects of the Valkey of a managed Spill but its Secret, in the order to apply them.
+    """Return all objects of a managed Valkey except its Secret, in the order to apply them.
 
-    `password_hash` is the `digest` of its password, which the server reads at its start alone: another one, as after
-    somebody deleted the Secret, has to restart it. There is no disruption budget, for one server has none to spare.
-    Raises `ValueError` when the Spill is not managed.
+    `password_hash` is the password's `digest`: the server reads the password only at startup, so a new one must restart
+    it. A single server gets no disruption budget. Raises `ValueError` if the Spill is not managed.
     """
     if spill.spec.managed is None:
         raise ValueError(f"Spill {spill.metadata.name} is not managed")
@@ -38,7 +37,7 @@ def valkey_objects(spill: Spill, password_hash: str, settings: Settings) -> list
 
 
 def valkey_set(spill: Spill, managed: ManagedSpill, password_hash: str, settings: Settings) -> Body:
-    """The StatefulSet."""
+    """Build the Valkey's StatefulSet."""
     name = SpillNames.of(spill).valkey
     server, options = process(spill, managed, settings), managed.pod or PodOptions()
     template = pod_template(spill, ROLE, server, settings, settings.valkey, options, password=password_hash)
@@ -55,7 +54,7 @@ def valkey_set(spill: Spill, managed: ManagedSpill, password_hash: str, settings
 
 
 def process(spill: Spill, managed: ManagedSpill, settings: Settings) -> ContainerSpec:
-    """What the pod runs."""
+    """Describe the Valkey container."""
     secret = SpillNames.of(spill).valkey
     return ContainerSpec(
         name=ROLE,
@@ -72,7 +71,7 @@ def process(spill: Spill, managed: ManagedSpill, settings: Settings) -> Containe
 
 
 def command(spill: Spill, managed: ManagedSpill) -> tuple[str, ...]:
-    """The command line of the server: nothing that was added is dropped, and all of it is in an append-only file."""
+    """Return the server's command line: no eviction, and every write goes to an append-only file."""
     options = {
         "dir": DATA,
         "port": str(VALKEY_PORT),
@@ -88,10 +87,10 @@ def command(spill: Spill, managed: ManagedSpill) -> tuple[str, ...]:
 
 
 def resources(managed: ManagedSpill, wanted: Body) -> Body:
-    """Requests and limits.
+    """Return requests and limits.
 
-    Beside its entries the server needs some memory for itself and its clients, and while it rewrites its append-only
-    file, as much again as is changed meanwhile.
+    Besides its data, the server needs memory for itself and its clients, and for pages that change while it rewrites
+    the append-only file.
     """
     own = 64 * MEBIBYTE
     return with_memory(wanted, managed.memory * 5 // 4 + own, managed.memory * 2 + own)

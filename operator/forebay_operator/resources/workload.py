@@ -1,4 +1,4 @@
-"""What runs pods and keeps their volumes: StatefulSets and disruption budgets."""
+"""Builds StatefulSets, their volume claims and PodDisruptionBudgets."""
 
 from forebay.api.v1alpha1 import Resource
 from forebay_operator.body import Body
@@ -7,7 +7,7 @@ from forebay_operator.resources.labels import selector
 from forebay_operator.resources.ownership import owned
 
 VOLUME = "data"
-"""Name of the claims of a StatefulSet."""
+"""The name of the claim template."""
 
 
 def stateful_set(
@@ -21,14 +21,11 @@ def stateful_set(
     storage_class: str,
     replicas: int = 1,
 ) -> Body:
-    """A StatefulSet of pods with a volume of `storage` octets each, which outlives them and the resource.
-
-    With 0 they have none.
-    """
+    """Build a StatefulSet. Each pod gets a volume of `storage` bytes that outlives the resource; none if 0."""
     spec: Body = {
         "replicas": replicas,
         "serviceName": service,
-        # OrderedReady never replaces a pod that is not ready: a wrong image would stay for ever.
+        # OrderedReady never replaces a pod that is not ready: a wrong image would never be replaced.
         "podManagementPolicy": "Parallel",
         "updateStrategy": {"type": "RollingUpdate"},
         "selector": {"matchLabels": selector(owner, role)},
@@ -41,7 +38,7 @@ def stateful_set(
 
 
 def claim_template(storage: int, storage_class: str) -> Body:
-    """The claim of each pod."""
+    """Build the volume claim template."""
     return {
         "metadata": {"name": VOLUME},
         "spec": {
@@ -53,16 +50,16 @@ def claim_template(storage: int, storage_class: str) -> Body:
 
 
 def claim(stateful_set: str, ordinal: int) -> str:
-    """The name of the PersistentVolumeClaim of one pod of a StatefulSet."""
+    """Return the name of the PersistentVolumeClaim of one pod of a StatefulSet."""
     return f"{VOLUME}-{stateful_set}-{ordinal}"
 
 
 def disruption_budget(owner: Resource, role: str, name: str) -> Body:
-    """At most one pod is evicted at a time, and a pod that is not ready can always be evicted.
+    """Build a budget that allows one eviction at a time, and always that of an unready pod.
 
-    A pod of a Store with mirrors is ready only while it is in sync, so a drain waits for replication to catch up.
-    With one pod, a stricter budget would hold up every drain for ever, and protect nothing: an eviction ends a pod as
-    gracefully as a roll does, and what it has not sent yet is on its volume.
+    A pod of a Store with mirrors is ready only while it is in sync, so a drain waits for replication to catch up. With
+    one pod, a stricter budget would block every drain and protect nothing: an eviction shuts a pod down as gracefully
+    as a rollout, and unsent data stays on its volume.
     """
     spec = {
         "maxUnavailable": 1,

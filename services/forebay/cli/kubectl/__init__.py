@@ -1,1 +1,1 @@
-"""`kubectl forebay`: Forebay on Kubernetes as one command sees it. All it knows of the cluster it asks kubectl for."""
+"""The `kubectl forebay` plugin. It accesses the cluster only by running kubectl."""

@@ -1,4 +1,4 @@
-"""Who may call what of a service, by the rules that its service decides by."""
+"""Shows and evaluates a service's authorization rules, using the service's own authorizer."""
 
 from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
@@ -30,7 +30,7 @@ FILES = {
     "Router": router_pb2.DESCRIPTOR,
     "ConduitNode": conduit_pb2.DESCRIPTOR,
 }
-"""Files that describe the methods of each kind of service."""
+"""The proto file that defines the methods of each service kind."""
 OPERATOR = "operator.forebay"
 """The name in the operator's certificate."""
 NO_RULES_NOTE = "spec.access is empty: any client with a certificate from the CA may call every method except Apply."
@@ -38,14 +38,14 @@ APPLY_NOTE = f"Only {OPERATOR} may apply configuration; health checks are open t
 
 
 class Grant(NamedTuple):
-    """What one rule allows."""
+    """One authorization rule."""
 
     principal: str
     """A name or a glob of names."""
     methods: tuple[str, ...]
     """Methods or globs of methods."""
     clients: tuple[str, ...]
-    """Those of the service's clients that the rule is about."""
+    """The service's clients that the rule matches."""
 
 
 def show_access(kubectl: Kubectl, reference: str, output: Output) -> None:
@@ -61,19 +61,19 @@ def show_access(kubectl: Kubectl, reference: str, output: Output) -> None:
 
 
 def grants(service: Service) -> list[Grant]:
-    """The rules of a service, each with the clients that it is about."""
+    """Return a service's rules, each with the clients that it matches."""
     return [Grant(rule.principal, rule.methods, matching_clients(rule, service)) for rule in service.spec.access]
 
 
 def matching_clients(rule: AccessRule, service: Service) -> tuple[str, ...]:
-    """The clients of a service that a rule is about."""
+    """Return the clients whose principal matches a rule."""
     namespace = service.metadata.namespace
     names = {client: client_principal(client, namespace) for client in client_names(service)}
     return tuple(client for client, principal in names.items() if fnmatchcase(principal, rule.principal))
 
 
 def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, output: Output) -> None:
-    """Print whether somebody may call a method. Raises `UndoneError` when not, and `CliError`."""
+    """Print whether a caller may call a method. Raises `UndoneError` if not, or `CliError`."""
     service = resolve_service(kubectl, reference)
     principal = client_principal(caller, service.metadata.namespace) if caller in client_names(service) else caller
     full = full_method(service.kind, method)
@@ -87,7 +87,7 @@ def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, out
 
 
 def denial_reason(rules: Sequence[AccessRule], principal: str, method: str) -> str:
-    """Why a principal may not call `package.Service/Method`; empty when it may."""
+    """Return why a principal may not call `package.Service/Method`, or an empty string if it may."""
     try:
         Authorizer(lambda: rules, OPERATOR).check(Caller((principal,), secure=True, loopback=False), method)
     except PermissionDeniedError as error:
@@ -96,9 +96,9 @@ def denial_reason(rules: Sequence[AccessRule], principal: str, method: str) -> s
 
 
 def full_method(kind: str, text: str) -> str:
-    """`package.Service/Method` of a method given by that, by `Service/Method`, or by its name.
+    """Expand `Method` or `Service/Method` to `package.Service/Method`.
 
-    Raises `InputError` when services of that kind have no such method.
+    Raises `InputError` if the service kind has no such method.
     """
     known = {form: method for method in methods(kind) for form in forms(method)}
     if text not in known:
@@ -108,7 +108,7 @@ def full_method(kind: str, text: str) -> str:
 
 
 def methods(kind: str) -> Iterator[str]:
-    """All methods of services of a kind, in full."""
+    """Yield the full names of all methods of a service kind."""
     storage = [backup_pb2.DESCRIPTOR, lifecycle_pb2.DESCRIPTOR] if kind in BACKUP_KINDS else []
     for file in (FILES[kind], config_pb2.DESCRIPTOR, *storage):
         for service in file.services_by_name.values():
@@ -116,6 +116,6 @@ def methods(kind: str) -> Iterator[str]:
 
 
 def forms(method: str) -> tuple[str, str, str]:
-    """A method in full, with its service's short name, and alone."""
+    """Return a method's full name, `Service/Method` and `Method`."""
     service, _, name = method.rpartition("/")
     return method, f"{service.rpartition('.')[2]}/{name}", name

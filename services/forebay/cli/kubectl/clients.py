@@ -1,4 +1,4 @@
-"""The clients of a service: the certificates that were issued to them, and writing those to files."""
+"""Lists a service's client certificates, and saves them to files."""
 
 from collections.abc import Mapping
 from datetime import datetime
@@ -19,15 +19,15 @@ TIME = "%Y-%m-%dT%H:%M:%SZ"
 
 
 class Client(NamedTuple):
-    """A name for which a certificate is issued."""
+    """A client and its certificate."""
 
     name: str
     secret: str
-    """The Secret that holds it."""
+    """The name of the Secret that holds the certificate."""
     principals: tuple[str, ...] = ()
-    """Who the certificate says that it is; empty before it is issued."""
+    """The names in the certificate; empty until it is issued."""
     expires: datetime | None = None
-    """When it ends (UTC); the operator renews it long before."""
+    """Expiry time in UTC. The operator renews the certificate well before."""
 
 
 def show_clients(kubectl: Kubectl, reference: str, output: Output) -> None:
@@ -44,7 +44,7 @@ def show_clients(kubectl: Kubectl, reference: str, output: Output) -> None:
 
 
 def clients(names: Mapping[str, str], secrets: Mapping[str, Object]) -> list[Client]:
-    """The clients, given the name of each one's Secret, and the Secrets that are there. Raises `KubectlError`."""
+    """Return the clients, given their Secret names and the existing Secrets. Raises `KubectlError`."""
     return [
         issued(client, secrets[secret]) if secret in secrets else Client(client, secret)
         for client, secret in names.items()
@@ -52,7 +52,7 @@ def clients(names: Mapping[str, str], secrets: Mapping[str, Object]) -> list[Cli
 
 
 def issued(name: str, secret: Object) -> Client:
-    """A client whose Secret is there. Raises `KubectlError` when that holds no certificate."""
+    """Read a client from its Secret. Raises `KubectlError` if that holds no certificate."""
     try:
         certificate = x509.load_pem_x509_certificate(secret_files(secret)["tls.crt"])
     except ValueError:
@@ -63,7 +63,7 @@ def issued(name: str, secret: Object) -> Client:
 
 
 def principals(certificate: x509.Certificate) -> tuple[str, ...]:
-    """The names by which services know whoever shows a certificate."""
+    """Return the DNS names and URIs in a certificate."""
     try:
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
@@ -79,12 +79,12 @@ def save_client(kubectl: Kubectl, reference: str, client: str, directory: Path) 
 
 
 def expiry(client: Client) -> str:
-    """When a client's certificate ends, as text."""
+    """Format a certificate's expiry time; empty if it is not issued."""
     return f"{client.expires:{TIME}}" if client.expires else ""
 
 
 def client_json(client: Client) -> dict[str, object]:
-    """A client as JSON has it."""
+    """Convert a client for JSON output."""
     return {
         "client": client.name,
         "secret": client.secret,

@@ -1,4 +1,4 @@
-"""What there is of Forebay in a cluster."""
+"""Looks up Forebay's resources and pods in a cluster."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -41,27 +41,27 @@ S = TypeVar("S", bound=Service)
 
 @dataclass(frozen=True)
 class Inventory:
-    """All resources, and the pods that the operator made for them."""
+    """All Forebay resources, and the pods that the operator created for them."""
 
     resources: Sequence[Resource]
     pods: Sequence[Pod] = ()
 
     def of(self, kind: str) -> list[Resource]:
-        """The resources of a kind."""
+        """Return the resources of one kind."""
         return [each for each in self.resources if each.kind == kind]
 
 
 def inventory(kubectl: Kubectl) -> Inventory:
-    """Look at everything. Raises `KubectlError`."""
+    """List all resources and pods. Raises `KubectlError`."""
     resources = [Resource(body) for body in kubectl.items(",".join(PLURALS.values()))]
     pods = [Pod(body) for body in kubectl.items("pods", f"--selector={MANAGED}")]
     return Inventory(resources, pods)
 
 
 def resolve_service(kubectl: Kubectl, text: str) -> Service:
-    """The Outfeed of a name, or the service that `KIND/NAME` means, as it reads itself.
+    """Return the service that `KIND/NAME` names; a bare name means an Outfeed.
 
-    Raises `KubectlError`, or `InputError` when there is none.
+    Raises `KubectlError`, or `InputError` if it does not exist.
     """
     word, _, name = text.rpartition("/")
     kind = parse_kind(word) if word else "Outfeed"
@@ -71,7 +71,7 @@ def resolve_service(kubectl: Kubectl, text: str) -> Service:
 
 
 def get_service(kubectl: Kubectl, model: type[S], name: str) -> S:
-    """A service by its kind and name, as it reads itself. Raises `KubectlError`, or `InputError` when there is none."""
+    """Return a service by kind and name. Raises `KubectlError`, or `InputError` if it does not exist."""
     kind = model.__name__
     found = [Resource(body) for body in kubectl.items(PLURALS[kind])]
     for each in found:
@@ -81,7 +81,7 @@ def get_service(kubectl: Kubectl, model: type[S], name: str) -> S:
 
 
 def as_model(model: type[S], found: Resource) -> S:
-    """The model of a resource, every default filled in. Raises `KubectlError` when this version cannot read it."""
+    """Parse a resource, filling in defaults. Raises `KubectlError` if this version cannot parse it."""
     reading = read_objects([found.body])[0]
     if not isinstance(reading.resource, model):
         problem = reading.violations[0] if reading.violations else "it cannot be read"
@@ -90,7 +90,7 @@ def as_model(model: type[S], found: Resource) -> S:
 
 
 def parse_kind(word: str) -> str:
-    """The kind that a word stands for as kubectl takes it: its name, plural or short name. Raises `InputError`."""
+    """Return the kind for a singular, plural or short name. Raises `InputError`."""
     words = {form: kind for kind, forms in KINDS.items() for form in (kind.lower(), *forms)}
     plain = word.lower().partition(".")[0]
     if plain not in words:
@@ -99,13 +99,13 @@ def parse_kind(word: str) -> str:
 
 
 def not_found(kind: str, name: str, known: Sequence[str]) -> InputError:
-    """The error that tells of a name that is not there, with those that are."""
+    """Return the error for an unknown name, with a suggestion from the known ones."""
     if not known:
         return InputError(f"{kind} {name} not found: the namespace has none", "Select another namespace with -n.")
     return InputError(f"{kind} {name} not found", suggest(name, sorted(known)))
 
 
 def suggest(word: str, known: Sequence[str]) -> str:
-    """The remedy for a word that is not known, as a sentence."""
+    """Return a sentence that suggests a known word in place of an unknown one."""
     remedy = suggestion(word, known)
     return f"{remedy[0].upper()}{remedy[1:]}"

@@ -1,4 +1,4 @@
-"""The commands of the plugin."""
+"""The plugin's top-level commands. Each imports its implementation lazily, to keep startup fast."""
 
 from functools import partial
 from pathlib import Path

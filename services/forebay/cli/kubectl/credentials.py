@@ -1,4 +1,4 @@
-"""The Secrets that hold clients' certificates, and folders of their files."""
+"""Reads client certificates from their Secrets and writes them to private directories."""
 
 import base64
 import binascii
@@ -15,29 +15,29 @@ from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import Object
 
 OWN_CLIENT = "kubectl"
-"""The client that every service has, for this command."""
+"""The client that the operator creates for this plugin on every service."""
 FILES = ("tls.crt", "tls.key", "ca.crt")
 
 
 def client_names(service: Service) -> list[str]:
-    """Names for which certificates are issued."""
+    """Return the names of a service's clients."""
     return sorted({OWN_CLIENT, *service.spec.clients})
 
 
 def secret_name(service: Service, client: str) -> str:
-    """Name of the Secret that holds a client's certificate."""
+    """Return the name of the Secret that holds a client's certificate."""
     return f"{service.metadata.name}-{service.kind.lower()}-client-{client}"
 
 
 def client_principal(client: str, namespace: str) -> str:
-    """Who a client is to the services of its namespace."""
+    """Return the principal in a client's certificate."""
     return f"{client}.{namespace}.client.forebay"
 
 
 def certificate_files(kubectl: Kubectl, service: Service, client: str) -> dict[str, bytes]:
-    """The files of a client's certificate, by name.
+    """Return the files of a client's certificate, by name.
 
-    Raises `InputError` when the service has no such client, and `KubectlError` when its Secret cannot be had.
+    Raises `InputError` for an unknown client, and `KubectlError` if its Secret cannot be read.
     """
     known = client_names(service)
     if client not in known:
@@ -54,7 +54,7 @@ def certificate_files(kubectl: Kubectl, service: Service, client: str) -> dict[s
 
 
 def secret_files(secret: Object) -> dict[str, bytes]:
-    """The files that a Secret holds. Raises `KubectlError` when one is missing."""
+    """Decode the files in a TLS Secret. Raises `KubectlError` if one is missing."""
     data: Mapping[str, str] = secret.body.get("data") or {}
     try:
         return {file: base64.b64decode(data[file], validate=True) for file in FILES}
@@ -66,7 +66,7 @@ def secret_files(secret: Object) -> dict[str, bytes]:
 
 @contextmanager
 def private_directory(files: Mapping[str, bytes]) -> Iterator[Path]:
-    """A folder of files that only this user can read, and that is removed at the end."""
+    """Yield a temporary directory with files that only this user can read."""
     with tempfile.TemporaryDirectory(prefix="kubectl-forebay-") as name:
         directory = Path(name)
         write_files(directory, files)
@@ -74,11 +74,11 @@ def private_directory(files: Mapping[str, bytes]) -> Iterator[Path]:
 
 
 def write_files(directory: Path, files: Mapping[str, bytes]) -> None:
-    """Write files that only this user can read, in the place of those that are there. Raises `OSError`."""
+    """Write or replace files that only this user can read. Raises `OSError`."""
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     for name, content in files.items():
         new = directory / f".{name}.new"
-        # Renamed into its place: a process that uses the folder never sees half of a file.
+        # Replace atomically, so that a process using the directory never reads a partial file.
         with os.fdopen(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
             os.fchmod(file.fileno(), 0o600)
             file.write(content)

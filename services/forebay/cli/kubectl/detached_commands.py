@@ -1,4 +1,4 @@
-"""`kubectl forebay detached`."""
+"""The `kubectl forebay detached` commands, which manage the data of removed queues and peers."""
 
 from functools import partial
 from typing import TYPE_CHECKING

@@ -1,10 +1,10 @@
-"""What can go wrong between the plugin and a cluster.
+"""The plugin's exceptions, and their derivation from kubectl's error output.
 
 CliError
-└── KubectlError        kubectl is missing, or said no
-    ├── ForbiddenError  the cluster knows us, and does not let us do this
-    ├── NotFoundError   the cluster has no such object
-    └── ClusterError    the cluster is not reached
+└── KubectlError        kubectl is missing or failed
+    ├── ForbiddenError  the user lacks a permission
+    ├── NotFoundError   the object or kind does not exist
+    └── ClusterError    the cluster is unreachable
 """
 
 import re
@@ -27,27 +27,27 @@ CONTEXT_REMEDY = "Check that this is the right cluster: `kubectl config current-
 
 
 class KubectlError(CliError):
-    """There is no kubectl, or it ended with an error; the message is its own."""
+    """kubectl is missing or failed. The message is kubectl's own."""
 
 
 class ForbiddenError(KubectlError):
-    """The user of the kubeconfig may not do this."""
+    """The kubeconfig's user lacks a permission."""
 
 
 class NotFoundError(KubectlError):
-    """The cluster has no object of this name, or does not know its kind."""
+    """The object or its kind does not exist."""
 
     status = MISUSED
 
 
 class ClusterError(KubectlError):
-    """The API server cannot be reached, or not as anybody it knows."""
+    """The API server is unreachable, or authentication failed."""
 
     status = UNREACHABLE
 
 
 def parse_failure(stderr: str) -> KubectlError:
-    """What kubectl's standard error means."""
+    """Convert kubectl's standard error to an exception with a remedy."""
     line = last_error_line(stderr)
     message = PREFIX.sub("", line)
     if UNKNOWN_KIND.search(line):
@@ -60,7 +60,7 @@ def parse_failure(stderr: str) -> KubectlError:
 
 
 def last_error_line(stderr: str) -> str:
-    """The last line that tells something; entries of a log and warnings only where there is nothing else."""
+    """Return the last line, skipping log entries and warnings unless there is nothing else."""
     lines = [line.strip() for line in stderr.splitlines() if line.strip()]
     plain = [line for line in lines if not NOISE.match(line)] or lines
     return plain[-1] if plain else "kubectl failed without an error message"

@@ -1,4 +1,4 @@
-"""The program kubectl, which knows every way to reach a cluster and to log in to it."""
+"""Runs kubectl, so that the plugin supports every kubeconfig and authentication method that kubectl does."""
 
 import json
 import os
@@ -10,37 +10,36 @@ from typing import Any
 from forebay.cli.kubectl.errors import KubectlError, parse_failure
 
 Body = dict[str, Any]
-"""An object of the API server."""
+"""A Kubernetes object as JSON."""
 PROGRAM = "KUBECTL"
-"""Environment variable that names the program."""
+"""The environment variable that overrides the path of kubectl."""
 REQUEST_TIMEOUT = "--request-timeout=30s"
 
 
 @dataclass(frozen=True)
 class Kubectl:
-    """kubectl as one command uses it: which cluster, and which namespace."""
+    """A kubectl runner for one cluster and namespace."""
 
     namespace: str = ""
-    """Empty: that of the context."""
+    """Empty selects the context's namespace."""
     context: str = ""
     kubeconfig: str = ""
     all_namespaces: bool = False
-    """Whether lists are of all namespaces."""
 
     def get(self, *arguments: str) -> Body:
-        """What `kubectl get` finds, as JSON. Raises `KubectlError`."""
+        """Return the JSON output of `kubectl get`. Raises `KubectlError`."""
         scope = ["--all-namespaces"] if self.all_namespaces else []
         found: Body = json.loads(self.run("get", *arguments, *scope, REQUEST_TIMEOUT, "--output=json") or "{}")
         return found
 
     def items(self, *arguments: str) -> list[Body]:
-        """All objects that `kubectl get` finds, be they none, one or a list. Raises `KubectlError`."""
+        """Return the objects that `kubectl get` finds, always as a list. Raises `KubectlError`."""
         found = self.get(*arguments, "--ignore-not-found")
         listed: list[Body] = found.get("items", [found] if found else [])
         return listed
 
     def command(self, *arguments: str) -> list[str]:
-        """A whole command line. Raises `KubectlError` when there is no kubectl."""
+        """Return a complete kubectl command line. Raises `KubectlError` if kubectl is not found."""
         given = {"--namespace": self.namespace, "--context": self.context, "--kubeconfig": self.kubeconfig}
         return [program(), *arguments, *(f"{option}={value}" for option, value in given.items() if value)]
 
@@ -59,7 +58,7 @@ class Kubectl:
 
 
 def program() -> str:
-    """The program to run. Raises `KubectlError` when there is none."""
+    """Return the path of kubectl. Raises `KubectlError` if it is not found."""
     found = os.environ.get(PROGRAM) or shutil.which("kubectl")
     if not found:
         raise KubectlError(

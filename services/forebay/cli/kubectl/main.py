@@ -1,4 +1,4 @@
-"""Entry of `kubectl forebay`."""
+"""Entry point of `kubectl forebay`."""
 
 import os
 from typing import Any
@@ -13,15 +13,15 @@ runs a temporary pod. The other commands call a service through a port-forward, 
 """
 NAME = "kubectl forebay"
 
-# What gRPC itself says of a connection that a replaced pod ends would stand between the lines of a table.
+# Otherwise gRPC's log of a replaced pod's connection would appear between table rows.
 os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
 
 
 class Plugin(Application):
-    """The whole plugin, which is called by kubectl and looks like a part of it."""
+    """The plugin's application, which presents itself as a kubectl subcommand."""
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
-        """Run the command that the arguments name, and end the process."""
+        """Run the command that the arguments name, and exit."""
         return super().__call__(*args, prog_name=NAME, **kwargs)
 
 

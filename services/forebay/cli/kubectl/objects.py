@@ -1,4 +1,4 @@
-"""Objects of the API server as the plugin reads them: who they are, how they are, and how old."""
+"""Read-only wrappers around the Kubernetes objects that the plugin displays."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -10,18 +10,18 @@ from forebay.cli.kubectl.kubectl import Body
 
 TRUE, FALSE, UNKNOWN = "True", "False", "Unknown"
 MANAGED = "app.kubernetes.io/managed-by=forebay-operator"
-"""Label of all that the operator makes."""
+"""The label on every object that the operator creates."""
 INSTANCE = "app.kubernetes.io/instance"
 NAME = "app.kubernetes.io/name"
 RUN_STATS = {"entriesIn": "entries in", "entriesOut": "entries out", "messages": "messages"}
-"""What is shown of the figures of a run, and under what name."""
+"""The displayed statistics of a Compaction run, with their labels."""
 PARENTS = {
     "Peerfeed": ("Outfeed", "outfeedRef"),
     "StoreQueue": ("Store", "storeRef"),
     "Forwarder": ("Announcer", "announcerRef"),
     "RouterLink": ("Router", "routerRef"),
 }
-"""The kind that a kind belongs to, and the field of its spec that names the resource."""
+"""For each child kind, its parent kind and the spec field that names the parent."""
 SUMMARY_FIELDS = (
     "peers",
     "connections",
@@ -48,7 +48,7 @@ SUMMARY_FIELDS = (
     "backlog",
     "revision",
 )
-"""What is shown of a status."""
+"""The status fields that are displayed."""
 
 
 @dataclass(frozen=True)
@@ -64,7 +64,7 @@ class Condition:
 
 @dataclass(frozen=True)
 class Object:
-    """Any object."""
+    """A Kubernetes object."""
 
     body: Body
 
@@ -85,7 +85,7 @@ class Object:
 
     @property
     def uid(self) -> str:
-        """Its identity."""
+        """Its UID."""
         return str(self.metadata.get("uid", ""))
 
     @property
@@ -95,7 +95,7 @@ class Object:
 
     @property
     def metadata(self) -> Mapping[str, Any]:
-        """Who it is."""
+        """Its metadata."""
         found: Mapping[str, Any] = self.body["metadata"]
         return found
 
@@ -106,12 +106,12 @@ class Object:
 
     @property
     def spec(self) -> Mapping[str, Any]:
-        """What it is to be."""
+        """Its spec."""
         return self.body.get("spec") or {}
 
     @property
     def status(self) -> Mapping[str, Any]:
-        """How it is; empty before anyone looked at it."""
+        """Its status; empty until a controller writes one."""
         return self.body.get("status") or {}
 
     @cached_property
@@ -124,16 +124,16 @@ class Object:
             yield Condition(each["type"], each["status"], each.get("reason", ""), each.get("message", ""))
 
     def age(self, now: datetime) -> timedelta:
-        """Time since it was created."""
+        """Return the time since its creation."""
         return now - parse_time(str(self.metadata["creationTimestamp"]))
 
 
 class Resource(Object):
-    """A Spill, a service, or what belongs to one."""
+    """A Forebay custom resource."""
 
     @property
     def ready(self) -> Condition:
-        """Its condition Ready; Unknown where the operator has not come to it, or not to its newest form."""
+        """Its Ready condition; Unknown if the operator has not reconciled the latest generation."""
         found = self.conditions.get("Ready")
         if found is None:
             return Condition("Ready", UNKNOWN, "NotSeen", "no operator has reconciled this resource yet")
@@ -146,17 +146,17 @@ class Resource(Object):
 
     @property
     def generation(self) -> int:
-        """How often its spec was changed."""
+        """Its `metadata.generation`."""
         return int(self.metadata.get("generation", 0))
 
     @property
     def observed(self) -> int:
-        """The generation that its conditions are about."""
+        """The generation that its conditions describe."""
         return int(self.status.get("observedGeneration", 0))
 
     @property
     def parent(self) -> tuple[str, str]:
-        """Kind and name of what it belongs to: a Peerfeed, a StoreQueue, a Forwarder, a RouterLink or a Compaction."""
+        """The kind and name of its parent service or Compaction target; empty strings if it has none."""
         if self.kind == "Compaction":
             target = self.spec.get("targetRef") or {}
             return str(target.get("kind", "")), str(target.get("name", ""))
@@ -167,7 +167,7 @@ class Resource(Object):
 
     @property
     def figures(self) -> dict[str, Any]:
-        """The figures of its status, by name; those that are not there are left out."""
+        """The summary fields that are present in its status, by name."""
         status = self.status
         found = {name: status.get(name) for name in SUMMARY_FIELDS}
         if self.kind == "Spill":
@@ -179,7 +179,7 @@ class Resource(Object):
 
 
 def _run_summary(run: Mapping[str, Any]) -> dict[str, Any]:
-    """How a run of a Compaction ended, or how far it is, and what it did."""
+    """Return the state and statistics of a Compaction run."""
     figures = run.get("figures", {})
     return {
         "last run": f"{run['state']} {run.get('ended') or run.get('started') or run['created']}",
@@ -206,7 +206,7 @@ class Pod(Object):
 
     @property
     def phase(self) -> str:
-        """What it is doing: its phase, or what keeps a container of it from running."""
+        """Its phase, or the reason why a container is waiting."""
         if self.metadata.get("deletionTimestamp"):
             return "Terminating"
         waiting = [state["waiting"].get("reason", "") for state in self._states() if "waiting" in state]
@@ -214,12 +214,12 @@ class Pod(Object):
 
     @property
     def running(self) -> bool:
-        """Whether calls can reach it; it need not be ready for them."""
+        """Whether it is running, and so can be called even if it is not ready."""
         return self.phase == "Running"
 
     @property
     def ready(self) -> Condition:
-        """Its condition Ready."""
+        """Its Ready condition."""
         found = self.conditions.get("Ready") or Condition("Ready", FALSE)
         if found.status == TRUE:
             return Condition("Ready", TRUE, self.phase)
@@ -229,7 +229,7 @@ class Pod(Object):
 
     @property
     def restarts(self) -> int:
-        """How often its containers were started again."""
+        """The total restart count of its containers."""
         return sum(int(each.get("restartCount", 0)) for each in self._containers())
 
     def _cause(self) -> str:
@@ -244,12 +244,12 @@ class Pod(Object):
 
 
 def parse_time(text: str) -> datetime:
-    """A time as the API server writes it."""
+    """Parse a Kubernetes timestamp."""
     return datetime.strptime(text, "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=UTC)
 
 
 def format_age(span: timedelta) -> str:
-    """A span as kubectl tells ages: `45s`, `12m`, `5h`, `3d`."""
+    """Format a duration like kubectl's ages: `45s`, `12m`, `5h`, `3d`."""
     seconds = max(0, int(span.total_seconds()))
     for unit, size, minimum in (("d", 86_400, 2 * 86_400), ("h", 3600, 2 * 3600), ("m", 60, 120)):
         if seconds >= minimum:

@@ -1,4 +1,7 @@
-"""One `kubectl port-forward`: a child process that leads a port of this machine into a pod."""
+"""Runs `kubectl port-forward`, and reopens it on the same local port when the pod is replaced.
+
+Wrapping kubectl supports every authentication method that the user's kubeconfig does.
+"""
 
 import asyncio
 import re
@@ -14,39 +17,39 @@ from forebay.cli.kubectl.errors import ClusterError, KubectlError, parse_failure
 from forebay.runtime import Backoff, BackoffSettings, SystemClock
 
 START_SECONDS = 30.0
-"""For kubectl to reach the pod."""
+"""Timeout for kubectl to reach the pod."""
 STOP_SECONDS = 5.0
-"""For kubectl to end when it is asked to."""
+"""Timeout for kubectl to exit after SIGTERM."""
 STDERR_LINES = 20
-"""Of its last words that are kept."""
+"""Number of trailing error lines that are kept."""
 FORWARDING = re.compile(rb"Forwarding from 127\.0\.0\.1:(\d+) -> ")
 
 BACKOFF = BackoffSettings(0.5, 5.0)
 ANY_PORT = 0
 
 Command = Callable[[int], Sequence[str]]
-"""The command line that forwards a port of this machine; of any free port, if that is 0."""
+"""Returns the port-forward command for a local port; 0 selects a free one."""
 
 
 class PortForward:
-    """A child process, and the port that it listens on."""
+    """One `kubectl port-forward` process and its local port."""
 
     def __init__(self, process: Process, output: StreamReader, errors: StreamReader) -> None:
         self._process = process
         self._stderr: deque[str] = deque(maxlen=STDERR_LINES)
         self._port: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-        # Read to their ends: a child whose pipe is full would stand still.
+        # Drain both pipes, or the child blocks once one is full.
         self._reading = asyncio.gather(self._read_stdout(output), self._read_stderr(errors))
 
     @classmethod
     async def start(cls, command: Sequence[str]) -> Self:
-        """Start it, and wait until it forwards. Raises `KubectlError` with its last words when it does not."""
+        """Start the process and wait until it forwards. Raises `KubectlError` with its error if it does not."""
         process = await asyncio.create_subprocess_exec(
             *command,
             stdin=DEVNULL,
             stdout=PIPE,
             stderr=PIPE,
-            # Ctrl-C goes to the whole group of the terminal, and calls have to end before their way does.
+            # Ctrl-C signals the whole process group, but calls must finish before the port-forward does.
             start_new_session=True,
         )
         if process.stdout is None or process.stderr is None:
@@ -61,17 +64,17 @@ class PortForward:
 
     @property
     def port(self) -> int:
-        """The port of 127.0.0.1 that leads to the pod."""
+        """The forwarded port on 127.0.0.1."""
         return self._port.result()
 
     async def ended(self) -> KubectlError:
-        """Wait until it ended by itself; why it did."""
+        """Wait for the process to exit, and return the reason."""
         await self._process.wait()
         await asyncio.wait({self._reading})
         return parse_failure("\n".join(self._stderr))
 
     async def end(self) -> None:
-        """End it."""
+        """Stop the process."""
         if self._process.returncode is None:
             self._process.terminate()
         try:
@@ -110,7 +113,7 @@ class PortForward:
 
 @asynccontextmanager
 async def tunnel(command: Command) -> AsyncIterator[int]:
-    """A port of 127.0.0.1 that leads into a pod. Raises `KubectlError` when the first try to open it fails."""
+    """Yield a local port that stays forwarded to a pod. Raises `KubectlError` if the first attempt fails."""
     forward = await PortForward.start(command(ANY_PORT))
     port = forward.port
     keeper = asyncio.create_task(_keep_open(forward, command(port)))
@@ -131,11 +134,11 @@ async def _keep_open(forward: PortForward, command: Sequence[str]) -> None:
 
 
 async def _reopened(command: Sequence[str]) -> PortForward:
-    backoff = Backoff(BACKOFF, SystemClock(), Random())  # noqa: S311 spreads tries, guards nothing
+    backoff = Backoff(BACKOFF, SystemClock(), Random())  # noqa: S311 retry jitter
     while True:
         await asyncio.sleep(backoff.fail())
         try:
             return await PortForward.start(command)
         except KubectlError:
-            # The calls that wait for the pod tell of it.
+            # The calls waiting for the pod report the failure.
             continue

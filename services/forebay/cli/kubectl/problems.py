@@ -1,4 +1,4 @@
-"""What is not as it should be, and the next step of whoever looks into it."""
+"""Finds unhealthy resources and pods, and suggests a command for each."""
 
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
@@ -15,25 +15,25 @@ UNHEALTHY = {
     "Degraded": TRUE,
     "Paused": TRUE,
 }
-"""The status in which a condition is a problem. Unknown is none: then Ready of a service tells more."""
+"""The status that makes each condition a problem. Unknown is left to the service's Ready condition."""
 IGNORED_REASONS = frozenset({"PeerPaused", "ServiceNotReady", "Unused"})
-"""Reasons that are somebody's wish, or that are told of the service already."""
+"""Reasons that are intentional, or already reported on the parent service."""
 OPERATOR = "app.kubernetes.io/name=forebay-operator"
 
 
 class Problem(NamedTuple):
-    """One thing that is wrong."""
+    """One unhealthy condition."""
 
     title: str
-    """What it is about, as `Peerfeed/west`."""
+    """The affected object, e.g. `Peerfeed/west`."""
     namespace: str
     condition: Condition
     next_step: str
-    """A command."""
+    """A command that diagnoses or fixes it."""
 
 
 def problems(branches: Iterable[Branch]) -> list[Problem]:
-    """All problems of trees, in the order in which they should be looked at: pods explain resources."""
+    """Return all problems in the trees. Pods come first, since they often explain those of resources."""
     every = [branch for root in branches for branch in root.walk()]
     return [
         *(each for branch in every for each in _pod_problems(branch)),
@@ -54,7 +54,7 @@ def _resource_problems(branch: Branch) -> Iterator[Problem]:
 
 
 def unhealthy_conditions(resource: Resource) -> Iterator[Condition]:
-    """The conditions of a resource that are not as they should be."""
+    """Yield the conditions of a resource that indicate a problem."""
     if resource.ready.status != TRUE and resource.ready.reason not in IGNORED_REASONS:
         yield resource.ready
     for name, status in UNHEALTHY.items():
@@ -64,7 +64,7 @@ def unhealthy_conditions(resource: Resource) -> Iterator[Condition]:
 
 
 def pod_step(pod: Pod) -> str:
-    """Where a pod that is not ready tells more."""
+    """Return the command that diagnoses an unready pod."""
     target = f"{pod.name} -n {pod.namespace}"
     if pod.phase == "CrashLoopBackOff":
         return f"kubectl logs {target} --previous"
@@ -72,7 +72,7 @@ def pod_step(pod: Pod) -> str:
 
 
 def resource_step(resource: Resource, condition: Condition) -> str:
-    """Where a resource tells more, or what ends its trouble."""
+    """Return the command that diagnoses or fixes an unhealthy condition."""
     kind, target = resource.kind.lower(), f"{resource.name} -n {resource.namespace}"
     if condition.type == "Paused":
         return f"kubectl annotate {kind} {target} forebay.dev/paused-"

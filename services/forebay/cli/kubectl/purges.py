@@ -1,4 +1,4 @@
-"""The services that have entries on Spills, and the Jobs that delete those of services that are gone."""
+"""Lists the services that have keys on Spills, and the purge state of deleted ones."""
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
@@ -18,7 +18,7 @@ IN_USE = "in use"
 
 
 class SpillUser(NamedTuple):
-    """A service that has entries on a Spill."""
+    """A service that has keys on a Spill."""
 
     namespace: str
     spill: str
@@ -26,9 +26,9 @@ class SpillUser(NamedTuple):
     name: str
     uid: str
     state: str
-    """`in use`, or how far its purge is."""
+    """`in use`, or the state of the purge."""
     next_step: str = ""
-    """Where more is told; empty where nothing is wrong."""
+    """A command to follow up with; empty if none is needed."""
 
 
 def show_purges(kubectl: Kubectl, output: Output) -> None:
@@ -45,7 +45,7 @@ def show_purges(kubectl: Kubectl, output: Output) -> None:
 
 
 def users(resources: Sequence[Resource], jobs: Sequence[Object]) -> Iterator[SpillUser]:
-    """All services that have entries on Spills."""
+    """Yield every service that has keys on a Spill."""
     existing = {each.uid for each in resources}
     for spill in resources:
         for service in spill.status.get("services") or () if spill.kind == "Spill" else ():
@@ -55,7 +55,7 @@ def users(resources: Sequence[Resource], jobs: Sequence[Object]) -> Iterator[Spi
 
 
 def purge_state(spill: Resource, uid: str, jobs: Sequence[Object], detached_at: str = "") -> tuple[str, str]:
-    """How far the purge of a service that is gone is, and where more is told."""
+    """Return the purge state of a deleted service, and a follow-up command."""
     for job in jobs:
         owner = job.namespace, job.labels.get(INSTANCE)
         if owner == (spill.namespace, spill.name) and job.name.startswith(f"purge-{uid}-"):
@@ -69,7 +69,7 @@ def purge_state(spill: Resource, uid: str, jobs: Sequence[Object], detached_at: 
 
 
 def job_state(job: Object) -> tuple[str, str]:
-    """How far a Job is, and where more is told."""
+    """Return the state of a purge Job, and a follow-up command."""
     ended = {name for name, condition in job.conditions.items() if condition.status == TRUE}
     logs = f"kubectl logs job/{job.name} -n {job.namespace}"
     if "Complete" in ended:

@@ -37,7 +37,7 @@ class RestoreTarget:
 
     @property
     def stateful_set(self) -> str:
-        """Also the name of its Lease."""
+        """The name of its StatefulSet and of its Lease."""
         return f"{self.name}-{self.kind.lower()}"
 
     @property
@@ -97,7 +97,7 @@ def _claim_size(text: str, needed: int) -> int:
 
 
 def _check_unused(kubectl: Kubectl, target: RestoreTarget) -> None:
-    """An old mirror's volume and Lease count too: that mirror could become primary and replace the restored data."""
+    """Refuse to overwrite data. An old mirror's volume or Lease counts too: that mirror could become primary."""
     claims = re.compile(rf"data-{target.stateful_set}-\d+")
     found = [
         *kubectl.items(PLURALS[target.kind], target.name),

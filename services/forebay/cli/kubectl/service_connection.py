@@ -1,4 +1,4 @@
-"""Calling a service in a cluster: through a tunnel to its pod, with a client's certificate."""
+"""Calls a service in a cluster through a port-forward, with a client certificate."""
 
 import asyncio
 import signal
@@ -21,26 +21,26 @@ from forebay.runtime import PermissionDeniedError, UnavailableError, configure_l
 
 LOOPBACK = "127.0.0.1"
 SIGNAL_EXIT_BASE = 128
-"""The exit status of what a signal ended is this more than the signal's number."""
+"""The exit status after a signal is this plus the signal number."""
 
 Work = Callable[[str, Path], Awaitable[None]]
-"""What is done with the address of a service and the folder of a client's certificate."""
+"""An action that takes a service's address and the directory of a client certificate."""
 
 
 @dataclass(frozen=True)
 class ServiceConnection:
-    """A service that can be called, and who calls."""
+    """The service to call, and the credentials to call it with."""
 
     kubectl: Kubectl
     service: Service
     files: dict[str, bytes] = field(repr=False)
-    """Of the client's certificate, by name."""
+    """The client certificate's files, by name."""
     primary: str = ""
-    """The pod to call, of a Store with mirrors."""
+    """The pod to call, for a Store with mirrors."""
 
     @property
     def reference(self) -> str:
-        """Kind, name and namespace, as this plugin takes them."""
+        """The service as command-line arguments, e.g. `store/main -n shop`."""
         return cli_reference(self.service)
 
     @property
@@ -50,11 +50,11 @@ class ServiceConnection:
 
     @property
     def server(self) -> str:
-        """The name that the service's certificate is good for."""
+        """The name that the service's certificate is valid for."""
         return f"{main_name(self.service)}.{self.service.metadata.namespace}.svc"
 
     def forward(self, port: int) -> list[str]:
-        """The command that forwards a port of this machine."""
+        """Return the port-forward command for a local port; 0 selects a free one."""
         ports = f"{port or ''}:{self.service.spec.listeners.grpc.port}"
         return self.kubectl.command("port-forward", f"pod/{self.pod}", ports, f"--address={LOOPBACK}")
 
@@ -62,7 +62,7 @@ class ServiceConnection:
 def prepare_connection(
     kubectl: Kubectl, name: str, client: str, kind: type[Service] = Outfeed, pod: str = ""
 ) -> ServiceConnection:
-    """Check that a service can be called, in `pod` or else in its primary. Raises `CliError` with the remedy."""
+    """Check that `pod`, or else the primary, is running, and fetch the certificate. Raises `CliError`."""
     service = get_service(kubectl, kind, name)
     primary = pod or primary_pod(kubectl, service)
     check_pod(kubectl, service, primary)
@@ -77,7 +77,7 @@ def primary_pod(kubectl: Kubectl, service: Service) -> str:
 
 
 def check_pod(kubectl: Kubectl, service: Service, primary: str = "") -> None:
-    """See that the pod of a service runs. Raises `AwayError`."""
+    """Raise `AwayError` unless the service's pod is running."""
     name = primary or pod_name(service)
     found = kubectl.items("pods", name)
     if not found:
@@ -88,22 +88,25 @@ def check_pod(kubectl: Kubectl, service: Service, primary: str = "") -> None:
 
 
 def cli_reference(service: Service) -> str:
-    """Kind, name and namespace, as this plugin takes them."""
+    """Format a service as command-line arguments, e.g. `store/main -n shop`."""
     return f"{service.kind.lower()}/{service.metadata.name} -n {service.metadata.namespace}"
 
 
 def main_name(service: Service) -> str:
-    """Name of the Service and the StatefulSet of a service."""
+    """Return the name of a service's Service and StatefulSet."""
     return f"{service.metadata.name}-{service.kind.lower()}"
 
 
 def pod_name(service: Service) -> str:
-    """Name of the one pod of a service."""
+    """Return the name of a service's first pod."""
     return f"{main_name(service)}-0"
 
 
 def call(connection: ServiceConnection, work: Work) -> None:
-    """Do something with a service, and leave nothing behind, whatever ends it. Raises `CliError`, `ServiceError`."""
+    """Run `work` against a service, and always clean up the port-forward and the certificate files.
+
+    Raises `CliError` or `ServiceError`.
+    """
     configure_logs("warning")
     uvloop.run(_cancel_on_signal(_call(connection, work)))
 
@@ -115,7 +118,7 @@ async def _call(connection: ServiceConnection, work: Work) -> None:
 
 
 async def _cancel_on_signal(work: Awaitable[None]) -> None:
-    """Await work; SIGTERM and SIGHUP cancel it, as Ctrl-C does. By themselves they would run no `finally`."""
+    """Await `work`, and cancel it on SIGTERM or SIGHUP so that its `finally` blocks run."""
     task = asyncio.ensure_future(work)
     received: list[signal.Signals] = []
 
@@ -135,7 +138,7 @@ async def _cancel_on_signal(work: Awaitable[None]) -> None:
 
 @contextmanager
 def _with_remedies(connection: ServiceConnection) -> Iterator[None]:
-    """Errors of a call with the next step in a cluster."""
+    """Add a kubectl command as the remedy to connection and permission errors."""
     try:
         yield
     except UnavailableError as error:

@@ -1,4 +1,4 @@
-"""The resources of a cluster as trees, each with the pods that run it: Outfeeds with their Peerfeeds, and so on."""
+"""Arranges resources as trees: each service with its pods and children."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -9,36 +9,36 @@ from forebay.cli.kubectl.cluster import KINDS, Inventory, not_found, parse_kind
 from forebay.cli.kubectl.objects import Pod, Resource
 
 CHILDREN = ("Peerfeed", "StoreQueue", "Forwarder", "RouterLink", "Compaction")
-"""Kinds that belong to another."""
+"""Kinds that are displayed below a parent."""
 T = TypeVar("T", Pod, Resource)
 
 
 @dataclass(frozen=True)
 class Branch:
-    """A resource, its pods, and the resources that belong to it."""
+    """A resource with its pods and children."""
 
     resource: Resource
     pods: Sequence[Pod] = ()
     children: Sequence["Branch"] = ()
 
     def walk(self) -> Iterator["Branch"]:
-        """This branch and all below it."""
+        """Yield this branch and all its descendants."""
         yield self
         for child in self.children:
             yield from child.walk()
 
     @classmethod
     def of(cls, resource: Resource, inventory: Inventory) -> Self:
-        """The branch that begins with a resource."""
+        """Build the branch rooted at a resource."""
         key = resource.namespace, resource.kind, resource.name
         pods = [pod for pod in inventory.pods if (pod.namespace, *pod.owner) == key]
-        # What belongs to another has nothing of its own: nobody need look through all for each of many peers.
+        # Children have none of their own, which saves a scan for each of possibly thousands of peers.
         children = [] if resource.kind in CHILDREN else _children(inventory, key)
         return cls(resource, _by_name(pods), [cls.of(child, inventory) for child in children])
 
 
 def trees(inventory: Inventory) -> list[Branch]:
-    """All resources: by namespace the Spills, the services, and what belongs to one that is not there."""
+    """Return a tree for every Spill, service and orphaned child, ordered by namespace."""
     keys = {(each.namespace, each.kind, each.name) for each in inventory.resources}
     roots = [
         each
@@ -50,7 +50,7 @@ def trees(inventory: Inventory) -> list[Branch]:
 
 
 def find_trees(inventory: Inventory, text: str) -> list[Branch]:
-    """The trees that begin with `KIND/NAME`. Raises `InputError` when there is no such resource."""
+    """Return the trees rooted at `KIND/NAME`. Raises `InputError` if there is no such resource."""
     word, slash, name = text.partition("/")
     if not slash or not name:
         raise InputError(f"{text} is not a resource reference", "Specify KIND/NAME, e.g. outfeed/hub.")
@@ -62,7 +62,7 @@ def find_trees(inventory: Inventory, text: str) -> list[Branch]:
 
 
 def _children(inventory: Inventory, key: tuple[str, str, str]) -> list[Resource]:
-    """What belongs to the resource of that namespace, kind and name: kind by kind, each by name."""
+    """Return a resource's children, sorted by kind and name."""
     found = [each for each in inventory.resources if (each.namespace, *each.parent) == key]
     return sorted(found, key=lambda each: (CHILDREN.index(each.kind), each.name))
 

@@ -1,4 +1,4 @@
-"""Trees of resources as text: problems first, then every resource on a line of its own; or as plain values."""
+"""Renders the output of `kubectl forebay status` as text or JSON."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
@@ -17,15 +17,14 @@ from forebay.cli.options import Output
 from forebay.cli.output import make_table, print_json, stdout
 
 UNLIMITED_WIDTH = 10_000
-"""Columns of a terminal that nothing is too wide for."""
 COLUMNS = ("resource", "ready", "reason", "age", "figures")
 REVISION_NOTES = {"UpToDate": " (applied)", "Applying": " (not applied yet)"}
-"""What the reason of Progressing says of the revision."""
+"""The note shown after the revision, by the reason of the Progressing condition."""
 Row = tuple[str, str, str, str, str]
 
 
 def show_status(kubectl: Kubectl, resource: str, output: Output) -> None:
-    """Print all resources, or one with what belongs to it. Raises `KubectlError`, and `InputError` for a wrong name."""
+    """Print all resources, or one with its children. Raises `KubectlError`, or `InputError` for an unknown name."""
     found = inventory(kubectl)
     branches = find_trees(found, resource) if resource else trees(found)
     now = datetime.now(UTC)
@@ -39,9 +38,9 @@ def show_status(kubectl: Kubectl, resource: str, output: Output) -> None:
 
 
 def print_trees(branches: Sequence[Branch], now: datetime) -> None:
-    """Print trees for people."""
+    """Print the problems, then one table per namespace."""
     console = stdout()
-    # As kubectl's own tables: on a narrow terminal lines go on in the next one, and no name is cut.
+    # Like kubectl, let long lines wrap instead of truncating names.
     wide = Console(highlight=False, markup=False, width=UNLIMITED_WIDTH)
     for problem in problems(branches):
         console.print(Text(f"{problem_text(problem)}\n"))
@@ -53,14 +52,14 @@ def print_trees(branches: Sequence[Branch], now: datetime) -> None:
 
 
 def problem_text(problem: Problem) -> str:
-    """A problem in two lines."""
+    """Format a problem and its next step."""
     condition = problem.condition
     what = f"{condition.type} is {condition.status}" + (f" ({condition.reason})" if condition.reason else "")
     return f"{problem.title}: {what}: {condition.message}\n  next: {problem.next_step}"
 
 
 def rows(branches: Iterable[Branch], now: datetime) -> Iterator[Row]:
-    """The lines of trees."""
+    """Yield the table rows of the trees."""
     for branch in branches:
         yield from _rows(branch, now, "", "")
 
@@ -85,7 +84,7 @@ def _pod_row(pod: Pod, now: datetime, stem: str) -> Row:
 
 
 def figures(resource: Resource) -> str:
-    """The figures of a resource in a line."""
+    """Format a resource's summary fields on one line."""
     found = resource.figures
     if "revision" in found:
         found["revision"] = f"{found['revision']}{_revision_note(resource)}"
@@ -93,13 +92,13 @@ def figures(resource: Resource) -> str:
 
 
 def _revision_note(resource: Resource) -> str:
-    """Whether the pods have the revision that was written last, as far as that is known."""
+    """Return a note on whether the pods have applied the latest revision, if that is known."""
     progressing = resource.conditions.get("Progressing")
     return REVISION_NOTES.get(progressing.reason, "") if progressing else ""
 
 
 def tree_json(branch: Branch, now: datetime) -> dict[str, Any]:
-    """A tree as JSON has it."""
+    """Convert a tree for JSON output."""
     resource = branch.resource
     return {
         "kind": resource.kind,
@@ -118,7 +117,7 @@ def tree_json(branch: Branch, now: datetime) -> dict[str, Any]:
 
 
 def problem_json(problem: Problem) -> dict[str, Any]:
-    """A problem as JSON has it."""
+    """Convert a problem for JSON output."""
     return {
         "about": problem.title,
         "namespace": problem.namespace,
