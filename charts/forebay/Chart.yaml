@@ -1,6 +1,6 @@
 apiVersion: v2
 name: forebay
-description: The operator of Forebay, a message distribution fabric, and the resources that tell it what to run.
+description: The operator and CRDs of Forebay, a message distribution system for Kubernetes.
 type: application
 version: 0.1.0
 appVersion: "0.1.0"

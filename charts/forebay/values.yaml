@@ -1,42 +1,42 @@
-# Values of the chart. Each is described in the comment above it; README.md is made from these comments.
+# Chart values. README.md is generated from the comment above each value.
 
-# Replaces the chart's name in the names of objects.
+# Overrides the chart name in object names.
 nameOverride: ""
-# Replaces the whole name of the operator's objects.
+# Overrides the full name of the operator's objects.
 fullnameOverride: ""
-# Labels that every object of this chart gets beside its own.
+# Extra labels for every object of this chart.
 commonLabels: {}
 
-# Namespaces in which resources are run. The operator gets a Role in each, Secrets included; the namespaces have to exist.
-# Empty: the namespace of the release.
+# Namespaces whose resources the operator reconciles. They must exist; the operator gets a Role in each, with access to
+# Secrets. Defaults to the release namespace.
 namespaces: []
-# Watch the resources of every namespace, by a ClusterRole without Secrets. Resources in a namespace that is not listed
-# above are told so by a condition; they are not run.
+# Watch all namespaces, using a ClusterRole without access to Secrets. Resources outside `namespaces` are not run, and
+# report the reason NamespaceNotAllowed.
 clusterWide: false
 
-# Image of the operator and of all that it runs.
+# Image of the operator and the services.
 image:
-  # Where it is, without tag or digest.
+  # Image repository, without tag or digest.
   repository: localhost/forebay
-  # Its tag. Empty: the chart's appVersion.
+  # Image tag. Defaults to the chart's appVersion.
   tag: ""
-  # Its digest, as `sha256:…`, which then counts instead of the tag.
+  # Image digest (`sha256:…`). Takes precedence over the tag.
   digest: ""
-  # When nodes pull it: `Always`, `IfNotPresent` or `Never`.
+  # Image pull policy: `Always`, `IfNotPresent` or `Never`.
   pullPolicy: IfNotPresent
-  # Names of Secrets for the registry. They have to be in the release's namespace and in each of `namespaces`.
+  # Names of image pull Secrets. They must exist in the release namespace and in each of `namespaces`.
   pullSecrets: []
 
-# The resources' definitions.
+# CustomResourceDefinitions (CRDs).
 crds:
-  # Install and upgrade them with this release. Set to false in all but one release of a cluster.
+  # Install and upgrade the CRDs with this release. Set to false in all but one release per cluster.
   enabled: true
-  # Keep them, and so all resources, when the release is uninstalled.
+  # Keep the CRDs, and with them all resources, when the release is uninstalled.
   keep: true
 
-# Whether two operators run, one of which works.
+# High availability of the operator.
 leaderElection:
-  # Run two replicas that share a Lease; the second takes over when the first is gone. Otherwise one runs alone.
+  # Run two replicas that elect a leader through a Lease, instead of one.
   enabled: false
 
 # The user and groups of the operator's pods and of all pods whose resource sets no `securityContext`: a map with any
@@ -44,118 +44,118 @@ leaderElection:
 # which assigns them.
 podSecurityContext: null
 
-# The operator's own pods.
+# The operator's pods.
 operator:
-  # Their requests and limits. The memory grows with the number of resources: 500 Peerfeeds need some 200 MiB.
+  # Resource requests and limits. Memory use grows with the number of resources: about 200 MiB for 500 Peerfeeds.
   resources:
     requests:
       cpu: 50m
       memory: 128Mi
     limits:
       memory: 512Mi
-  # Labels of the nodes that they may run on.
+  # Node selector.
   nodeSelector: {}
-  # Taints of nodes that they bear.
+  # Tolerations.
   tolerations: []
-  # Rules about nodes and other pods.
+  # Node and pod affinity.
   affinity: {}
-  # Their priority class. Empty: the cluster's default.
+  # Priority class. Defaults to the cluster's default.
   priorityClassName: ""
-  # Annotations that they get beside their own.
+  # Extra pod annotations.
   podAnnotations: {}
 
-# What the pods of services get. An Outfeed needs to set none of it.
+# Defaults for service pods. A resource can override the placement with `spec.pod`.
 service:
-  # Their requests and limits. The memory of a Store is its `spec.memory.limit` instead, and
-  # those of an Announcer, a Router and a ConduitNode their `spec.memory`.
+  # Resource requests and limits. Memory is taken from `spec.memory.limit` for a Store, and from `spec.memory` for an
+  # Announcer, Router or ConduitNode.
   resources:
     requests:
       cpu: 100m
       memory: 256Mi
     limits:
       memory: 1Gi
-  # Labels of the nodes that they may run on.
+  # Node selector.
   nodeSelector: {}
-  # Taints of nodes that they bear.
+  # Tolerations.
   tolerations: []
-  # Rules about nodes and other pods.
+  # Node and pod affinity.
   affinity: {}
-  # Their priority class. Empty: the cluster's default.
+  # Priority class. Defaults to the cluster's default.
   priorityClassName: ""
-  # Topology spread constraints. The pods' own labels are filled in where `labelSelector` is left out.
+  # Topology spread constraints. A missing `labelSelector` defaults to the pods' own labels.
   topologySpread: []
-  # Storage class of their new volumes; existing ones keep theirs. Empty: the cluster's default.
+  # Storage class of new volumes; existing volumes keep theirs. Defaults to the cluster's default.
   storageClass: ""
 
-# What the pods of managed Valkeys get.
+# Defaults for the pods of managed Valkey servers.
 valkey:
-  # Their requests and limits, without memory, which the operator sets by `spec.managed.memory` of the Spill.
+  # Resource requests and limits, except memory, which is derived from the Spill's `spec.managed.memory`.
   resources:
     requests:
       cpu: 50m
-  # Labels of the nodes that they may run on.
+  # Node selector.
   nodeSelector: {}
-  # Taints of nodes that they bear.
+  # Tolerations.
   tolerations: []
-  # Rules about nodes and other pods.
+  # Node and pod affinity.
   affinity: {}
-  # Their priority class. Empty: the cluster's default.
+  # Priority class. Defaults to the cluster's default.
   priorityClassName: ""
-  # Topology spread constraints. The pods' own labels are filled in where `labelSelector` is left out.
+  # Topology spread constraints. A missing `labelSelector` defaults to the pods' own labels.
   topologySpread: []
-  # Storage class of their new volumes; existing ones keep theirs. Empty: the cluster's default.
+  # Storage class of new volumes; existing volumes keep theirs. Defaults to the cluster's default.
   storageClass: ""
 
-# How Compactions run.
+# Defaults for the Spark jobs of Compactions.
 spark:
   # Image with Spark and Forebay's jobs.
   image:
-    # Where it is, without tag or digest.
+    # Image repository, without tag or digest.
     repository: localhost/forebay-spark
-    # Its tag. Empty: the chart's appVersion.
+    # Image tag. Defaults to the chart's appVersion.
     tag: ""
-    # Its digest, as `sha256:…`, which then counts instead of the tag.
+    # Image digest (`sha256:…`). Takes precedence over the tag.
     digest: ""
-    # When nodes pull it: `Always`, `IfNotPresent` or `Never`.
+    # Image pull policy: `Always`, `IfNotPresent` or `Never`.
     pullPolicy: IfNotPresent
-    # Names of Secrets for the registry. They have to be in each of `namespaces`.
+    # Names of image pull Secrets. They must exist in each of `namespaces`.
     pullSecrets: []
-  # The version of Spark in it.
+  # Spark version in that image.
   version: 4.3.0
-  # The account by which drivers make their executors. It is made in each of `namespaces`, with the rights to do so.
-  # Empty: named after the release.
+  # Service account with which drivers create executors. The chart creates it and its Role in each of `namespaces`.
+  # Defaults to a name derived from the release.
   serviceAccount: ""
-  # Labels of the nodes that drivers and executors may run on.
+  # Node selector for drivers and executors.
   nodeSelector: {}
-  # Taints of nodes that they bear.
+  # Tolerations.
   tolerations: []
-  # Rules about nodes and other pods.
+  # Node and pod affinity.
   affinity: {}
-  # Their priority class. Empty: the cluster's default.
+  # Priority class. Defaults to the cluster's default.
   priorityClassName: ""
 
-# Who may talk to the operator, and to whom it talks. Services have NetworkPolicies of their own, made by the operator.
+# NetworkPolicy for the operator. The operator creates those of the services.
 networkPolicy:
-  # Make a NetworkPolicy for the operator: in to the health port; out to DNS, the API server and the services.
+  # Create a NetworkPolicy that allows ingress to the health port, and egress to DNS, the API server and the services.
   enabled: true
-  # Ports of the API server, as pods reach it.
+  # Ports on which pods reach the API server.
   apiServerPorts: [443, 6443]
 
-# What is made for Prometheus and Grafana.
+# Prometheus and Grafana integration.
 monitoring:
-  # Labels by which your Prometheus selects ServiceMonitors and PrometheusRules, as `release: prometheus`.
+  # Labels by which your Prometheus selects ServiceMonitors and PrometheusRules, e.g. `release: prometheus`.
   labels: {}
-  # Whether Prometheus is told what to scrape.
+  # Metrics scraping.
   serviceMonitor:
-    # Make ServiceMonitors for the operator and for every service, if the cluster knows that kind.
+    # Create ServiceMonitors for the operator and every service, if that CRD is installed.
     enabled: true
-  # Whether Prometheus is told what to alert about.
+  # Alerting rules.
   prometheusRule:
-    # Make a PrometheusRule with alerts, each with what to do about it. The cluster has to know that kind.
+    # Create a PrometheusRule whose alerts each have a runbook. Requires that CRD.
     enabled: false
-  # Whether Grafana gets dashboards.
+  # Grafana dashboards.
   dashboards:
-    # Make a ConfigMap for each dashboard, to be picked up by Grafana's sidecar.
+    # Create a ConfigMap per dashboard, for Grafana's sidecar to load.
     enabled: false
     # Labels by which the sidecar selects ConfigMaps.
     labels:

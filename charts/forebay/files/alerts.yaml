@@ -1,4 +1,4 @@
-# What to alert about, and what to do then. Expressions use the metrics of services and operator alone.
+# Prometheus alerting rules. Their expressions use only metrics from the services and the operator.
 groups:
   - name: forebay-services
     rules:
@@ -8,24 +8,24 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} takes no requests for 5 minutes."
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} has not been ready for 5 minutes."
           runbook: >-
-            A service is ready as soon as its own disk is read, whatever Redis and its peers do. Look at
-            `kubectl logs` of the pod, and at the conditions of its resource by `kubectl describe`.
+            A service is ready once it has read its own disk, regardless of Redis and its peers. Check `kubectl logs` of
+            the pod, and the resource's conditions with `kubectl describe`.
       - alert: ForebayServiceDegraded
         expr: forebay_degraded{reason!~"SpillUnavailable|FeedLogFull|DiskFull|MemoryAlarm|DiskAlarm|QueueCrashed|ForwarderDisabled|MessagesLost|DataMissing|SpillDataLost"} == 1
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} does without something: {{ $labels.reason }}."
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} is degraded: {{ $labels.reason }}."
           runbook: >-
-            `/readyz` on the health port and the condition Degraded of the resource tell what and why. Damage: records on
-            disk were set aside; look at the disk. CertificatesUnreadable: the last good ones are in use; look at the Secret.
-            NotConfigured: the configuration was refused; the condition Ready has the field. DeletionHeld: wait, bodies are
-            compared with what Redis owes. SnapshotFailed: the volume is full or broken; a restart would forget peers.
-            NotListening: the port of a tracker is taken; free it, or choose another. DetachedData: reattach or purge it with
-            `kubectl forebay detached` before its retention ends.
+            The Degraded condition and `/readyz` on the health port give details. Damage: corrupt records were set
+            aside; check the disk. CertificatesUnreadable: the last valid certificates are in use; check the Secret.
+            NotConfigured: the configuration was refused; the Ready condition names the field. DeletionHeld: wait while
+            stored articles are compared with the backlogs in Redis. SnapshotFailed: the volume is full or faulty, and a
+            restart would lose peers. NotListening: the tracker's port is in use; free it or choose another.
+            DetachedData: reattach or purge it with `kubectl forebay detached` before its retention ends.
       - alert: ForebayDataLost
         expr: forebay_degraded{reason=~"MessagesLost|DataMissing|SpillDataLost"} == 1
         for: 1m
@@ -42,40 +42,41 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} can't use its Redis for 5 minutes."
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} has been unable to use Redis for 5 minutes."
           runbook: >-
-            Nothing is lost: what peers can't take now stays in the feed log, up to spec.storage.logLimit, and jobs of an
-            Announcer stay in memory. Bring Redis back; all of it moves over by itself. The condition Degraded tells what is wrong with a Redis that answers.
+            Nothing is lost: backlogs stay in the feed log, up to spec.storage.logLimit, and an Announcer's jobs stay in
+            memory. Restore Redis; the data then moves there automatically. If Redis responds but is unusable, the
+            Degraded condition says why.
       - alert: ForebaySpillFull
         expr: forebay_spill_full == 1
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "The Redis of {{ $labels.namespace }}/{{ $labels.pod }} is full."
+          summary: "The Redis server of {{ $labels.namespace }}/{{ $labels.pod }} is full."
           runbook: >-
-            Raise spec.managed.memory of the Spill (or maxmemory of your own Redis), bring the slow peer back, or set
-            spec.backlog.maxBytes of the Peerfeed that fills it.
+            Raise the Spill's spec.managed.memory (or maxmemory on your own Redis), restore the slow peer, or set
+            spec.backlog.maxBytes on the Peerfeed that fills it.
       - alert: ForebayFeedLogNearlyFull
         expr: forebay_outfeed_log_backlog_bytes / forebay_outfeed_log_limit_bytes > 0.8
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "The feed log of {{ $labels.namespace }}/{{ $labels.pod }} is full to {{ $value | humanizePercentage }}."
+          summary: "The feed log of {{ $labels.namespace }}/{{ $labels.pod }} is {{ $value | humanizePercentage }} full."
           runbook: >-
-            At spec.storage.logLimit nothing is taken in any more. As a rule Redis is away or full: see to it first. If the
-            volume has room, raise the limit.
+            Intake stops at spec.storage.logLimit. The usual cause is that Redis is unavailable or full, so fix that
+            first. If the volume has free space, raise the limit.
       - alert: ForebayFeedLogFull
         expr: forebay_degraded{reason="FeedLogFull"} == 1
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} takes nothing in: its feed log is full."
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} accepts no articles: its feed log is full."
           runbook: >-
-            Senders keep their articles. Bring Redis back, or make room on it; or raise spec.storage.logLimit, if the volume
-            has room.
+            Senders keep their articles. Restore Redis or free memory in it, or raise spec.storage.logLimit if the
+            volume has free space.
       - alert: ForebayDiskFills
         expr: predict_linear(forebay_outfeed_disk_free_bytes[6h], 24 * 3600) < 0
         for: 1h
@@ -84,28 +85,29 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.namespace }}/{{ $labels.pod }} will be full within a day."
           runbook: >-
-            A peer that is away or too slow holds bodies: see its backlog. Bring it back, limit it by spec.backlog.maxAge or
-            maxBytes of its Peerfeed, or raise spec.storage.size.
+            Articles stay on disk for a peer that is down or slow, so check the backlogs. Restore the peer, set
+            spec.backlog.maxAge or maxBytes on its Peerfeed, or raise spec.storage.size.
       - alert: ForebayDiskFull
         expr: forebay_degraded{reason="DiskFull"} == 1
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} takes nothing in: its disk is full."
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} accepts no articles: its disk is full."
           runbook: >-
-            Raise spec.storage.size (the storage class has to allow it). Sending goes on and frees space: a peer that is away
-            for long holds most of it, so bring it back, or limit its backlog by spec.backlog.maxAge or maxBytes.
+            Raise spec.storage.size (the storage class must allow expansion). Sending continues and frees space. A peer
+            that has been down for long usually holds most of it: restore the peer, or set spec.backlog.maxAge or
+            maxBytes.
       - alert: ForebayCertificateExpires
         expr: forebay_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
         for: 1h
         labels:
           severity: warning
         annotations:
-          summary: "The certificate of {{ $labels.namespace }}/{{ $labels.pod }} ends in {{ $value | humanizeDuration }}."
+          summary: "The certificate of {{ $labels.namespace }}/{{ $labels.pod }} expires in {{ $value | humanizeDuration }}."
           runbook: >-
-            The operator renews its own certificates 30 days before they end: see that it runs and what it logs. A Secret of
-            your own (spec.tls.secretRef) is renewed by whoever makes it, as cert-manager.
+            The operator renews its certificates 30 days before expiry: check that it is running, and its log. A Secret
+            of your own (spec.tls.secretRef) must be renewed by its issuer, e.g. cert-manager.
   - name: forebay-peers
     rules:
       - alert: ForebayPeerNotConnected
@@ -116,10 +118,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} has articles for {{ $labels.peer }} and no connection."
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} has articles queued for {{ $labels.peer }} but no connection."
           runbook: >-
-            `kubectl forebay peers` shows the last error and the next attempt; `kubectl describe peerfeed` the conditions
-            Connected and AuthFailed. Articles are kept until the peer is back.
+            `kubectl forebay peers` shows the last error and the next attempt; `kubectl describe peerfeed` shows the
+            Connected and AuthFailed conditions. Articles are kept until the peer returns.
       - alert: ForebayPeerLoginRefused
         expr: forebay_outfeed_peer_error{reason="AUTH_FAILED"} == 1
         for: 5m
@@ -128,29 +130,30 @@ groups:
         annotations:
           summary: "{{ $labels.peer }} refuses the login of {{ $labels.namespace }}/{{ $labels.pod }}."
           runbook: >-
-            Mend spec.auth of the Peerfeed, or the password in its Secret: the next connection uses it, and no pod is
-            restarted. `kubectl describe peerfeed` has the peer's words below AuthFailed.
+            Fix the Peerfeed's spec.auth or the password in its Secret; the next connection uses it without a restart.
+            `kubectl describe peerfeed` shows the peer's reply under AuthFailed.
       - alert: ForebayPeerNotSecured
         expr: forebay_outfeed_peer_error{reason="TLS_FAILED"} == 1
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "The connection of {{ $labels.namespace }}/{{ $labels.pod }} to {{ $labels.peer }} can't be secured."
+          summary: "TLS from {{ $labels.namespace }}/{{ $labels.pod }} to {{ $labels.peer }} is failing."
           runbook: >-
-            `kubectl describe peerfeed` has the reason. A certificate that is out of date is the peer's to renew; one of another
-            authority needs spec.tls.authoritiesFrom of the Peerfeed, one for another name spec.tls.serverName. A peer without
-            STARTTLS may want spec.tls.mode implicit and port 563. Nothing goes in clear meanwhile; articles wait.
+            `kubectl describe peerfeed` shows the reason. The peer must renew an expired certificate. For a private CA,
+            set the Peerfeed's spec.tls.authoritiesFrom; for a different name, spec.tls.serverName. A peer without
+            STARTTLS may need spec.tls.mode implicit and port 563. Articles stay queued, and nothing is sent in plain
+            text.
       - alert: ForebayBacklogGrows
         expr: forebay_outfeed_queued > 1000 and deriv(forebay_outfeed_queued[1h]) > 0
         for: 1h
         labels:
           severity: warning
         annotations:
-          summary: "The backlog of {{ $labels.peer }} grows for an hour: {{ $value | humanize }} articles."
+          summary: "The backlog of {{ $labels.peer }} has been growing for an hour: {{ $value | humanize }} articles."
           runbook: >-
-            The peer is away or too slow. If it is connected, raise spec.connections.max or spec.window of its Peerfeed, or
-            give it less (spec.groups, maxSize, hashfeed). Limits are spec.backlog.maxBytes and maxAge.
+            The peer is down or too slow. If it is connected, raise the Peerfeed's spec.connections.max or spec.window,
+            or send it less (spec.groups, maxSize, hashfeed). To cap the backlog, set spec.backlog.maxBytes or maxAge.
       - alert: ForebayOldestArticleWaits
         expr: >-
           max by (namespace, pod, peer) (forebay_outfeed_oldest_age_seconds{place!="log"}) > 6 * 3600
@@ -159,11 +162,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "An article for {{ $labels.peer }} has waited for {{ $value | humanizeDuration }}."
+          summary: "An article for {{ $labels.peer }} has been queued for {{ $value | humanizeDuration }}."
           runbook: >-
-            `forebay outfeed top` has the age, `/status` of the pod where it waits: backlog, the peer is away or too slow;
-            deferred, it puts articles off again and again, and `forebay outfeed refusals` has its words.
-            spec.deferral.maxAge of the Peerfeed ends that, spec.backlog.maxAge limits the rest.
+            `forebay outfeed top` shows the age, and the pod's `/status` shows where the article is. In the backlog: the
+            peer is down or too slow; spec.backlog.maxAge limits the wait. Deferred: the peer keeps deferring it;
+            `forebay outfeed refusals` shows the replies, and spec.deferral.maxAge limits the wait.
       - alert: ForebayRejectionsJump
         expr: >-
           rate(forebay_outfeed_rejected_total[10m]) > 0.05
@@ -178,20 +181,20 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.peer }} rejects {{ $value | humanize }} articles a second of {{ $labels.namespace }}/{{ $labels.pod }}."
+          summary: "{{ $labels.peer }} is rejecting {{ $value | humanize }} articles per second from {{ $labels.namespace }}/{{ $labels.pod }}."
           runbook: >-
-            Three times the share of the hour before last, and more than one in twenty. `forebay outfeed refusals` has the words of
-            the peer: as a rule a limit on sizes or groups that changed there. Give it less (spec.maxSize, spec.groups,
-            spec.articleTypes), so that nothing is sent in vain.
+            The rejection ratio is above 5% and three times that of the hour before last. `forebay outfeed refusals`
+            shows the peer's replies; usually its size or group limits have changed. Stop sending what it rejects
+            (spec.maxSize, spec.groups, spec.articleTypes).
       - alert: ForebayDeadLetters
         expr: increase(forebay_outfeed_dead_lettered_total[1h]) > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value | humanize }} articles for {{ $labels.peer }} were given up within an hour."
+          summary: "{{ $value | humanize }} articles for {{ $labels.peer }} were dead-lettered in the last hour."
           runbook: >-
-            `forebay outfeed dead-letters` shows them with the peer's words; `forebay outfeed replay` queues them again once
-            the peer is mended.
+            `forebay outfeed dead-letters` lists them with the peer's replies. Once the peer is fixed, `forebay outfeed
+            replay` queues them again.
       - alert: ForebayArticlesDropped
         expr: increase(forebay_outfeed_dropped_total[1h]) > 0
         labels:
@@ -199,7 +202,8 @@ groups:
         annotations:
           summary: "{{ $value | humanize }} articles for {{ $labels.peer }} were dropped: {{ $labels.reason }}."
           runbook: >-
-            A limit of spec.backlog did it, or a body is gone. Raise the limit, or bring the peer back earlier.
+            A spec.backlog limit was exceeded, or an article's body is missing. Raise the limit, or restore the peer
+            sooner.
   - name: forebay-stores
     rules:
       - alert: ForebayStoreBlocked
@@ -208,30 +212,31 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} lets publishers wait: its {{ $labels.kind }} alarm is raised."
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} is blocking publishers: {{ $labels.kind }} alarm."
           runbook: >-
-            Nothing is lost, and consumers go on. memory: consume more, or raise spec.memory.limit. disk: consume or purge what
-            is not needed, or raise spec.storage.size. `forebay store status` has the figures; it ends by itself.
+            Nothing is lost, and consumers continue. For memory, consume faster or raise spec.memory.limit. For disk,
+            consume or purge messages, or raise spec.storage.size. `forebay store status` shows the usage. The alarm
+            clears automatically.
       - alert: ForebayStoreDiskFills
         expr: predict_linear(forebay_store_disk_free_bytes[6h], 24 * 3600) < forebay_store_disk_limit_bytes
         for: 1h
         labels:
           severity: warning
         annotations:
-          summary: "The disk of {{ $labels.namespace }}/{{ $labels.pod }} will be so full within a day that publishers wait."
+          summary: "The disk of {{ $labels.namespace }}/{{ $labels.pod }} will reach its alarm limit within a day."
           runbook: >-
-            A queue that is not consumed fast enough holds most of it: see `forebay store queues`. Add consumers, limit it by
-            spec.maxLengthBytes or spec.ttl of its StoreQueue, or raise spec.storage.size.
+            Find the queue that is consumed too slowly with `forebay store queues`. Add consumers, set
+            spec.maxLengthBytes or spec.ttl on its StoreQueue, or raise spec.storage.size.
       - alert: ForebayStoreQueueCrashed
         expr: forebay_store_queue_state{state="crashed"} == 1
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: "Queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.pod }} crashes again and again."
+          summary: "Queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.pod }} keeps crashing."
           runbook: >-
-            It is started again and again; all other queues work. `forebay store queue` tells why, and the log of the pod has
-            the whole cause. Its messages stay on disk meanwhile.
+            The queue is restarted automatically, its messages stay on disk, and other queues are unaffected. `forebay
+            store queue` shows the reason, and the pod's log has the details.
       - alert: ForebayStoreQueueNotConsumed
         expr: forebay_store_messages_ready > 0 and forebay_store_consumers == 0
         for: 30m
@@ -240,18 +245,18 @@ groups:
         annotations:
           summary: "Queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.pod }} has messages and no consumer."
           runbook: >-
-            Start its consumers, or see what they log. Where nobody is to consume for long, as from dead letters, limit the
-            queue by spec.ttl or spec.maxLength of its StoreQueue.
+            Start its consumers, or check their logs. If the queue is rarely consumed by design, e.g. for dead letters,
+            bound it with the StoreQueue's spec.ttl or spec.maxLength.
       - alert: ForebayStoreBacklogGrows
         expr: forebay_store_messages_ready > 10000 and deriv(forebay_store_messages_ready[1h]) > 0
         for: 1h
         labels:
           severity: warning
         annotations:
-          summary: "Queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.pod }} grows: {{ $value }} are ready."
+          summary: "Queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.pod }} is growing: {{ $value }} messages are ready."
           runbook: >-
-            Consumers are too slow: the metric forebay_store_consumer_capacity below 1 says that they, not the store, hold it
-            up. Add some, or raise their prefetch.
+            If forebay_store_consumer_capacity is below 1, the consumers are the bottleneck, not the store. Add
+            consumers or raise their prefetch.
       - alert: ForebayStoreRefuses
         expr: increase(forebay_store_messages_refused_total[15m]) > 0
         for: 15m
@@ -260,17 +265,18 @@ groups:
         annotations:
           summary: "Queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.pod }} is full and refuses messages."
           runbook: >-
-            Publishers are told by the outcome REFUSED. Consume faster, raise spec.maxLength or maxLengthBytes of the
-            StoreQueue, or let the oldest go by spec.overflow DropHead.
+            Publishers receive the outcome REFUSED. Consume faster, raise the StoreQueue's spec.maxLength or
+            maxLengthBytes, or drop the oldest messages with spec.overflow DropHead.
       - alert: ForebayStoreDeliveredTooOften
         expr: increase(forebay_store_messages_delivery_limited_total[1h]) > 0
         labels:
           severity: warning
         annotations:
-          summary: "Queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.pod }} gives up messages: they fail each time."
+          summary: "Messages in queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.pod }} are reaching the delivery limit."
           runbook: >-
-            Consumers requeue them, or end before they acknowledge, spec.deliveryLimit times. They are at the address of
-            spec.deadLetter, with their history: `forebay store browse` shows them.
+            Consumers requeued them, or exited without acknowledging them, spec.deliveryLimit times. They are
+            dead-lettered to the address in spec.deadLetter with their history; inspect them with `forebay store
+            browse`.
   - name: forebay-announcers
     rules:
       - alert: ForebayForwarderDisabled
@@ -279,21 +285,21 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} passes nothing on to {{ $labels.forwarder }}: it is disabled."
+          summary: "Forwarder {{ $labels.forwarder }} of {{ $labels.namespace }}/{{ $labels.pod }} is disabled."
           runbook: >-
-            `kubectl describe forwarder` tells why, below the condition Disabled. Mend its spec, or enable it as it is by
-            `kubectl forebay forwarders ANNOUNCER --enable FORWARDER`; remove it where the tracker is gone for good.
+            `kubectl describe forwarder` shows the reason under Disabled. Fix its spec, or re-enable it with `kubectl
+            forebay forwarders ANNOUNCER --enable FORWARDER`. Delete it if the tracker has shut down.
       - alert: ForebayAnnounceQueueLong
         expr: forebay_announcer_queue_fill_pct > 80
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: "The job queue of {{ $labels.namespace }}/{{ $labels.pod }} is full to {{ $value }} %."
+          summary: "The job queue of {{ $labels.namespace }}/{{ $labels.pod }} is {{ $value }}% full."
           runbook: >-
-            First announces of clients are limited to a rate meanwhile. Slow trackers hold the workers: see the mean times in
-            `kubectl get forwarders -o wide`, and pause those or shorten their spec.timeout. Else raise spec.forwarding.workers
-            and maxWorkers of the Announcer.
+            First announces are rate-limited meanwhile. Slow trackers tie up workers: find them with `kubectl get
+            forwarders -o wide`, and pause them or shorten their spec.timeout. Otherwise raise the Announcer's
+            spec.forwarding.workers and maxWorkers.
       - alert: ForebayAnnouncesNotPassedOn
         expr: >-
           increase(forebay_announcer_queue_dropped_full_total[15m])
@@ -302,10 +308,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} has no room for jobs: trackers miss announces."
+          summary: "The job queue of {{ $labels.namespace }}/{{ $labels.pod }} is full, so announces are not forwarded."
           runbook: >-
-            Clients get their answers all the same. Raise spec.forwarding.workers and queueSize of the Announcer, or let jobs
-            wait on its Spill by spec.forwarding.overflow spill.
+            Clients are still answered. Raise the Announcer's spec.forwarding.workers and queueSize, or queue the excess
+            in Redis with spec.forwarding.overflow spill.
   - name: forebay-routers
     rules:
       - alert: ForebayRouterLinkDown
@@ -314,40 +320,41 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "A Router in {{ $labels.namespace }} does not reach the other domain by its link {{ $labels.link }}."
+          summary: "Router link {{ $labels.link }} in {{ $labels.namespace }} is down."
           runbook: >-
-            Messages take another way where there is one; else their senders get skal-drop-no-network. `kubectl describe
-            routerlink` tells why, below the condition LinkDown: as a rule an address, a certificate or a NetworkPolicy.
+            Messages take another route if there is one; otherwise senders receive skal-drop-no-network. `kubectl
+            describe routerlink` shows the reason under LinkDown: usually an address, a certificate or a NetworkPolicy.
       - alert: ForebayRouterPeerUnlinked
         expr: forebay_router_link_up{link=~"peer .*"} == 0
         for: 10m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} is not linked to {{ $labels.link }}, of its own domain."
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} has no link to {{ $labels.link }} in its own domain."
           runbook: >-
-            Threads of one do not reach those of the other. The condition Degraded of the Router tells why, and the log of
-            both pods. Where the other pod does not run, `kubectl describe pod` tells why.
+            Threads on one pod cannot reach those on the other. Check the Router's Degraded condition and the logs of
+            both pods. If the other pod is not running, use `kubectl describe pod`.
       - alert: ForebayRouterStalled
         expr: forebay_router_stalled > 0
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} processes or routers read too slowly from {{ $labels.namespace }}/{{ $labels.pod }}."
+          summary: "{{ $value }} processes or routers are reading too slowly from {{ $labels.namespace }}/{{ $labels.pod }}."
           runbook: >-
-            Who sends to their threads waits; nothing is lost. `forebay router threads --routers` tells for which processes most waits:
-            start them again where they hang, or divide their work among more threads and processes.
+            Their senders are blocked; nothing is lost. `forebay router threads --routers` shows which processes have
+            the largest queues. Restart those that hang, or spread their work over more threads and processes.
       - alert: ForebayRouterDropsMessages
         expr: sum by (namespace, pod, notice) (increase(forebay_router_dropped_total[15m])) > 0
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} drops messages: {{ $labels.notice }}."
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} is dropping messages: {{ $labels.notice }}."
           runbook: >-
-            Senders are told, where they asked for it. skal-drop-no-recipient: no thread has the name, so see whether its
-            process runs. skal-drop-no-network: no way to the domain is up. `forebay router trace` shows who sends them.
+            Senders are notified if they asked to be. skal-drop-no-recipient: no thread has that name; check that its
+            process is running. skal-drop-no-network: no route to the domain is up. `forebay router trace` shows the
+            senders.
   - name: forebay-conduits
     rules:
       - alert: ForebayConduitRefusesSamples
@@ -358,31 +365,31 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Samples that clients publish to {{ $labels.namespace }}/{{ $labels.pod }} go nowhere: {{ $labels.outcome }}."
+          summary: "Samples published to {{ $labels.namespace }}/{{ $labels.pod }} are not accepted: {{ $labels.outcome }}."
           runbook: >-
-            A window is full, so a peer takes samples too slowly, or is gone and its lease lasts. `forebay conduit peers` tells
-            which has not acknowledged most. Mend it, or raise spec.conduits[].window; let samples wait in a Spill, or publish
-            less. Clients that publish are told of each sample.
+            A send window is full because a peer is slow, or is down and its lease has not expired. `forebay conduit
+            peers` shows which has the most unacknowledged samples. Fix that peer, raise spec.conduits[].window, spill
+            samples to Redis, or publish less. Publishers receive the outcome of each sample.
       - alert: ForebayConduitReaderTooSlow
         expr: sum by (namespace, pod) (increase(forebay_conduit_missed_total[15m])) > 0
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: "Clients of {{ $labels.namespace }}/{{ $labels.pod }} read too slowly, and miss samples."
+          summary: "Clients of {{ $labels.namespace }}/{{ $labels.pod }} are reading too slowly and missing samples."
           runbook: >-
-            Divide what they read among more clients, narrow their patterns, or have their subscribers hold samples back with
-            their senders.
+            Spread the subscriptions over more clients, narrow their patterns, or make the subscribers apply
+            back-pressure to senders (SLOW_HOLD).
       - alert: ForebayConduitDatagramsNotLetIn
         expr: sum by (namespace, pod, reason) (increase(forebay_conduit_refused_datagrams_total[15m])) > 0
         for: 30m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} lets datagrams not in: {{ $labels.reason }}."
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} is refusing datagrams: {{ $labels.reason }}."
           runbook: >-
-            A peer has no key or another one, or a clock that is wrong; or somebody tries. Compare spec.authentication with what
-            the peers have, the order of keys too, and their clocks with the nodes'.
+            A peer has no key, a different key or a wrong clock, or an unauthorized host is sending. Compare
+            spec.authentication, including the key order, with the peers' settings, and check the clocks.
   - name: forebay-operator
     rules:
       - alert: ForebayReconcileErrors
@@ -391,10 +398,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The operator in {{ $labels.namespace }} fails again and again to bring about a {{ $labels.kind }}."
+          summary: "The operator in {{ $labels.namespace }} keeps failing to reconcile a {{ $labels.kind }}."
           runbook: >-
-            Services go on as they are; changes do not arrive. The operator's log has the error and the resource. 403 means a
-            missing right, as after an upgrade of the image alone: upgrade the chart.
+            Services keep running, but changes are not applied. The operator's log names the error and the resource. A
+            403 means a missing RBAC permission, e.g. after upgrading only the image: upgrade the chart too.
       - alert: ForebayCompactionFails
         expr: >-
           sum by (namespace, compaction) (
@@ -402,17 +409,18 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "A run of the Compaction {{ $labels.compaction }} failed after all its tries."
+          summary: "A run of Compaction {{ $labels.compaction }} failed after all retries."
           runbook: >-
-            Nothing is lost by it: what it did not do is as it was. `kubectl describe compaction` has the cause below Degraded,
-            and what was left undone in status.lastRun.failures; the log of the driver has the rest.
+            No data is lost: whatever the run did not process is unchanged. `kubectl describe compaction` shows the
+            cause under Degraded, and status.lastRun.failures lists the unprocessed items. The driver's log has the
+            details.
       - alert: ForebayOperatorBehind
         expr: max by (namespace, kind) (forebay_operator_queue_age_seconds) > 120
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "The operator in {{ $labels.namespace }} is {{ $value | humanizeDuration }} behind with a {{ $labels.kind }}."
+          summary: "The operator in {{ $labels.namespace }} is {{ $value | humanizeDuration }} late in reconciling a {{ $labels.kind }}."
           runbook: >-
-            It is short of CPU, or the API server is slow: look at the dashboard of the operator, and at its limits
-            (value operator.resources).
+            The operator is short of CPU, or the API server is slow. Check the operator's dashboard and its limits
+            (chart value operator.resources).

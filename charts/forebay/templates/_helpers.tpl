@@ -1,4 +1,4 @@
-{{/* Name of the operator's objects: at most 53 long, so that suffixes fit into the 63 of a Service's name. */}}
+{{/* Name of the operator's objects: at most 53 characters, which leaves space for suffixes in a Service name. */}}
 {{- define "forebay.fullname" -}}
 {{- if .Values.fullnameOverride -}}
 {{- .Values.fullnameOverride | trunc 53 | trimSuffix "-" -}}
@@ -8,7 +8,7 @@
 {{- end -}}
 {{- end -}}
 
-{{/* Name of objects that are outside of the release's namespace, where those of other releases are as well. */}}
+{{/* Name of objects outside the release namespace, unique across releases. */}}
 {{- define "forebay.globalName" -}}
 {{- printf "%s:%s" .Release.Namespace (include "forebay.fullname" .) -}}
 {{- end -}}
@@ -34,7 +34,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ include "forebay.imageName" (dict "chart" . "image" .Values.image) }}
 {{- end -}}
 
-{{/* The name of one of the images: arguments `chart` (the whole context), `image`. */}}
+{{/* An image reference. Arguments: `chart` (the whole context), `image`. */}}
 {{- define "forebay.imageName" -}}
 {{- with .image -}}
 {{- if .digest -}}
@@ -45,7 +45,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end -}}
 {{- end -}}
 
-{{/* The account of drivers in each namespace, which has one release. */}}
+{{/* The service account of Spark drivers. Each namespace belongs to one release. */}}
 {{- define "forebay.sparkAccount" -}}
 {{- .Values.spark.serviceAccount | default (printf "%s-spark" (include "forebay.fullname" .)) -}}
 {{- end -}}
@@ -59,12 +59,12 @@ imagePullSecrets:
 {{- end }}
 {{- end -}}
 
-{{/* The namespaces in which resources are run, as a JSON list below `names`. */}}
+{{/* The managed namespaces, as a JSON list under `names`. */}}
 {{- define "forebay.namespaces" -}}
 {{- dict "names" (.Values.namespaces | default (list .Release.Namespace) | uniq) | toJson -}}
 {{- end -}}
 
-{{/* Those of them that can take objects, below `names`, and those that are absent or terminating, below `missing`.
+{{/* The managed namespaces that exist, under `names`, and those that are absent or terminating, under `missing`.
 Only an upgrade finds any missing: a first installation should fail on them, and `helm template` sees no cluster. */}}
 {{- define "forebay.liveNamespaces" -}}
 {{- $names := list -}}
@@ -84,7 +84,7 @@ Only an upgrade finds any missing: a first installation should fail on them, and
 {{- dict "names" $names "missing" $missing | toJson -}}
 {{- end -}}
 
-{{/* What the restricted Pod Security Standard asks of pods, and of containers. */}}
+{{/* Pod and container security contexts for the restricted Pod Security Standard. */}}
 {{- define "forebay.podSecurity" -}}
 runAsNonRoot: true
 {{- if kindIs "map" .Values.podSecurityContext }}
@@ -150,7 +150,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   restartPolicy: Never
-  # Has no rights but those of everybody: to ask what the API server serves.
+  # Needs only API discovery, which every account may use.
   serviceAccountName: default
   automountServiceAccountToken: true
   {{- with include "forebay.pullSecrets" $chart }}

@@ -16,19 +16,19 @@ spec:
         - protocol: TCP
           port: health
   egress:
-    # Some clusters name their API server instead of giving its address.
+    # DNS: some clusters refer to the API server by host name.
     - ports:
         - protocol: UDP
           port: 53
         - protocol: TCP
           port: 53
-    # A NetworkPolicy can't name the API server, so anything on its ports.
+    # A NetworkPolicy cannot select the API server, so allow its ports to any address.
     - ports:
         {{- range .Values.networkPolicy.apiServerPorts }}
         - protocol: TCP
           port: {{ . }}
         {{- end }}
-    # The services' own gRPC ports are the resources' choice.
+    # All ports, because each resource chooses its own gRPC port.
     - to:
         - namespaceSelector: {}
           podSelector:

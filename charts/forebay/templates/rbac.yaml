@@ -1,12 +1,12 @@
-{{- $rights := list (include "forebay.rights.run" .) }}
-{{- $everywhere := list (include "forebay.rights.watch" .) (include "forebay.rights.tell" .) }}
+{{- $rules := list (include "forebay.rules.run" .) }}
+{{- $everywhere := list (include "forebay.rules.watch" .) (include "forebay.rules.status" .) }}
 {{- if not .Values.clusterWide }}
-{{- $rights = concat $everywhere $rights }}
+{{- $rules = concat $everywhere $rules }}
 {{- end }}
 {{- $name := include "forebay.globalName" . }}
 {{- range $namespace := (include "forebay.liveNamespaces" . | fromJson).names }}
 ---
-{{ include "forebay.role" (dict "chart" $ "name" $name "namespace" $namespace "rules" (join "\n" $rights)) }}
+{{ include "forebay.role" (dict "chart" $ "name" $name "namespace" $namespace "rules" (join "\n" $rules)) }}
 {{- end }}
 {{- if .Values.clusterWide }}
 ---
@@ -14,4 +14,4 @@
 {{- end }}
 ---
 {{- $own := dict "chart" . "name" (include "forebay.fullname" .) "namespace" .Release.Namespace }}
-{{ include "forebay.role" (set $own "rules" (include "forebay.rights.own" .)) }}
+{{ include "forebay.role" (set $own "rules" (include "forebay.rules.own" .)) }}

@@ -1,4 +1,4 @@
-{{/* What drivers of Compactions run as in each namespace: they make and delete their executors, and nothing else. */}}
+{{/* The service account of Spark drivers in each namespace. It may only manage executor pods. */}}
 {{- $account := include "forebay.sparkAccount" . }}
 {{- $role := printf "%s:spark" (include "forebay.globalName" .) }}
 {{- $labels := include "forebay.labels" . }}

@@ -1,5 +1,5 @@
-{{/* To follow resources and what is made of them. */}}
-{{- define "forebay.rights.watch" -}}
+{{/* Rules for watching resources and their owned objects. */}}
+{{- define "forebay.rules.watch" -}}
 - apiGroups: [forebay.dev]
   resources: [spills, outfeeds, compactions, stores, announcers, routers, conduitnodes]
   verbs: [get, list, watch]
@@ -26,8 +26,8 @@
   verbs: [list, watch]
 {{- end -}}
 
-{{/* To tell how a resource fares, also that it is not run. */}}
-{{- define "forebay.rights.tell" -}}
+{{/* Rules for writing statuses and Events, also in namespaces that are not managed. */}}
+{{- define "forebay.rules.status" -}}
 - apiGroups: [forebay.dev]
   resources:
     - spills/status
@@ -47,8 +47,8 @@
   verbs: [create]
 {{- end -}}
 
-{{/* To run resources. Server-side apply needs both create and patch. */}}
-{{- define "forebay.rights.run" -}}
+{{/* Rules for managing owned objects. Server-side apply needs both create and patch. */}}
+{{- define "forebay.rules.run" -}}
 # To replace the pods of a Store with mirrors in a safe order.
 - apiGroups: [""]
   resources: [pods]
@@ -86,14 +86,14 @@
 - apiGroups: [rbac.authorization.k8s.io]
   resources: [roles, rolebindings]
   verbs: [get, create, patch]
-# The pods of a Store with mirrors are given this, and nobody can give what he has not got.
+# The operator grants this to the pods of a Store with mirrors, and RBAC allows granting only what one holds.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [get, create, update]
 {{- end -}}
 
-{{/* In the operator's own namespace: the authorities of the namespaces, and the Lease. */}}
-{{- define "forebay.rights.own" -}}
+{{/* Rules for the operator's own namespace: the CA Secrets and the leader Lease. */}}
+{{- define "forebay.rules.own" -}}
 - apiGroups: [""]
   resources: [secrets]
   verbs: [create]
