@@ -19,7 +19,7 @@ Namespace = Annotated[str, Text(f"^{LABEL}$", "an RFC 1123 label, e.g. default")
 class Image(Model):
     """A container image and its pull options."""
 
-    name: Annotated[str, Text(r"^\S+$", "a container image name, e.g. forebay.example/service:1.0", longest=512)]
+    name: Annotated[str, Text(r"^\S+$", "a container image name, e.g. forebay.example/service:1.0", 512)]
     """The image name, with tag or digest."""
     pull_policy: Literal["Always", "IfNotPresent", "Never"] = "IfNotPresent"
     pull_secrets: Items[Name] = ()
@@ -52,7 +52,7 @@ class SparkSettings(Placement):
 
     image: Image | None = None
     """The image with Spark and Forebay's jobs. If omitted, each Compaction must name one."""
-    version: Annotated[str, Text(r"^[0-9]+\.[0-9]+\.[0-9]+$", "a three-part version, e.g. 4.3.0", longest=20)] = "4.3.0"
+    version: Annotated[str, Text(r"^[0-9]+\.[0-9]+\.[0-9]+$", "a three-part version, e.g. 4.3.0", 20)] = "4.3.0"
     """The Spark version in that image."""
     service_account: Name = "forebay-spark"
     """The service account, in each of `namespaces`, with which drivers create executors."""

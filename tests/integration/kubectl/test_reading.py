@@ -133,7 +133,7 @@ async def test_a_store_is_named_with_its_kind(read, place):
 
 async def test_an_empty_access_list_is_told_to_be_open(read, place):
     await place.resource("Outfeed", "hub", spec={"spillRef": {"name": "main"}})
-    assert "may call everything" in read("access", "hub", "-n", place.name).out
+    assert "may call every method" in read("access", "hub", "-n", place.name).out
 
 
 @pytest.mark.parametrize(

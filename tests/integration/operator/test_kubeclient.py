@@ -200,6 +200,6 @@ async def test_who_leads_no_more_reads_and_does_not_write(busy, secret):
     client, _ = await busy(server)
     client.may_write = lambda: False
     assert await client.get(SECRET, "news", "one")
-    with pytest.raises(UnavailableError, match="another operator leads"):
+    with pytest.raises(UnavailableError, match="no longer the leader"):
         await client.apply(secret())
     assert server.asked == 1

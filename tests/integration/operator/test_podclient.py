@@ -169,7 +169,7 @@ async def test_a_document_that_the_service_fails_to_apply_is_a_problem_of_a_pod_
         view = await client.apply(ConfigDocument(1, ({"no name": True},)))
     assert view.reachable
     assert "answered INTERNAL" in view.problem
-    assert "see the pod's log" in view.problem
+    assert "check the pod's log" in view.problem
 
 
 async def test_a_caller_that_is_not_the_operator_may_look_and_not_apply(client, clients, authority, now, document):
@@ -249,7 +249,7 @@ async def test_a_pod_that_is_away_is_a_problem_with_a_remedy(clients):
     view = await clients.client(SERVICE, pod(), port, NAME).view()
     assert not view.reachable
     assert view.problem.startswith(f"the service at 127.0.0.1:{port} answered UNAVAILABLE")
-    assert view.problem.endswith("see the pod's log, and whether a NetworkPolicy keeps the operator out")
+    assert view.problem.endswith("check the pod's log, and whether a NetworkPolicy blocks the operator")
 
 
 async def test_a_service_that_starts_is_told(tls, clients):

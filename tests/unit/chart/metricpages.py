@@ -90,7 +90,7 @@ def of_a_router() -> Labels:
     """A router with a link."""
     registry, switch = make_registry(), Switch(RouterSettings(), FakeClock())
     link = SimpleNamespace(settings=SimpleNamespace(name="west"), up=True)
-    node = SimpleNamespace(switch=switch, processes=[], linkings=[link], reservoir=None)
+    node = SimpleNamespace(switch=switch, processes=[], dialers=[link], overflow_pump=None)
     registry.register(LoopCollector(lambda: router_metrics(node)))
     return shown_by(registry)
 

@@ -53,7 +53,7 @@ async def test_a_port_that_is_taken_is_told(get, pulse):
     first, second = HealthServer({}, CollectorRegistry()), HealthServer({}, CollectorRegistry())
     await first.start(parse_address(f"127.0.0.1:{port}"))
     try:
-        with pytest.raises(AddressError, match="give another by --http"):
+        with pytest.raises(AddressError, match="choose another address with --http"):
             await second.start(parse_address(f"127.0.0.1:{port}"))
     finally:
         await first.stop()

@@ -41,7 +41,7 @@ async def client(busy, monkeypatch):
 
 
 async def test_no_try_of_a_write_follows_a_lost_lease(client, busy):
-    with pytest.raises(UnavailableError, match="another operator leads"):
+    with pytest.raises(UnavailableError, match="no longer the leader"):
         await client.apply(BODY)
     assert busy.tries == 1
 

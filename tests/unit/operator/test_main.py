@@ -20,7 +20,7 @@ def test_a_wrong_settings_file_is_told_without_a_traceback(tmp_path, monkeypatch
     (tmp_path / "settings.yaml").write_text("images: {}")
     result = CliRunner().invoke(app, ["--settings", str(tmp_path / "settings.yaml")])
     assert result.exit_code == 1
-    assert "images: is unknown" in result.output
+    assert "images: is an unknown field" in result.output
 
 
 def test_its_namespace_has_to_be_known(monkeypatch):

@@ -51,12 +51,12 @@ def test_the_image_and_a_namespace_are_all_that_is_needed(read):
     ("text", "told"),
     [
         pytest.param("{}", "image: is required", id="nothing"),
-        pytest.param("", "is no mapping", id="empty"),
+        pytest.param("", "is not a mapping", id="empty"),
         pytest.param("image: {name: x}\nnamespace: [a]", "did you mean namespaces?", id="misspelt"),
         pytest.param("image: {name: x}\nclusterWide: maybe", "clusterWide: ", id="no flag"),
         pytest.param("image: {name: x}\nnamespaces: [A_b]", "namespaces[0]: ", id="no name"),
         pytest.param("image: {name: x}", "namespaces: is empty", id="no namespace"),
-        pytest.param("image: [", "is no YAML", id="no YAML"),
+        pytest.param("image: [", "is not valid YAML", id="no YAML"),
     ],
 )
 def test_what_is_wrong_is_told_with_the_field(read, text, told):
@@ -66,5 +66,5 @@ def test_what_is_wrong_is_told_with_the_field(read, text, told):
 
 
 def test_a_missing_file_is_told(tmp_path):
-    with pytest.raises(SettingsFileError, match="can't be read"):
+    with pytest.raises(SettingsFileError, match="cannot be read"):
         read_settings(tmp_path / "none.yaml")

@@ -29,7 +29,7 @@ def test_a_certificate_without_names_is_nobody():
 
 def test_what_is_no_certificate_is_told():
     broken = secret(NAMES["inn"], **{"tls.crt": b"x", "tls.key": b"x", "ca.crt": b"x"})
-    with pytest.raises(KubectlError, match=r"tls\.crt is no certificate"):
+    with pytest.raises(KubectlError, match=r"tls\.crt is not a certificate"):
         clients(NAMES, {NAMES["inn"]: broken})
 
 

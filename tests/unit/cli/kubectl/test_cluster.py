@@ -26,10 +26,10 @@ def test_a_store_is_named_by_its_kind(text):
 @pytest.mark.parametrize(
     ("text", "problem", "remedy"),
     [
-        ("shop", "there is no Outfeed shop", "hub"),
-        ("store/shp", "there is no Store shp", "shop"),
-        ("peerfeed/west", "Peerfeed is no kind of service", "store/main"),
-        ("storee/shop", "storee is no kind of Forebay", "store"),
+        ("shop", "Outfeed shop not found", "hub"),
+        ("store/shp", "Store shp not found", "shop"),
+        ("peerfeed/west", "Peerfeed is not a service kind", "store/main"),
+        ("storee/shop", "storee is not a Forebay resource kind", "store"),
     ],
 )
 def test_what_is_no_service_is_told_with_what_is(text, problem, remedy):

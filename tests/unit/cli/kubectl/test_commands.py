@@ -56,7 +56,7 @@ def test_without_kubectl_every_command_says_so(plugin, monkeypatch, tmp_path):
     monkeypatch.setenv("PATH", str(tmp_path))
     status, _, err = plugin("status")
     assert status == 1
-    assert err.startswith("Error: there is no kubectl on PATH\n")
+    assert err.startswith("Error: kubectl not found on PATH\n")
 
 
 def test_a_kubeconfig_that_is_not_there_counts_as_out_of_reach(plugin, monkeypatch, tmp_path):

@@ -52,13 +52,13 @@ def test_the_secret_of_a_client_of_a_store_is_named_by_its_kind():
 
 
 def test_a_client_that_is_not_there_is_told_with_those_that_are():
-    with pytest.raises(InputError, match="there is no client in") as caught:
+    with pytest.raises(InputError, match="client in not found") as caught:
         certificate_files(Secrets(), outfeed_model(clients=["inn"]), "in")
     assert caught.value.remedy == "Did you mean inn?"
 
 
 def test_a_certificate_that_is_not_issued_yet_is_told():
-    with pytest.raises(KubectlError, match="no Secret hub-outfeed-client-kubectl") as caught:
+    with pytest.raises(KubectlError, match="Secret hub-outfeed-client-kubectl does not exist") as caught:
         certificate_files(Secrets(), outfeed_model(), "kubectl")
     assert "kubectl forebay status outfeed/hub -n news" in caught.value.remedy
 

@@ -12,7 +12,7 @@ def test_the_variable_names_the_program(monkeypatch):
 def test_without_kubectl_the_remedy_is_told(monkeypatch, tmp_path):
     monkeypatch.delenv("KUBECTL", raising=False)
     monkeypatch.setenv("PATH", str(tmp_path))
-    with pytest.raises(KubectlError, match="no kubectl on PATH") as caught:
+    with pytest.raises(KubectlError, match="kubectl not found on PATH") as caught:
         program()
     assert "KUBECTL" in caught.value.remedy
 

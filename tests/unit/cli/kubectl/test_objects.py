@@ -96,7 +96,7 @@ def test_a_pod_without_a_node_tells_why():
 
 def test_a_pod_that_runs_and_is_not_ready_can_be_called():
     found = pod(ready="False")
-    assert (found.running, found.ready.status, found.ready.message) == (True, "False", "it is not ready")
+    assert (found.running, found.ready.status, found.ready.message) == (True, "False", "the pod is not ready")
 
 
 def test_a_pod_that_is_deleted_does_not_run():

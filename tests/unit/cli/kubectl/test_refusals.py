@@ -58,7 +58,7 @@ UNHANDLED = 'E1128 01:34:27.698718   10957 memcache.go:265] "Unhandled Error" er
         ),
         pytest.param("error: lost connection to pod", KubectlError, "lost connection to pod", id="other"),
         pytest.param(UNHANDLED, KubectlError, UNHANDLED.strip(), id="marked lines alone"),
-        pytest.param("", KubectlError, "kubectl failed and did not say why", id="silent"),
+        pytest.param("", KubectlError, "kubectl failed without an error message", id="silent"),
     ],
 )
 def test_what_kubectl_says_becomes_an_error(words, kind, message):

@@ -127,11 +127,13 @@ def test_one_resource_comes_with_what_belongs_to_it():
 @pytest.mark.parametrize(
     ("text", "message", "remedy"),
     [
-        pytest.param("outfeed/hubb", "there is no Outfeed hubb", "Did you mean hub?", id="near"),
-        pytest.param("spill/x", "there is no Spill x", "Known are main", id="far"),
-        pytest.param("outfeeed/hub", "outfeeed is no kind", "Did you mean outfeed?", id="kind"),
-        pytest.param("hub", "hub is no resource", "Give KIND/NAME, as outfeed/hub.", id="no kind"),
-        pytest.param("outfeed/", "outfeed/ is no resource", "Give KIND/NAME, as outfeed/hub.", id="no name"),
+        pytest.param("outfeed/hubb", "Outfeed hubb not found", "Did you mean hub?", id="near"),
+        pytest.param("spill/x", "Spill x not found", "Known are main", id="far"),
+        pytest.param("outfeeed/hub", "outfeeed is not a Forebay resource kind", "Did you mean outfeed?", id="kind"),
+        pytest.param("hub", "hub is not a resource reference", "Specify KIND/NAME, e.g. outfeed/hub.", id="no kind"),
+        pytest.param(
+            "outfeed/", "outfeed/ is not a resource reference", "Specify KIND/NAME, e.g. outfeed/hub.", id="no name"
+        ),
     ],
 )
 def test_a_wrong_name_is_told_with_a_right_one(text, message, remedy):
@@ -141,7 +143,7 @@ def test_a_wrong_name_is_told_with_a_right_one(text, message, remedy):
 
 
 def test_a_namespace_without_any_is_told():
-    with pytest.raises(InputError, match="there is no Outfeed hub: the namespace has none"):
+    with pytest.raises(InputError, match="Outfeed hub not found: the namespace has none"):
         find_trees(Inventory([]), "outfeed/hub")
 
 

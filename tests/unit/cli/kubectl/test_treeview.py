@@ -27,7 +27,7 @@ def test_a_row_a_resource_and_pod_below_what_they_belong_to():
 
 @pytest.mark.parametrize(
     ("reason", "text"),
-    [("UpToDate", "revision 4 (in force)"), ("Applying", "revision 4 (not in force yet)"), ("Rolling", "revision 4")],
+    [("UpToDate", "revision 4 (applied)"), ("Applying", "revision 4 (not applied yet)"), ("Rolling", "revision 4")],
 )
 def test_the_revision_that_was_written_last_may_not_be_in_force_yet(reason, text):
     assert figures(outfeed("hub", READY, condition("Progressing", reason=reason), revision=4)) == text

@@ -36,23 +36,23 @@ def test_a_sound_secret_has_no_problem(data):
 @pytest.mark.parametrize("key", ["tls.crt", "tls.key", "ca.crt"])
 def test_a_missing_key_is_named(data, key):
     lacking = {name: value for name, value in data.items() if name != key}
-    assert secret_problem(lacking, NAME, now()).startswith(f"has no {key}; it needs tls.crt, tls.key and ca.crt")
+    assert secret_problem(lacking, NAME, now()).startswith(f"{key} is missing; provide tls.crt, tls.key and ca.crt")
 
 
 @pytest.mark.parametrize("key", ["tls.crt", "ca.crt"])
 def test_what_is_no_certificate_is_told(data, key):
-    assert secret_problem(data | {key: b"nonsense"}, NAME, now()) == "tls.crt or ca.crt is no certificate in PEM"
+    assert secret_problem(data | {key: b"nonsense"}, NAME, now()) == "tls.crt or ca.crt is not a PEM certificate"
 
 
 def test_what_is_no_key_is_told_and_not_quoted(data):
     problem = secret_problem(data | {"tls.key": b"hunter2"}, NAME, now())
-    assert "tls.key is no key in PEM" in problem
+    assert "tls.key is not a PEM key" in problem
     assert "hunter2" not in problem
 
 
 def test_a_key_of_another_certificate_is_told(data, stranger):
     other = issued(stranger, NAME)["tls.key"]
-    assert "tls.key is not the key of tls.crt" in secret_problem(data | {"tls.key": other}, NAME, now())
+    assert "tls.key does not match tls.crt" in secret_problem(data | {"tls.key": other}, NAME, now())
 
 
 def test_a_certificate_that_ended_is_told(data):
@@ -60,16 +60,16 @@ def test_a_certificate_that_ended_is_told(data):
 
 
 def test_a_certificate_that_has_not_begun_is_told(data):
-    assert "begins on" in secret_problem(data, NAME, now(days=-1))
+    assert "valid only from" in secret_problem(data, NAME, now(days=-1))
 
 
 def test_a_certificate_for_other_names_is_told_with_the_one_to_add(stranger):
     problem = secret_problem(issued(stranger, "other.example"), NAME, now())
-    assert problem == f"its certificate is for other.example: add {NAME} to its dnsNames"
+    assert problem == f"the certificate is valid for other.example: add {NAME} to its dnsNames"
 
 
 def test_a_certificate_without_a_dns_name_is_told(stranger):
-    assert "is for no DNS name" in secret_problem(issued(stranger), NAME, now())
+    assert "is valid for no DNS name" in secret_problem(issued(stranger), NAME, now())
 
 
 @pytest.mark.parametrize(

@@ -77,10 +77,10 @@ def test_a_time_is_the_last_one_at_its_own_second(now):
 @pytest.mark.parametrize(
     ("cron", "zone", "words"),
     [
-        ("0 0 30 2 *", "UTC", "spec.schedule: '0 0 30 2 *' names no time that ever comes"),
-        ("0 0 * * *", "Europe/Atlantis", "spec.timeZone: Europe/Atlantis is not known"),
-        ("0 0 * * *", "Europe", "spec.timeZone: Europe is not known"),
-        ("nonsense", "UTC", "spec.schedule: 'nonsense' names no time"),
+        ("0 0 30 2 *", "UTC", "spec.schedule: '0 0 30 2 *' never matches"),
+        ("0 0 * * *", "Europe/Atlantis", "spec.timeZone: unknown time zone Europe/Atlantis"),
+        ("0 0 * * *", "Europe", "spec.timeZone: unknown time zone Europe"),
+        ("nonsense", "UTC", "spec.schedule: 'nonsense' never matches"),
     ],
 )
 def test_what_never_comes_is_refused(cron, zone, words):

@@ -64,7 +64,7 @@ def test_a_disabled_one_tells_why_and_what_to_do():
     assert brief(status) == ("True", "Applied")
     verdict = said(status, "Disabled")
     assert verdict[:2] == ("True", "NameUnknown")
-    assert verdict.message.startswith("the name west.example is not known; mend spec.url")
+    assert verdict.message.startswith("the name west.example is not known; correct spec.url")
     assert status["state"] == "Disabled"
     assert announcer_status(SWARM, workload(), views, 7, NOW)["forwarders"] == "1/2"
 
@@ -74,7 +74,7 @@ def test_a_suspended_one_tells_why_and_not_how_long():
     assert said(status, "Suspended") == (
         "True",
         "TooManyRequests",
-        "it answered 429; it gets announces again by itself",
+        "it answered 429; forwarding resumes automatically",
     )
     assert brief(status, "Disabled") == ("False", "Enabled")
     assert status["state"] == "Suspended"
@@ -148,7 +148,7 @@ def test_a_refused_forwarder_leaves_its_announcer_ready():
     assert brief(forwarder_status(WEST, views, NOW)) == ("False", "Refused")
     verdict = said(announcer_status(SWARM, workload(), views, 1, NOW), "Ready")
     assert verdict.status == "True"
-    assert verdict.message.endswith("refused, each for the reason in its own conditions: west")
+    assert verdict.message.endswith("refused (see their conditions): west")
 
 
 @pytest.mark.parametrize("views", [(), (SILENT,), (view(degradations=[NOT_CONFIGURED]),)])
@@ -160,7 +160,9 @@ def test_a_new_forwarder_waits_for_its_announcer(views):
 
 
 def test_a_forwarder_without_its_announcer_says_so():
-    issue = ResourceIssue("ParentMissing", "there is no Announcer main; apply one, or correct spec.announcerRef.name")
+    issue = ResourceIssue(
+        "ParentMissing", "Announcer main does not exist; create it, or correct spec.announcerRef.name"
+    )
     assert said(forwarder_status(WEST, [], NOW, issue), "Ready") == ("False", *issue)
 
 

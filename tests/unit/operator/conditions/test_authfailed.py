@@ -9,7 +9,7 @@ from .known import peer
 
 FEED = peerfeed("one")
 FAILED = ConditionState(
-    "True", "LoginRefused", "481 no; mend spec.auth or the password in its Secret, which the next connection uses"
+    "True", "LoginRefused", "481 no; fix spec.auth or the password in its Secret; the next connection uses it"
 )
 ACCEPTED = ConditionState("False", "Accepted", "")
 

@@ -133,7 +133,7 @@ def test_a_run_that_goes_well_has_two_events():
     assert events(running, status(run(attempts=1))) == []
     assert events(running, done) == [("Normal", "RunSucceeded")]
     assert events(done, done) == []
-    assert transition_events(running, done)[0].message == f"{run().name} went well: entriesIn 9"
+    assert transition_events(running, done)[0].message == f"{run().name} succeeded: entriesIn 9"
 
 
 def test_a_run_that_failed_has_one_event_and_so_has_the_recovery():

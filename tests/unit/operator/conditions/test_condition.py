@@ -6,7 +6,7 @@ from support.common.manifests import outfeed
 
 from .known import LATER, NOW, STAMP
 
-READY = ConditionState("True", "Applied", "in force")
+READY = ConditionState("True", "Applied", "applied")
 
 
 def test_a_first_condition_has_changed_now():
@@ -17,7 +17,7 @@ def test_a_first_condition_has_changed_now():
             "observedGeneration": 3,
             "lastTransitionTime": STAMP,
             "reason": "Applied",
-            "message": "in force",
+            "message": "applied",
         }
     ]
 

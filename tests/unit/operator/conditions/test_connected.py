@@ -8,8 +8,8 @@ from support.common.manifests import peerfeed
 from .known import peer
 
 FEED = peerfeed("one")
-REACHED = ConditionState("True", "Reached", "the peer is connected when there is something to send")
-LOST = ConditionState("False", "NotReached", "connection refused; it is tried again")
+REACHED = ConditionState("True", "Reached", "the peer is reachable; connections are opened on demand")
+LOST = ConditionState("False", "NotReached", "connection refused; retrying")
 QUIET = [pb.PEER_STATE_IDLE, pb.PEER_STATE_CONNECTING]
 
 
@@ -28,7 +28,7 @@ def test_false_while_it_can_not_be_reached_by_the_last_error():
 
 def test_false_while_the_peer_is_paused():
     verdict = said(pb.PEER_STATE_PAUSED, REACHED, reason="spec.pause is set")
-    assert verdict == ("False", "PeerPaused", "nothing is sent: spec.pause is set")
+    assert verdict == ("False", "PeerPaused", "sending is paused: spec.pause is set")
 
 
 @pytest.mark.parametrize("state", QUIET)

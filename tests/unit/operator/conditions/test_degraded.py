@@ -6,7 +6,7 @@ from .known import NOW, SILENT, SPILL_AWAY, view
 
 
 def test_false_at_full_strength():
-    assert degraded([view()]) == ("False", "AsExpected", "at full strength")
+    assert degraded([view()]) == ("False", "AsExpected", "no problems reported")
 
 
 def test_true_by_what_the_service_does_without():
@@ -38,7 +38,7 @@ def test_what_ends_by_itself_gives_the_reason_only_when_alone():
 
 
 def test_unreadable_certificates_are_one():
-    unreadable = Degradation("CertificatesUnreadable", "tls.key is not the key of tls.crt; the last good ones stay")
+    unreadable = Degradation("CertificatesUnreadable", "tls.key does not match tls.crt; the last good ones stay")
     assert degraded([view(degradations=[unreadable])])[:2] == ("True", "CertificatesUnreadable")
 
 

@@ -15,19 +15,19 @@ def ready(*views, resource=FEED, issue=None):
 
 
 def test_true_once_the_newest_generation_is_in_force():
-    assert ready(view(result(FEED))) == ("True", "Applied", "in force")
+    assert ready(view(result(FEED))) == ("True", "Applied", "applied")
 
 
 def test_false_by_the_services_reason_while_the_older_one_stays_in_force():
     verdict = ready(view(result(FEED, WRONG), peers=[peer(FEED)]))
     assert verdict[:2] == ("False", "Refused")
     assert verdict.message == (
-        "spec.groups: the pattern a[ lacks its ]; add it; what was applied before stays in force"
+        "spec.groups: the pattern a[ lacks its ]; add it; the previous configuration remains in effect"
     )
 
 
 def test_false_and_nothing_is_sent_when_there_was_no_older_one():
-    assert ready(view(result(FEED, WRONG))).message.endswith("nothing of it is in force until it is mended")
+    assert ready(view(result(FEED, WRONG))).message.endswith("it is not applied until this is fixed")
 
 
 def test_false_without_its_parent():
@@ -38,9 +38,9 @@ def test_false_without_its_parent():
 def test_false_when_it_is_malformed_whether_the_service_answers_or_not():
     broken = changed(FEED, window=0)
     assert ready(resource=broken)[:2] == ("False", "Invalid")
-    assert ready(resource=broken).message.startswith("spec.window: 0 is below 1; give 1 to 10000")
+    assert ready(resource=broken).message.startswith("spec.window: 0 is too small; expected 1 to 10000")
     answered = ready(view(result(broken, ("spec.window", "is 0")), peers=[peer(FEED)]), resource=broken)
-    assert answered.message.endswith("what was applied before stays in force")
+    assert answered.message.endswith("the previous configuration remains in effect")
 
 
 def test_unknown_while_the_newest_generation_is_on_its_way():
@@ -51,7 +51,7 @@ def test_unknown_while_the_newest_generation_is_on_its_way():
 def test_unknown_while_a_new_one_waits_for_its_service(views):
     verdict = ready(*views)
     assert verdict[:2] == ("Unknown", "ServiceNotReady")
-    assert "waits for the Outfeed main" in verdict.message
+    assert "waiting for Outfeed main" in verdict.message
 
 
 @pytest.mark.parametrize("before", [view(result(FEED)), view(result(FEED, WRONG))], ids=["applied", "refused"])
@@ -66,5 +66,5 @@ def test_what_it_said_of_an_older_generation_does_not():
 
 
 def test_what_the_operator_said_itself_does_not():
-    told = after(FEED, peerfeed_status(FEED, [], NOW, ResourceIssue("ParentMissing", "there is no Outfeed main")))
+    told = after(FEED, peerfeed_status(FEED, [], NOW, ResourceIssue("ParentMissing", "Outfeed main not found")))
     assert ready(SILENT, resource=told)[:2] == ("Unknown", "ServiceNotReady")

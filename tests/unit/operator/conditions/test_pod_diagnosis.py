@@ -43,20 +43,23 @@ def test_a_pod_that_no_node_takes_is_told_in_the_schedulers_words():
     condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "Insufficient memory"}
     issue = diagnose_pod({**pod(ready=False), "status": {"phase": "Pending", "conditions": [condition]}})
     assert issue.reason == "Unschedulable"
-    assert "no node takes the Pod hub-outfeed-0: Insufficient memory; free or add a node" in issue.message
+    assert "Pod hub-outfeed-0 cannot be scheduled: Insufficient memory; add node capacity" in issue.message
 
 
 @pytest.mark.parametrize("reason", ["ImagePullBackOff", "ErrImagePull", "InvalidImageName", "ErrImageNeverPull"])
 def test_an_image_that_can_not_be_pulled_is_named(reason):
     issue = pod_issue(waiting(reason, "no such host"))
     assert issue.reason == "ImagePullFailed"
-    assert "can't get its image forebay:1: no such host; check image.name and image.pullSecrets" in issue.message
+    assert (
+        "cannot pull image forebay:1: no such host; check the chart values image.repository and image.pullSecrets"
+        in issue.message
+    )
 
 
 def test_a_container_that_can_not_be_made_is_told():
     issue = pod_issue(waiting("CreateContainerConfigError", 'secret "hub-outfeed-tls" not found'))
     assert issue.reason == "ContainerNotCreated"
-    assert 'secret "hub-outfeed-tls" not found; `kubectl -n news describe pod hub-outfeed-0`' in issue.message
+    assert 'secret "hub-outfeed-tls" not found; see `kubectl -n news describe pod hub-outfeed-0`' in issue.message
 
 
 @pytest.mark.parametrize(
@@ -70,12 +73,12 @@ def test_a_container_that_can_not_be_made_is_told():
 def test_a_container_that_ends_again_and_again_is_told_the_same_in_each_phase(status):
     issue = pod_issue(status)
     assert issue.reason == "PodCrashing"
-    assert "(exit code 1); `kubectl -n news logs hub-outfeed-0 --previous` tells why" in issue.message
+    assert "(exit code 1); see `kubectl -n news logs hub-outfeed-0 --previous`" in issue.message
 
 
 def test_one_that_ends_without_an_error_backs_off_too():
     assert "exit code 0" in pod_issue(waiting("CrashLoopBackOff", lastState=ended(0, "Completed"))).message
-    assert "it backs off" in pod_issue(waiting("CrashLoopBackOff")).message
+    assert "restart is backing off" in pod_issue(waiting("CrashLoopBackOff")).message
 
 
 def test_one_that_came_back_is_no_trouble():

@@ -79,7 +79,7 @@ def test_a_link_that_is_up():
 def test_a_link_that_no_pod_has_up_tells_why():
     status = routerlink_status(WEST, [told(down(WEST)), told(down(WEST, 70))], NOW)
     assert brief(status) == ("True", "Applied")
-    assert said(status, "LinkDown") == ("True", "NotReached", f"{REFUSED}; it is tried again and again")
+    assert said(status, "LinkDown") == ("True", "NotReached", f"{REFUSED}; retrying")
     assert (status["state"], status["waiting"], "router" in status) == ("Down", 70, False)
 
 
@@ -87,7 +87,7 @@ def test_a_link_that_one_pod_has_up_is_not_down():
     status = routerlink_status(WEST, [told(down(WEST)), told(up(WEST))], NOW)
     verdict = said(status, "LinkDown")
     assert verdict[:2] == ("False", "UpInPart")
-    assert verdict.message == f"1 of 2 pods have it; the others send by them: {REFUSED}"
+    assert verdict.message == f"1 of 2 pods are linked; the others route through them: {REFUSED}"
     assert status["state"] == "Up"
 
 
@@ -145,11 +145,11 @@ def test_a_refused_link_leaves_its_router_ready():
     assert brief(routerlink_status(WEST, views, NOW)) == ("False", "Refused")
     verdict = said(router_status(CHAT, WORKLOAD, views, 1, NOW), "Ready")
     assert verdict.status == "True"
-    assert verdict.message.endswith("refused, each for the reason in its own conditions: west")
+    assert verdict.message.endswith("refused (see their conditions): west")
 
 
 def test_a_link_without_its_router_says_so():
-    issue = ResourceIssue("ParentMissing", "there is no Router main; apply one, or correct spec.routerRef.name")
+    issue = ResourceIssue("ParentMissing", "Router main does not exist; create it, or correct spec.routerRef.name")
     assert said(routerlink_status(WEST, [], NOW, issue), "Ready") == ("False", *issue)
 
 

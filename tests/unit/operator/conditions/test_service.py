@@ -16,19 +16,19 @@ def ready(*views, resource=HUB, runs=None, issue=None):
 
 
 def test_true_once_the_newest_generation_is_in_force():
-    assert ready(view(result(HUB))) == ("True", "Applied", "in force")
+    assert ready(view(result(HUB))) == ("True", "Applied", "applied")
 
 
 def test_what_a_service_left_aside_is_told():
     verdict = ready(view(result(HUB, warnings=["spec.new is unknown"])))
-    assert (verdict.status, verdict.message) == ("True", "in force; left aside: spec.new is unknown")
+    assert (verdict.status, verdict.message) == ("True", "applied; ignored: spec.new is unknown")
 
 
 def test_refused_peers_are_named_and_counted():
     peers = [result(peerfeed(f"p{number}"), ("spec.groups", "is wrong")) for number in range(8)]
     verdict = ready(view(result(HUB), *peers))
     assert verdict.status == "True"
-    assert verdict.message.endswith("in its own conditions: p0, p1, p2, p3, p4 and 3 more")
+    assert verdict.message.endswith("(see their conditions): p0, p1, p2, p3, p4 and 3 more")
 
 
 def test_false_by_what_kept_it_from_being_brought_about():
@@ -60,7 +60,7 @@ def test_false_when_a_pod_does_not_take_its_configuration():
 
 def test_unknown_while_the_newest_generation_is_on_its_way():
     verdict = ready(view(result(HUB)), resource=changed(HUB))
-    assert verdict == ("Unknown", "Applying", "generation 2 is on its way to the service")
+    assert verdict == ("Unknown", "Applying", "generation 2 is being sent to the service")
 
 
 @pytest.mark.parametrize("views", [(), (view(),)], ids=["no-pod-has-an-address", "not-in-its-results"])
@@ -77,7 +77,7 @@ def test_false_when_the_service_refuses_it():
     verdict = ready(view(result(HUB, ("spec.listeners.nntp", "cannot listen on port 119; choose another"))))
     assert verdict[:2] == ("False", "Refused")
     assert verdict.message == (
-        "spec.listeners.nntp: cannot listen on port 119; choose another; what was applied before stays in force"
+        "spec.listeners.nntp: cannot listen on port 119; choose another; the previous configuration remains in effect"
     )
 
 
@@ -101,12 +101,12 @@ def test_a_malformed_generation_is_told_whether_the_service_answers_or_not():
     broken = changed(HUB, storage={"size": "1B"})
     assert ready(SILENT, resource=broken)[:2] == ("False", "Invalid")
     assert ready(SILENT, resource=broken).message.startswith("spec.storage.size: ")
-    assert ready(SILENT, resource=broken).message.endswith("nothing is in force until it is mended")
+    assert ready(SILENT, resource=broken).message.endswith("nothing is applied until this is fixed")
 
 
 def test_a_malformed_generation_leaves_the_older_one_in_force():
     verdict = ready(view(result(HUB)), resource=changed(HUB, storage={"size": "1B"}))
-    assert verdict.message.endswith("what was applied before stays in force")
+    assert verdict.message.endswith("the previous configuration remains in effect")
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ def ready(*views, resource=GIVEN, runs=None, issue=None, used=True):
 
 
 def test_true_when_the_services_can_use_it():
-    assert ready(view(result(GIVEN))) == ("True", "Connected", "its services can use it")
+    assert ready(view(result(GIVEN))) == ("True", "Connected", "the services that use this Spill are connected")
 
 
 def test_false_when_a_service_can_not():

@@ -43,7 +43,7 @@ def test_figures_alone_are_written_once_a_minute(written, is_due):
 
 
 def test_so_is_the_wording_of_a_message():
-    first = {"conditions": [{"type": "Ready", "status": "True", "reason": "Applied", "message": "in force"}]}
+    first = {"conditions": [{"type": "Ready", "status": "True", "reason": "Applied", "message": "applied"}]}
     second = {"conditions": [{"type": "Ready", "status": "True", "reason": "Applied", "message": "in force; more"}]}
     assert status_patch(first, second, NOW, NOW + SECOND) is None
     assert status_patch(first, second, NOW, LATER) == second

@@ -119,7 +119,7 @@ def test_a_mirror_that_cannot_run_leaves_the_store_ready_and_shows_in_progressin
     status = store_status(SHOP, broken, [SILENT, *mirrored("main-store-1")], 7, NOW)
     assert brief(status) == ("True", "Applied")
     assert brief(status, "Progressing") == ("False", "Blocked")
-    assert "the Pod b can't get its image" in said(status, "Progressing").message
+    assert "Pod b cannot pull image" in said(status, "Progressing").message
 
 
 def test_a_primary_is_not_enough_before_the_service_has_an_endpoint():
@@ -168,7 +168,9 @@ def test_a_queue_that_crashed_is_not_ready_by_its_cause():
     crashed = queue(ORDERS, pb.QUEUE_STATE_CRASHED, reason="the journal of orders can't be written (EIO)")
     status = storequeue_status(ORDERS, [told(crashed)], NOW)
     assert brief(status) == ("False", "Crashed")
-    assert said(status, "Ready").message.startswith("the journal of orders can't be written (EIO); it is started again")
+    assert said(status, "Ready").message.startswith(
+        "the journal of orders can't be written (EIO); the queue is being restarted"
+    )
     assert store_status(SHOP, workload(), [told(crashed, queue(RETURNS))], 7, NOW)["queues"] == "1/2"
 
 
@@ -186,7 +188,7 @@ def test_a_refused_queue_says_why_whatever_it_does():
     status = storequeue_status(ORDERS, [view(refused, queues=[crashed])], NOW)
     assert brief(status) == ("False", "Refused")
     assert said(status, "Ready").message == (
-        "spec.implementation: own is not known; give variable; what was applied before stays in force"
+        "spec.implementation: own is not known; give variable; the previous configuration remains in effect"
     )
 
 
@@ -194,18 +196,18 @@ def test_refused_queues_are_named_by_their_store_which_is_ready():
     refused = result(ORDERS, ("spec.implementation", "own is not known; give variable"))
     verdict = said(store_status(SHOP, workload(), [view(result(SHOP), refused)], 1, NOW), "Ready")
     assert verdict.status == "True"
-    assert verdict.message.endswith("refused, each for the reason in its own conditions: orders")
+    assert verdict.message.endswith("refused (see their conditions): orders")
 
 
 @pytest.mark.parametrize("views", [(), (SILENT,), (view(degradations=[NOT_CONFIGURED]),)])
 def test_a_new_queue_waits_for_its_store(views):
     verdict = said(storequeue_status(ORDERS, views, NOW), "Ready")
     assert verdict[:2] == ("Unknown", "ServiceNotReady")
-    assert "waits for the Store main" in verdict.message
+    assert "waiting for Store main" in verdict.message
 
 
 def test_a_queue_without_its_store_says_so():
-    issue = ResourceIssue("ParentMissing", "there is no Store main; apply one, or correct spec.storeRef.name")
+    issue = ResourceIssue("ParentMissing", "Store main does not exist; create it, or correct spec.storeRef.name")
     assert said(storequeue_status(ORDERS, [], NOW, issue), "Ready") == ("False", *issue)
 
 
@@ -213,7 +215,7 @@ def test_a_malformed_queue_is_told_by_its_field():
     status = storequeue_status(changed(ORDERS, maxLength=0), [told(BUSY)], NOW)
     assert brief(status) == ("False", "Invalid")
     assert said(status, "Ready").message == (
-        "spec.maxLength: 0 is below 1; give 1 to 1000000000000; what was applied before stays in force"
+        "spec.maxLength: 0 is too small; expected 1 to 1000000000000; the previous configuration remains in effect"
     )
 
 

@@ -18,7 +18,9 @@ def test_before_there_is_a_statefulset_it_is_being_made():
 def test_without_a_pod_the_statefulset_tells_more():
     not_ready = Workload(workload().statefulset).not_ready
     assert not_ready.reason == "PodMissing"
-    assert "has 0 of 1 Pods; if it stays so, `kubectl -n news describe statefulset hub-outfeed`" in not_ready.message
+    assert (
+        "has 0 of 1 Pods; if this persists, see `kubectl -n news describe statefulset hub-outfeed`" in not_ready.message
+    )
 
 
 def test_a_pod_that_is_not_ready_starts():

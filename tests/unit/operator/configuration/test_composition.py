@@ -199,7 +199,7 @@ def test_a_document_that_does_not_is_told_with_its_size_and_the_remedy():
     composition = composed(*peers)
     size = len(composition.document)
     assert size > MAX_DOCUMENT_BYTES
-    assert f"{size:,} octets compressed, with 60 Peerfeeds" in composition.problem
+    assert f"{size:,} bytes, with 60 Peerfeeds" in composition.problem
     assert "divide the Peerfeeds among several Outfeeds" in composition.problem
 
 
@@ -296,4 +296,4 @@ def test_a_conduitnode_that_does_not_fit_is_told_with_the_remedy():
     rng = random.Random(7)
     access = [{"principal": "a", "methods": [rng.randbytes(100).hex() for _ in range(100)]} for _ in range(100)]
     problem = compose_conduitnode(conduitnode(access=access), None, {}).problem
-    assert problem.endswith("shorten its lists, as spec.resources")
+    assert problem.endswith("shorten its lists, e.g. spec.resources")

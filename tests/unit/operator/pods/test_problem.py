@@ -16,11 +16,11 @@ def failed(code, text="no", **trailing):
 @pytest.mark.parametrize(
     ("code", "remedy"),
     [
-        (StatusCode.UNAVAILABLE, "see the pod's log, and whether a NetworkPolicy keeps the operator out"),
-        (StatusCode.DEADLINE_EXCEEDED, "see the pod's log, and whether it has processor time enough"),
-        (StatusCode.UNAUTHENTICATED, "see the certificates in the pod's Secret"),
-        (StatusCode.PERMISSION_DENIED, "delete it, so that it starts anew"),
-        (StatusCode.INTERNAL, "see the pod's log"),
+        (StatusCode.UNAVAILABLE, "check the pod's log, and whether a NetworkPolicy blocks the operator"),
+        (StatusCode.DEADLINE_EXCEEDED, "check the pod's log, and whether it has enough CPU"),
+        (StatusCode.UNAUTHENTICATED, "check the certificates in the pod's Secret"),
+        (StatusCode.PERMISSION_DENIED, "delete the pod to restart it"),
+        (StatusCode.INTERNAL, "check the pod's log"),
     ],
     ids=lambda value: getattr(value, "name", ""),
 )

@@ -90,7 +90,7 @@ async def test_a_forwarder_of_another_announcer_is_not_of_this_one(tracking):
     assert service(tracking).children("Forwarder") == {"east", "west"}
     assert tracking.ready(FORWARDER, "lost") == ("False", "ParentMissing")
     message = tracking.kube.get(FORWARDER, "lost")["status"]["conditions"][0]["message"]
-    assert message == "there is no Announcer other; apply one, or correct spec.announcerRef.name"
+    assert message == "Announcer other does not exist; create it, or correct spec.announcerRef.name"
 
 
 async def test_a_deleted_forwarder_leaves_the_configuration(tracking):

@@ -111,7 +111,7 @@ async def test_another_that_somebody_put_there_counts(authorities, kube, time):
 async def test_one_of_a_clock_that_was_wrong_is_told(authorities, kube, time):
     await authorities.of("news", Depth.RECONCILE)
     time.now -= timedelta(days=365)
-    with pytest.raises(AuthorityError, match="it begins on 2026-11-26"):
+    with pytest.raises(AuthorityError, match="not valid before 2026-11-26"):
         await authorities.of("news", Depth.VERIFY)
 
 

@@ -243,7 +243,7 @@ async def test_the_next_run_takes_the_place_of_the_active_one_when_its_pods_are_
     world.kube.remove(POD.kind, NAMESPACE, f"{first}-driver-0")
     await world.settle()
     assert world.runs() == ["nightly-1-202611280200"]
-    assert world.status["earlierRuns"][0]["message"] == "the next run took its place"
+    assert world.status["earlierRuns"][0]["message"] == "replaced by the next run"
 
 
 async def test_a_size_starts_a_run_and_then_not_again_for_a_while(world):
@@ -268,7 +268,7 @@ async def test_the_size_is_that_of_the_peer_with_most_on_the_same_spill(world):
         peers = [pb.PeerStatus(backlog=pb.Backlog(bytes=each)) for each in octets]
         return PodView("hub-outfeed-0", ready=True, reachable=True, peers=tuple(peers))
 
-    largest = world.reconciler._largest
+    largest = world.reconciler._largest_backlog
     assert largest(NAMESPACE, "main") == 0
     world.reconciler.outfeeds.states[HUB].views = (view(5, 100), view(70))
     assert largest(NAMESPACE, "main") == 100

@@ -96,7 +96,7 @@ async def test_what_is_not_ours_is_left_alone(kube, objects, found):
 
 async def test_what_a_former_namesake_had_is_waited_for(kube, objects):
     kube.put(service(owner={**OWNER, "uid": "before"}))
-    with pytest.raises(PendingError, match="of a former Outfeed hub"):
+    with pytest.raises(PendingError, match="belongs to a deleted Outfeed hub"):
         await objects.ensure(service(2), Depth.RECONCILE)
     kube.remove("Service", "news", "hub")
     await objects.ensure(service(2), Depth.RECONCILE)

@@ -109,7 +109,7 @@ async def test_a_link_of_another_router_is_not_of_this_one(chatting):
     assert service(chatting).children("RouterLink") == {"east", "west"}
     assert chatting.ready(ROUTER_LINK, "lost") == ("False", "ParentMissing")
     message = chatting.kube.get(ROUTER_LINK, "lost")["status"]["conditions"][0]["message"]
-    assert message == "there is no Router other; apply one, or correct spec.routerRef.name"
+    assert message == "Router other does not exist; create it, or correct spec.routerRef.name"
 
 
 async def test_a_deleted_link_leaves_the_configuration(chatting):

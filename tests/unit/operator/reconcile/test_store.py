@@ -86,7 +86,7 @@ async def test_a_queue_of_another_store_is_not_of_this_one(selling):
     assert queues(selling) == {"orders", "returns"}
     assert selling.ready(STORE_QUEUE, "lost") == ("False", "ParentMissing")
     message = selling.kube.get(STORE_QUEUE, "lost")["status"]["conditions"][0]["message"]
-    assert message == "there is no Store other; apply one, or correct spec.storeRef.name"
+    assert message == "Store other does not exist; create it, or correct spec.storeRef.name"
 
 
 async def test_queues_of_a_store_that_comes_later_get_ready(world):

@@ -91,7 +91,7 @@ def test_labels_that_select_pods_are_rejected(key):
 
 def test_a_misspelt_field_of_an_affinity_is_rejected():
     [violation] = read_object(manifest("Store", "shop", {"pod": {"affinity": {"nodeAfinity": {}}}})).violations
-    assert str(violation) == "spec.pod.affinity.nodeAfinity: is unknown; did you mean nodeAffinity?"
+    assert str(violation) == "spec.pod.affinity.nodeAfinity: is an unknown field; did you mean nodeAffinity?"
 
 
 @pytest.mark.parametrize("pod", [None, {"affinity": POD_OPTIONS["affinity"]}])
