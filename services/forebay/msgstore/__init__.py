@@ -12,13 +12,13 @@ from forebay.msgstore.errors import (
     StoreClosedError,
     StoreFailedError,
 )
-from forebay.msgstore.flights import Put
+from forebay.msgstore.flying_writes import Put
 from forebay.msgstore.index import MessageIndex
-from forebay.msgstore.journalbuffer import Taken
+from forebay.msgstore.journal import Taken
 from forebay.msgstore.queueindex import QueueIndex
 from forebay.msgstore.queuerecord import QueueEntry, embeds
 from forebay.msgstore.reader import COLD, Body
-from forebay.msgstore.report import RecoveryReport
+from forebay.msgstore.recovery_report import RecoveryReport
 from forebay.msgstore.scan import Damage
 from forebay.msgstore.settings import StoreSettings
 from forebay.msgstore.slabindex import SlabIndex

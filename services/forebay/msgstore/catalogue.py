@@ -9,7 +9,7 @@ from threading import Lock
 from typing import TypeVar
 
 from forebay.msgstore.disk import File
-from forebay.msgstore.flights import Flight, Flights
+from forebay.msgstore.flying_writes import Flight, Flights
 from forebay.msgstore.index import OFFSET_BITS, Entry, Held, MessageIndex, Place, Where, where
 from forebay.msgstore.messagefile import Handles, MessageFile
 from forebay.msgstore.record import HEAD_SIZE

@@ -4,12 +4,10 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from forebay.msgstore.disk import File
-from forebay.msgstore.diskhealth import DiskHealth
 from forebay.msgstore.indexfile import IndexFolder, Kind
-from forebay.msgstore.journal import Journal
+from forebay.msgstore.journal import DiskHealth, Journal
 from forebay.msgstore.queuerecord import encode_horizon
-from forebay.msgstore.segment import Segment
-from forebay.msgstore.segmenttable import Saving
+from forebay.msgstore.segment import Saving, Segment
 from forebay.msgstore.stats import QueueIndexStats
 
 

@@ -11,10 +11,9 @@ from forebay.msgstore.disk import Disk
 from forebay.msgstore.errors import StoreFailedError
 from forebay.msgstore.index import Where, where
 from forebay.msgstore.messagefile import MessageFile
-from forebay.msgstore.pace import Pace
 from forebay.msgstore.record import HEAD_SIZE, Codec
 from forebay.msgstore.scan import Found, Scanner
-from forebay.msgstore.writer import NO_SPACE, FileMaker, Writer
+from forebay.msgstore.writer import NO_SPACE, FileMaker, Pace, Writer
 
 BREATH = 50e-6
 """Seconds of sleep after each block, so that the event loop gets its turn at the interpreter at once."""

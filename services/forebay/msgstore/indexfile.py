@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from forebay.msgstore.disk import Disk, File
 from forebay.msgstore.record import FILE_HEAD_SIZE, Codec, FileHead, decode_file_head, encode_file_head, new_marker
-from forebay.msgstore.report import RecoveryReport
+from forebay.msgstore.recovery_report import RecoveryReport
 from forebay.msgstore.scan import Damage, Found, Scanner, guess_marker
 
 _NAME = re.compile(r"(\d{10})\.(journal|segment)")

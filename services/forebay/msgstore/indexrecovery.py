@@ -23,10 +23,9 @@ from forebay.msgstore.queuerecord import (
     encode_heads,
     ranges,
 )
-from forebay.msgstore.report import RecoveryReport
+from forebay.msgstore.recovery_report import RecoveryReport
 from forebay.msgstore.scan import Found, Scanner
-from forebay.msgstore.segment import Journaled, number_of, parts, seqs_of
-from forebay.msgstore.segmenttable import SegmentTable
+from forebay.msgstore.segment import Journaled, SegmentTable, number_of, parts, seqs_of
 from forebay.runtime.garbage_collection import collection_paused
 
 

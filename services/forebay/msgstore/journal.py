@@ -1,11 +1,109 @@
 """The journal of a queue on its disk: the file that is appended to, and those that a checkpoint has not deleted yet."""
 
 from contextlib import suppress
+from itertools import chain
+from time import perf_counter
+from typing import NamedTuple
 
 from forebay.msgstore.disk import File
-from forebay.msgstore.diskhealth import DiskHealth
-from forebay.msgstore.errors import StoreFailedError
+from forebay.msgstore.errors import DiskFullError, MessageStoreError, StoreFailedError
 from forebay.msgstore.indexfile import IndexFolder, Kind
+from forebay.msgstore.stats import QueueIndexStats
+from forebay.msgstore.writer import NO_SPACE
+
+
+class DiskHealth:
+    """Makes errors of the disk ours, and remembers the one that is final."""
+
+    def __init__(self, folder: str, stats: QueueIndexStats) -> None:
+        self._folder = folder
+        self._stats = stats
+        self._failed: StoreFailedError | None = None
+
+    def check(self) -> None:
+        """Raise `StoreFailedError` when the disk has failed before: what is on it is unknown."""
+        if self._failed:
+            raise self._failed
+
+    def trouble(self, error: OSError) -> MessageStoreError:
+        """What an error of a write means: a full disk, or the end."""
+        if error.errno in NO_SPACE:
+            return DiskFullError(f"no room for {self._folder} ({error}): free space or enlarge the volume")
+        return self._fail(error)
+
+    def sync(self, file: File) -> None:
+        """Make a file durable. Raises `StoreFailedError`: a sync that failed is never tried again."""
+        begun = perf_counter()
+        try:
+            file.datasync()
+        except OSError as error:
+            raise self._fail(error) from error
+        self._stats.syncs += 1
+        self._stats.sync_seconds += perf_counter() - begun
+
+    def _fail(self, error: OSError) -> StoreFailedError:
+        if self._failed is None:
+            self._failed = StoreFailedError(f"the disk failed under {self._folder} ({error}): check it, restart")
+        return self._failed
+
+
+class Taken(NamedTuple):
+    """What happened up to one instant; it stays good however often its write fails."""
+
+    upto: int
+    """Happenings, counted from when the index was opened."""
+
+
+class Happening(NamedTuple):
+    """Records of one call."""
+
+    pieces: list[bytes]
+    """Octets of the records, end to end."""
+    records: int
+
+
+class JournalBuffer:
+    """Happenings in their order. Its user locks."""
+
+    def __init__(self) -> None:
+        self._waiting: list[Happening] = []
+        self._gone = 0
+        self.journaled = 0
+        """Records since the last checkpoint, written or not."""
+
+    def __len__(self) -> int:
+        return len(self._waiting)
+
+    @property
+    def waiting_records(self) -> int:
+        """Number of records that are not written yet."""
+        return sum(happening.records for happening in self._waiting)
+
+    def add(self, pieces: list[bytes], records: int) -> None:
+        """Something happened."""
+        self._waiting.append(Happening(pieces, records))
+        self.journaled += records
+
+    def mark(self) -> Taken:
+        """All that happened up to now."""
+        return Taken(self._gone + len(self._waiting))
+
+    def steal(self, taken: Taken) -> list[Happening]:
+        """Take out what is covered and still waits."""
+        count = max(0, taken.upto - self._gone)
+        stolen, self._waiting = self._waiting[:count], self._waiting[count:]
+        self._gone += len(stolen)
+        return stolen
+
+    def give_back(self, stolen: list[Happening]) -> None:
+        """It was not written after all."""
+        self._waiting[:0] = stolen
+        self._gone -= len(stolen)
+
+
+def joined_records(happenings: list[Happening]) -> bytes:
+    """All their records as one piece."""
+    return b"".join(chain.from_iterable(happening.pieces for happening in happenings))
 
 
 class Journal:

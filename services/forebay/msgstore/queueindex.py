@@ -18,14 +18,12 @@ from typing import TYPE_CHECKING
 
 from forebay.msgstore.checkpoint import Checkpoint
 from forebay.msgstore.disk import Disk
-from forebay.msgstore.diskhealth import DiskHealth
 from forebay.msgstore.entrybatch import EntryBatch, batches_of
 from forebay.msgstore.entryreader import EntryReader
 from forebay.msgstore.errors import DiskFullError
 from forebay.msgstore.indexfile import IndexFolder
 from forebay.msgstore.indexrecovery import IndexRecovery
-from forebay.msgstore.journal import Journal
-from forebay.msgstore.journalbuffer import JournalBuffer, Taken, joined_records
+from forebay.msgstore.journal import DiskHealth, Journal, JournalBuffer, Taken, joined_records
 from forebay.msgstore.queuemarks import QueueMarks
 from forebay.msgstore.queuerecord import (
     QueueEntry,
@@ -35,9 +33,8 @@ from forebay.msgstore.queuerecord import (
     encode_mark,
     joined,
 )
-from forebay.msgstore.report import RecoveryReport
-from forebay.msgstore.segment import Journaled
-from forebay.msgstore.segmenttable import SegmentTable
+from forebay.msgstore.recovery_report import RecoveryReport
+from forebay.msgstore.segment import Journaled, SegmentTable
 from forebay.msgstore.stats import QueueIndexStats
 
 if TYPE_CHECKING:

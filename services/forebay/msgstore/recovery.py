@@ -24,7 +24,7 @@ from forebay.msgstore.record import (
     decode_file_head,
     new_marker,
 )
-from forebay.msgstore.report import RecoveryReport
+from forebay.msgstore.recovery_report import RecoveryReport
 from forebay.msgstore.scan import Damage, Found, Scanner, guess_marker
 from forebay.msgstore.writer import file_name
 from forebay.runtime.garbage_collection import collection_paused

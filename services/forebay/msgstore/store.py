@@ -9,17 +9,16 @@ from forebay.msgstore.collector import Collector
 from forebay.msgstore.committer import Committer
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.errors import MessageTooLargeError, StoreFailedError
-from forebay.msgstore.flights import Flight, Put
+from forebay.msgstore.flying_writes import Flight, Put
 from forebay.msgstore.index import MessageIndex
 from forebay.msgstore.messagefile import Handles
-from forebay.msgstore.pace import Pace
 from forebay.msgstore.reader import Body, Reader
 from forebay.msgstore.record import HEAD_SIZE, ID_SIZE, MAX_BODY
 from forebay.msgstore.recovery import Recovery, kept_name, snapshot_name
 from forebay.msgstore.settings import StoreSettings
 from forebay.msgstore.slabindex import SlabIndex
 from forebay.msgstore.stats import StoreStats
-from forebay.msgstore.writer import FileMaker, Writer
+from forebay.msgstore.writer import FileMaker, Pace, Writer
 
 PERSISTENT = "persistent"
 TRANSIENT = "transient"

@@ -78,7 +78,7 @@ def test_missing_folder_is_made_anew(open_index):
 
 
 def test_it_outgrows_its_map(open_index, monkeypatch):
-    monkeypatch.setattr("forebay.msgstore.placetree.FIRST_SIZE", 1 << 16)
+    monkeypatch.setattr("forebay.msgstore.diskindex.FIRST_SIZE", 1 << 16)
     index, _ = open_index(None)
     index.insert([Entry(id, 1, 1, 1) for id in IDS])
     ids = [n.to_bytes(16, "big") for n in range(1000, 50_000)]

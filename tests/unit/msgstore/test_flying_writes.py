@@ -1,4 +1,4 @@
-from forebay.msgstore.flights import Flight, Flights, Put
+from forebay.msgstore.flying_writes import Flight, Flights, Put
 
 ID = bytes(16)
 
