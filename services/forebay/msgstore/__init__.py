@@ -14,7 +14,7 @@ from forebay.msgstore.errors import (
 )
 from forebay.msgstore.flying_writes import Put
 from forebay.msgstore.index import MessageIndex
-from forebay.msgstore.journal import Taken
+from forebay.msgstore.journal import JournalPosition
 from forebay.msgstore.queueindex import QueueIndex
 from forebay.msgstore.queuerecord import QueueEntry, embeds
 from forebay.msgstore.reader import COLD, Body
@@ -24,6 +24,9 @@ from forebay.msgstore.settings import StoreSettings
 from forebay.msgstore.slabindex import SlabIndex
 from forebay.msgstore.stats import StoreStats
 from forebay.msgstore.store import MessageStore
+
+Taken = JournalPosition
+"""The released name of `JournalPosition`."""
 
 __all__ = [
     "COLD",
@@ -37,6 +40,7 @@ __all__ = [
     "EntryBatch",
     "File",
     "FormatError",
+    "JournalPosition",
     "MessageIndex",
     "MessageStore",
     "MessageStoreError",

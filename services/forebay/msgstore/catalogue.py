@@ -9,11 +9,11 @@ from threading import Lock
 from typing import TypeVar
 
 from forebay.msgstore.disk import File
-from forebay.msgstore.flying_writes import Flight, Flights
-from forebay.msgstore.index import OFFSET_BITS, Entry, Held, MessageIndex, Place, Where, where
-from forebay.msgstore.messagefile import Handles, MessageFile
+from forebay.msgstore.flying_writes import FlyingWrite, FlyingWrites
+from forebay.msgstore.index import OFFSET_BITS, Address, FileUsage, IndexEntry, Location, MessageIndex, make_address
+from forebay.msgstore.messagefile import FileHandleCache, MessageFile
 from forebay.msgstore.record import HEAD_SIZE
-from forebay.msgstore.scan import Found
+from forebay.msgstore.scan import ScannedRecord
 from forebay.msgstore.stats import StoreStats
 
 CHUNK = 256
@@ -30,116 +30,124 @@ class Catalogue:
     Entries of the index always point into `files`; a file leaves it only when no entry points there.
     """
 
-    def __init__(self, index: MessageIndex, handles: Handles, stats: StoreStats) -> None:
+    def __init__(self, index: MessageIndex, handles: FileHandleCache, stats: StoreStats) -> None:
         self.lock = Lock()
         self.index = index
         self.files: dict[int, MessageFile] = {}
         self.stats = stats
         self.wake: Callable[[], None] = lambda: None
         self._handles = handles
-        self._flights = Flights()
+        self._flying_writes = FlyingWrites()
         self._numbers = 0
-        self._wasteful: dict[int, MessageFile] = {}
+        self._gc_candidates: dict[int, MessageFile] = {}
         self._retired: list[MessageFile] = []
         self._holds: set[str] = set()
 
     # Writing
-    def admit(self, flights: Sequence[Flight]) -> bool:
+    def admit(self, writes: Sequence[FlyingWrite]) -> bool:
         """Count the flights' messages up at once if all are stored already (False), else let all of them fly."""
         with self.lock:
-            places = self.index.find([flight.id for flight in flights])
-            if None not in places:
-                self.index.count([(flight.id, flight.refs) for flight in flights])
+            locations = self.index.find([write.id for write in writes])
+            if None not in locations:
+                self.index.count([(write.id, write.refs) for write in writes])
                 return False
-            for flight, place in zip(flights, places, strict=True):
-                flight.fresh = self._flights.add(flight) and place is None
+            for write, location in zip(writes, locations, strict=True):
+                write.fresh = self._flying_writes.add(write) and location is None
             return True
 
-    def choose(self, flights: Sequence[Flight]) -> list[Flight]:
+    def choose(self, writes: Sequence[FlyingWrite]) -> list[FlyingWrite]:
         """The flights that must be written: still wanted and not stored yet, one of each id."""
         stored: set[bytes] = set()
-        for chunk in _chunks([flight.id for flight in flights if not flight.fresh]):
+        for chunk in _chunks([write.id for write in writes if not write.fresh]):
             with self.lock:
-                places = self.index.find(chunk)
-            stored.update(id for id, place in zip(chunk, places, strict=True) if place)
-        chosen: dict[bytes, Flight] = {}
-        for flight in flights:
-            if flight.refs and flight.id not in stored:
-                chosen.setdefault(flight.id, flight)
+                locations = self.index.find(chunk)
+            stored.update(id for id, location in zip(chunk, locations, strict=True) if location)
+        chosen: dict[bytes, FlyingWrite] = {}
+        for write in writes:
+            if write.refs and write.id not in stored:
+                chosen.setdefault(write.id, write)
         return list(chosen.values())
 
-    def settle(self, flights: Sequence[Flight], written: dict[bytes, Place]) -> list[Flight]:
+    def settle(self, writes: Sequence[FlyingWrite], written: dict[bytes, Location]) -> list[FlyingWrite]:
         """Enter what was written and count what was stored; atomic for each id.
 
         Returns flights that must fly once more: what they would have counted up was found damaged meanwhile.
         """
-        again: list[Flight] = []
-        for chunk in _chunks(flights):
+        retry: list[FlyingWrite] = []
+        for chunk in _chunks(writes):
             with self.lock:
-                again += self._land(chunk, written)
-        return again
+                retry += self._settle_chunk(chunk, written)
+        return retry
 
-    def _land(self, flights: Sequence[Flight], written: dict[bytes, Place]) -> list[Flight]:
-        fresh: list[Entry] = []
-        known: list[Flight] = []
-        for flight in flights:
-            self._flights.discard(flight)
-            if not flight.refs:
+    def _settle_chunk(self, writes: Sequence[FlyingWrite], written: dict[bytes, Location]) -> list[FlyingWrite]:
+        fresh: list[IndexEntry] = []
+        known: list[FlyingWrite] = []
+        for write in writes:
+            self._flying_writes.discard(write)
+            if not write.refs:
                 self.stats.cancelled += 1
-            elif place := written.pop(flight.id, None):
-                at, size = place
-                fresh.append(Entry(flight.id, at, size, flight.refs))
+            elif location := written.pop(write.id, None):
+                at, size = location
+                fresh.append(IndexEntry(write.id, at, size, write.refs))
                 self.files[at >> OFFSET_BITS].add_live(size + HEAD_SIZE)
             else:
-                known.append(flight)
+                known.append(write)
         self.index.insert(fresh)
-        counted = self.index.count([(flight.id, flight.refs) for flight in known])
-        again = [flight for flight, there in zip(known, counted, strict=True) if not there]
-        for flight in again:
-            self._flights.add(flight)
-        return again
+        counted = self.index.count([(write.id, write.refs) for write in known])
+        retry = [write for write, exists in zip(known, counted, strict=True) if not exists]
+        for write in retry:
+            self._flying_writes.add(write)
+        return retry
 
-    def abandon(self, flights: Iterable[Flight]) -> None:
+    def abandon(self, writes: Iterable[FlyingWrite]) -> None:
         """Their write failed."""
         with self.lock:
-            for flight in flights:
-                self._flights.discard(flight)
+            for write in writes:
+                self._flying_writes.discard(write)
 
     def release(self, ids: Sequence[bytes]) -> None:
         """Take one reference from each id, of a flying write first; atomic for each."""
         for chunk in _chunks(ids):
             with self.lock:
-                stored = [id for id in chunk if not self._flights.cancel(id)] if self._flights else chunk
+                stored = [id for id in chunk if not self._flying_writes.cancel(id)] if self._flying_writes else chunk
                 self._drop(self.index.release(stored))
 
-    def _drop(self, places: Iterable[Place]) -> None:
+    def _drop(self, locations: Iterable[Location]) -> None:
         dropped: defaultdict[int, list[int]] = defaultdict(list)
-        for place, size in places:
-            dropped[place >> OFFSET_BITS].append(size)
+        for location, size in locations:
+            dropped[location >> OFFSET_BITS].append(size)
         for number, sizes in dropped.items():
             file = self.files[number]
             file.drop_live(sum(sizes) + len(sizes) * HEAD_SIZE, len(sizes))
             if file.sealed:
-                self._assess(file)
+                self._classify(file)
 
     # Reading
-    def pin(self, ids: Sequence[bytes]) -> tuple[list[Place | None], dict[int, MessageFile], list[tuple[int, Flight]]]:
+    def pin(
+        self, ids: Sequence[bytes]
+    ) -> tuple[list[Location | None], dict[int, MessageFile], list[tuple[int, FlyingWrite]]]:
         """Places of the ids, their files by number, which stay until `unpin`, and flights of ids without a place.
 
         A flight comes with its position among the ids.
         Raises `OSError` when a file is there but can't be opened, for want of descriptors for one.
         """
         with self.lock:
-            places = self.index.find(ids)
+            locations = self.index.find(ids)
             files = self.files
-            pinned = {number: files[number] for number in {place[0] >> OFFSET_BITS for place in places if place}}
-            flying = self._flying(ids, places) if self._flights and None in places else []
+            pinned = {
+                number: files[number] for number in {location[0] >> OFFSET_BITS for location in locations if location}
+            }
+            flying = self._flying(ids, locations) if self._flying_writes and None in locations else []
             self._pin(pinned.values())
-            return places, pinned, flying
+            return locations, pinned, flying
 
-    def _flying(self, ids: Sequence[bytes], places: Sequence[Place | None]) -> list[tuple[int, Flight]]:
-        flights = [(position, self._flights.find(ids[position])) for position, place in enumerate(places) if not place]
-        return [(position, flight) for position, flight in flights if flight]
+    def _flying(self, ids: Sequence[bytes], locations: Sequence[Location | None]) -> list[tuple[int, FlyingWrite]]:
+        writes = [
+            (position, self._flying_writes.find(ids[position]))
+            for position, location in enumerate(locations)
+            if not location
+        ]
+        return [(position, write) for position, write in writes if write]
 
     def pin_files(self, files: Iterable[MessageFile]) -> None:
         """As `pin`, for whole files."""
@@ -167,23 +175,23 @@ class Catalogue:
                 if file.retired and not file.readers:
                     self.wake()
 
-    def count_reads(self, calls: int, octets: int, messages: int, cold: int) -> None:
+    def count_reads(self, calls: int, size: int, messages: int, cold: int) -> None:
         """Add to the figures."""
         with self.lock:
             self.stats.read_calls += calls
-            self.stats.read_bytes += octets
+            self.stats.read_bytes += size
             self.stats.reads += messages
             self.stats.cold_reads += cold
 
-    def set_aside(self, id: bytes, place: Where, reason: str) -> None:
+    def discard_damaged(self, id: bytes, location: Address, reason: str) -> None:
         """A record turned out damaged: forget it, unless it has moved meanwhile, and say so by name."""
         with self.lock:
-            size = self.index.delete_object(id, place)
+            size = self.index.delete_object(id, location)
             if size is None:
                 return
             self.stats.damaged += 1
-            name = self.files[place >> OFFSET_BITS].name
-            self._drop([(place, size)])
+            name = self.files[location >> OFFSET_BITS].name
+            self._drop([(location, size)])
         log.error("message %s in %s is damaged and set aside: %s", id.hex(), name, reason)
 
     # Files
@@ -211,7 +219,7 @@ class Catalogue:
         with self.lock:
             for file in files:
                 file.sealed = True
-                self._assess(file)
+                self._classify(file)
             self._handles.trim()
 
     def reopen(self, file: MessageFile) -> None:
@@ -238,17 +246,17 @@ class Catalogue:
         with self.lock:
             if self._holds:
                 return 0
-            return len(self._wasteful) + sum(not file.readers for file in self._retired)
+            return len(self._gc_candidates) + sum(not file.readers for file in self._retired)
 
-    def _assess(self, file: MessageFile) -> None:
+    def _classify(self, file: MessageFile) -> None:
         if file.locked:
             return
         if not file.count:
-            self._wasteful.pop(file.number, None)
+            self._gc_candidates.pop(file.number, None)
             self._retire(file)
-        elif file.wasteful and file.number not in self._wasteful:
-            self._wasteful[file.number] = file
-            if len(self._wasteful) > 1:
+        elif file.mostly_garbage and file.number not in self._gc_candidates:
+            self._gc_candidates[file.number] = file
+            if len(self._gc_candidates) > 1:
                 self.wake()
 
     def _retire(self, file: MessageFile) -> None:
@@ -271,11 +279,11 @@ class Catalogue:
     def lock_pair(self) -> tuple[MessageFile, MessageFile] | None:
         """The two files with the least left in them, of those more than half garbage; no one else collects them."""
         with self.lock:
-            if self._holds or len(self._wasteful) < 2:
+            if self._holds or len(self._gc_candidates) < 2:
                 return None
-            one, two = heapq.nsmallest(2, self._wasteful.values(), key=lambda file: file.live)
+            one, two = heapq.nsmallest(2, self._gc_candidates.values(), key=lambda file: file.live)
             for file in (one, two):
-                del self._wasteful[file.number]
+                del self._gc_candidates[file.number]
                 file.locked = True
             return one, two
 
@@ -284,20 +292,20 @@ class Catalogue:
         with self.lock:
             for file in files:
                 file.locked = False
-                self._assess(file)
+                self._classify(file)
 
-    def living(self, file: MessageFile, block: Sequence[Found]) -> list[Found]:
+    def live_records(self, file: MessageFile, block: Sequence[ScannedRecord]) -> list[ScannedRecord]:
         """Those records of a file that the index points to."""
-        living: list[Found] = []
+        live_records: list[ScannedRecord] = []
         for chunk in _chunks(block):
             with self.lock:
-                places = self.index.find([found.id for found in chunk])
-            living += [
+                locations = self.index.find([found.id for found in chunk])
+            live_records += [
                 found
-                for found, place in zip(chunk, places, strict=True)
-                if place and place[0] == where(file.number, found.offset)
+                for found, location in zip(chunk, locations, strict=True)
+                if location and location[0] == make_address(file.number, found.offset)
             ]
-        return living
+        return live_records
 
     def drop_lost(self, file: MessageFile) -> None:
         """Forget the entries that still point into a file whose whole records were all moved: they are damaged."""
@@ -305,16 +313,16 @@ class Catalogue:
             return
         for page in self.pages():
             for entry in page:
-                if entry.where >> OFFSET_BITS == file.number:
-                    self.set_aside(entry.id, entry.where, "no whole record was found in its place")
+                if entry.address >> OFFSET_BITS == file.number:
+                    self.discard_damaged(entry.id, entry.address, "no whole record was found in its place")
 
-    def move(self, moves: Sequence[tuple[bytes, Where, Where, int]]) -> None:
+    def move(self, moves: Sequence[tuple[bytes, Address, Address, int]]) -> None:
         """Entries (id, old place, new place, size of the body) whose record was copied; atomic for each."""
         for chunk in _chunks(moves):
             with self.lock:
                 moved = self.index.move([(id, old, new) for id, old, new, _ in chunk])
-                for there, (_, old, new, size) in zip(moved, chunk, strict=True):
-                    if there:
+                for exists, (_, old, new, size) in zip(moved, chunk, strict=True):
+                    if exists:
                         self.files[old >> OFFSET_BITS].drop_live(size + HEAD_SIZE)
                         self.files[new >> OFFSET_BITS].add_live(size + HEAD_SIZE)
 
@@ -333,7 +341,7 @@ class Catalogue:
             with self.lock:
                 needed = [(id, count) for id, count in chunk if count]
                 counted = self.index.count(needed)
-            missing += [id for there, (id, _) in zip(counted, needed, strict=True) if not there]
+            missing += [id for exists, (id, _) in zip(counted, needed, strict=True) if not exists]
         self.stats.missing = len(missing)
         for page in self._each(self.index.unowned()):
             for unowned in _chunks(page):
@@ -341,7 +349,7 @@ class Catalogue:
                     self._drop(self.index.release(unowned))
         return missing
 
-    def pages(self) -> Iterator[list[Entry]]:
+    def pages(self) -> Iterator[list[IndexEntry]]:
         """All entries of the index, atomic for each page."""
         return self._each(self.index.pages())
 
@@ -361,7 +369,9 @@ class Catalogue:
     def keep(self, mark: bytes) -> bool:
         """Make the index durable under a mark; False for one that can't be."""
         with self.lock:
-            return self.index.keep(mark, {file.number: Held(file.live, file.count) for file in self.files.values()})
+            return self.index.keep(
+                mark, {file.number: FileUsage(file.live, file.count) for file in self.files.values()}
+            )
 
     def close(self) -> None:
         """Close all files, and the index."""
@@ -369,7 +379,7 @@ class Catalogue:
             self._handles.close_all()
             self.index.close()
 
-    def figures(self) -> StoreStats:
+    def current_stats(self) -> StoreStats:
         """The figures of this moment."""
         with self.lock:
             stats = self.stats.copy()

@@ -4,23 +4,23 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from forebay.msgstore.disk import File
-from forebay.msgstore.indexfile import IndexFolder, Kind
+from forebay.msgstore.indexfile import IndexDirectory, Kind
 from forebay.msgstore.journal import DiskHealth, Journal
 from forebay.msgstore.queuerecord import encode_horizon
-from forebay.msgstore.segment import Saving, Segment
+from forebay.msgstore.segment import Segment, SegmentSave
 from forebay.msgstore.stats import QueueIndexStats
 
 
 class Checkpoint:
     """Writes the files of segments. Its user locks."""
 
-    def __init__(self, files: IndexFolder, journal: Journal, health: DiskHealth, stats: QueueIndexStats) -> None:
+    def __init__(self, files: IndexDirectory, journal: Journal, health: DiskHealth, stats: QueueIndexStats) -> None:
         self._files = files
         self._journal = journal
         self._health = health
         self._stats = stats
 
-    def save(self, work: Sequence[Saving], next_seq: int, marks: bytes) -> None:
+    def save(self, work: Sequence[SegmentSave], next_seq: int, marks: bytes) -> None:
         """Segments first, then a new journal with the horizon and marks. Raises `OSError` and `StoreFailedError`."""
         if sum(self._files.segment_sizes.pop(saving.segment.number, 0) for saving in work if saving.done):
             # Announce the deletions, or a crash would make them look like a loss. A full disk must not prevent them.
@@ -38,22 +38,22 @@ class Checkpoint:
         return encode_horizon(self._files.codec, next_seq, sum(self._files.segment_sizes.values())) if next_seq else b""
 
     def _delete(self, segment: Segment) -> None:
-        if segment.filed:
+        if segment.has_file:
             name = self._files.name(Kind.SEGMENT, segment.number)
             if self._files.disk.exists(name):
                 self._files.disk.unlink(name)
-            segment.filed = False
+            segment.has_file = False
             self._stats.segments_deleted += 1
 
-    def _write(self, saving: Saving) -> None:
+    def _write(self, saving: SegmentSave) -> None:
         segment = saving.segment
         records = segment.records(saving.unsaved, self._files.codec)
         if not records.number:
             return
         file = self._open(segment)
-        segment.filed = True
+        segment.has_file = True
         try:
-            offset = file.append([b"".join(records.pieces)])
+            offset = file.append([b"".join(records.buffers)])
             self._health.sync(file)
             self._files.segment_sizes[segment.number] = file.size()
         finally:
@@ -63,6 +63,6 @@ class Checkpoint:
 
     def _open(self, segment: Segment) -> File:
         name = self._files.name(Kind.SEGMENT, segment.number)
-        if segment.filed and self._files.disk.exists(name):
+        if segment.has_file and self._files.disk.exists(name):
             return self._files.disk.open(name)
         return self._files.create(Kind.SEGMENT, segment.number)

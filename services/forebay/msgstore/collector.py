@@ -9,29 +9,29 @@ from time import sleep
 from forebay.msgstore.catalogue import Catalogue
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.errors import StoreFailedError
-from forebay.msgstore.index import Where, where
+from forebay.msgstore.index import Address, make_address
 from forebay.msgstore.messagefile import MessageFile
 from forebay.msgstore.record import HEAD_SIZE, Codec
-from forebay.msgstore.scan import Found, Scanner
-from forebay.msgstore.writer import NO_SPACE, FileMaker, Pace, Writer
+from forebay.msgstore.scan import ScannedRecord, Scanner
+from forebay.msgstore.writer import NO_SPACE, MessageFileFactory, Writer, WriteThrottle
 
-BREATH = 50e-6
+YIELD_SECONDS = 50e-6
 """Seconds of sleep after each block, so that the event loop gets its turn at the interpreter at once."""
 
-RETRY = 1.0
+RETRY_SECONDS = 1.0
 """Seconds until a collection for which there was no room is tried again."""
 
-_SHORTAGE = NO_SPACE | {errno.EMFILE, errno.ENFILE}
+_TRANSIENT_ERRORS = NO_SPACE | {errno.EMFILE, errno.ENFILE}
 """What may be over at the next try."""
 
 log = logging.getLogger(__name__)
 
-_Move = tuple[bytes, Where, Where, int]
+_Move = tuple[bytes, Address, Address, int]
 
 
-def breathe() -> None:
+def yield_gil() -> None:
     """Let other threads run."""
-    sleep(BREATH)
+    sleep(YIELD_SECONDS)
 
 
 class Collector:
@@ -41,17 +41,17 @@ class Collector:
         self,
         disk: Disk,
         catalogue: Catalogue,
-        maker: FileMaker,
+        factory: MessageFileFactory,
         codec: Codec,
         writer: Writer,
-        pace: Pace,
+        throttle: WriteThrottle,
         *,
         sync: bool,
     ) -> None:
         self._disk = disk
-        self._pace = pace
+        self._throttle = throttle
         self._catalogue = catalogue
-        self._maker = maker
+        self._factory = factory
         self._codec = codec
         self._writer = writer
         self._sync = sync
@@ -68,22 +68,22 @@ class Collector:
     def close(self) -> None:
         """End the thread after the pair it is at."""
         self._closed = True
-        self._pace.rest(idle=True)
+        self._throttle.set_idle(idle=True)
         self._work.set()
         self._thread.join()
 
     def _run(self) -> None:
-        room = True
+        has_space = True
         while not self._closed:
-            self._work.wait(None if room else RETRY)
+            self._work.wait(None if has_space else RETRY_SECONDS)
             self._work.clear()
-            had_room, room = room, self.collect()
-            self._pace.rest(idle=self._closed or not room)
-            if not room:
+            had_space, has_space = has_space, self.collect()
+            self._throttle.set_idle(idle=self._closed or not has_space)
+            if not has_space:
                 # The files it gave back count as new work: without a pause they would be tried again at once.
                 self._work.clear()
-            if had_room and not room and not self._writer.failed:
-                log.warning("no room for garbage collection: it is tried again every %g s", RETRY)
+            if had_space and not has_space and not self._writer.failed:
+                log.warning("no room for garbage collection: it is tried again every %g s", RETRY_SECONDS)
 
     def collect(self) -> bool:
         """Do what can be done now, in any thread; False when there was no room for it."""
@@ -104,7 +104,7 @@ class Collector:
             except OSError as error:
                 log.error("message file %s can't be deleted: %s", file.name, error)
             self._catalogue.stats.gc_deleted_files += 1
-            self._pace.give(1)
+            self._throttle.add_credit(1)
 
     def _combine(self, pair: tuple[MessageFile, MessageFile]) -> bool:
         try:
@@ -115,7 +115,7 @@ class Collector:
                 self._catalogue.unpin(pair)
         except OSError as error:
             self._catalogue.unlock(pair)
-            if error.errno not in _SHORTAGE:
+            if error.errno not in _TRANSIENT_ERRORS:
                 self._writer.fail(error)
             return False
         except StoreFailedError as error:
@@ -126,14 +126,14 @@ class Collector:
 
     def _copy_pair(self, pair: tuple[MessageFile, MessageFile]) -> None:
         """Copy, verify, sync, move the index, and only then let the sources go: a crash leaves copies, never a loss."""
-        target = self._maker.create()
+        target = self._factory.create()
         try:
             moves = [move for source in pair for move in self._copy(source, target)]
             self._verify(target, moves)
             if self._sync:
                 target.opened.datasync()
         except OSError:
-            self._maker.delete(target)
+            self._factory.delete(target)
             raise
         self._catalogue.move(moves)
         for source in pair:
@@ -147,8 +147,8 @@ class Collector:
         moves: list[_Move] = []
         if source.handle is None:
             return moves
-        for block in Scanner(source.handle, self._codec).blocks(breathe):
-            for run in _adjacent(self._catalogue.living(source, block)):
+        for block in Scanner(source.handle, self._codec).blocks(yield_gil):
+            for run in _adjacent(self._catalogue.live_records(source, block)):
                 first, last = run[0], run[-1]
                 size = last.offset + HEAD_SIZE + last.size - first.offset
                 shift = target.opened.copy_from(source.handle, size, first.offset) - first.offset
@@ -157,8 +157,8 @@ class Collector:
                 moves += [
                     (
                         found.id,
-                        where(source.number, found.offset),
-                        where(target.number, found.offset + shift),
+                        make_address(source.number, found.offset),
+                        make_address(target.number, found.offset + shift),
                         found.size,
                     )
                     for found in run
@@ -167,18 +167,18 @@ class Collector:
 
     def _verify(self, target: MessageFile, moves: list[_Move]) -> None:
         """Read the copies back: the sources must not go for something that is not there."""
-        there = [
-            (found.id, where(target.number, found.offset), found.size)
-            for block in Scanner(target.opened, self._codec).blocks(breathe)
+        copied = [
+            (found.id, make_address(target.number, found.offset), found.size)
+            for block in Scanner(target.opened, self._codec).blocks(yield_gil)
             for found in block
         ]
-        if there != [(id, new, size) for id, _, new, size in moves]:
+        if copied != [(id, new, size) for id, _, new, size in moves]:
             raise OSError(errno.EIO, f"{target.name} is no true copy of its sources")
 
 
-def _adjacent(records: Iterable[Found]) -> list[list[Found]]:
+def _adjacent(records: Iterable[ScannedRecord]) -> list[list[ScannedRecord]]:
     """Records grouped into runs without gaps."""
-    runs: list[list[Found]] = []
+    runs: list[list[ScannedRecord]] = []
     end = -1
     for found in records:
         if found.offset != end:

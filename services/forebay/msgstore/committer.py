@@ -31,7 +31,7 @@ class Committer(Generic[T]):
         self._limit = limit
         self._weight = 0
         self._turn = asyncio.Lock()
-        self._room = asyncio.Event()
+        self._capacity_freed = asyncio.Event()
         self._queue: SimpleQueue[_Entry[T] | None] = SimpleQueue()
         self._closed = False
         self._thread = Thread(target=self._run, name=name, daemon=True)
@@ -56,7 +56,7 @@ class Committer(Generic[T]):
     async def turn(self, weight: int) -> AsyncIterator[None]:
         """Wait for one's turn and for room; what is sent inside comes in the order of turns."""
         async with self._turn:
-            await self._wait_for_room(weight)
+            await self._wait_for_capacity(weight)
             yield
 
     def send(self, item: T, weight: int = 1) -> asyncio.Future[None]:
@@ -70,14 +70,14 @@ class Committer(Generic[T]):
         """Commit what was submitted, then end the thread; blocks until then. Call it where `submit` is called."""
         if not self._closed:
             self._closed = True
-            self._room.set()
+            self._capacity_freed.set()
             self._queue.put(None)
         self._thread.join()
 
-    async def _wait_for_room(self, weight: int) -> None:
+    async def _wait_for_capacity(self, weight: int) -> None:
         while not self._closed and self._weight and self._weight + weight > self._limit:
-            self._room.clear()
-            await self._room.wait()
+            self._capacity_freed.clear()
+            await self._capacity_freed.wait()
         if self._closed:
             raise StoreClosedError("the committer was closed: open its store again")
 
@@ -118,4 +118,4 @@ class Committer(Generic[T]):
                 done.set_result(None)
             else:
                 done.set_exception(error)
-        self._room.set()
+        self._capacity_freed.set()

@@ -12,7 +12,7 @@ from forebay.osfeatures import UNSUPPORTED, read_into, sync_data, write_vector
 Buffer = bytes | bytearray | memoryview
 """What may be written: bytes-like, one octet an item."""
 
-PIECES = 1024
+MAX_IOVECS = 1024
 """Buffers one `writev` takes (IOV_MAX of Linux)."""
 
 COPY_BLOCK = 1 << 20
@@ -143,20 +143,20 @@ class RealFile:
         OBSERVERS.before_write(self._path)
         start = self._end
         try:
-            for first in range(0, len(buffers), PIECES):
-                self._write(buffers[first : first + PIECES])
+            for first in range(0, len(buffers), MAX_IOVECS):
+                self._write(buffers[first : first + MAX_IOVECS])
         except OSError:
             self.truncate(start)
             raise
         return start
 
-    def _write(self, pieces: Sequence[Buffer]) -> None:
-        size = sum(map(len, pieces))
-        done = write_vector(self._fd, pieces, self._end)
+    def _write(self, buffers: Sequence[Buffer]) -> None:
+        size = sum(map(len, buffers))
+        done = write_vector(self._fd, buffers, self._end)
         self._end += done
         if done < size:
             # A full disk or a signal cuts a write short; only the next try tells which.
-            rest = memoryview(b"".join(pieces))[done:]
+            rest = memoryview(b"".join(buffers))[done:]
             while rest:
                 done = os.pwrite(self._fd, rest, self._end)
                 self._end += done

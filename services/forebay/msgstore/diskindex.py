@@ -19,7 +19,7 @@ from typing import TypeVar
 import lmdb
 
 from forebay.msgstore.errors import StoreClosedError, StoreFailedError
-from forebay.msgstore.index import Entry, Held, Place, Where
+from forebay.msgstore.index import Address, FileUsage, IndexEntry, Location
 
 PAGE = 4096
 """Entries a page."""
@@ -28,24 +28,24 @@ _VALUE = Struct("<QIII")
 _EPOCH = Struct("<I")
 _FILE = Struct("<QQQ")
 
-_Found = dict[bytes, tuple[Where, int, int, int]]
+_Values = dict[bytes, tuple[Address, int, int, int]]
 """Place, size, references and epoch by id."""
 
 
-FIRST_SIZE = 64 << 20
+INITIAL_MAP_SIZE = 64 << 20
 """Octets of the map at first; it doubles when it is full."""
 
 T = TypeVar("T")
 
 
-class PlaceTree:
+class LmdbEnvironment:
     """An environment with two databases; its user locks, and its folder belongs to one process.
 
     Raises `StoreFailedError` for any error of LMDB.
     """
 
     def __init__(self, folder: Path) -> None:
-        size = max([FIRST_SIZE, *(path.stat().st_size for path in folder.iterdir())])
+        size = max([INITIAL_MAP_SIZE, *(path.stat().st_size for path in folder.iterdir())])
         try:
             self._environment = lmdb.open(
                 str(folder), size, max_dbs=2, lock=False, sync=False, metasync=False, meminit=False, readahead=False
@@ -55,7 +55,7 @@ class PlaceTree:
         except lmdb.Error as error:
             raise _failed(error) from error
 
-    def look(self, work: Callable[[lmdb.Transaction], T]) -> T:
+    def read(self, work: Callable[[lmdb.Transaction], T]) -> T:
         """Do what only reads."""
         try:
             with self._environment.begin() as transaction:
@@ -63,7 +63,7 @@ class PlaceTree:
         except lmdb.Error as error:
             raise _failed(error) from error
 
-    def change(self, work: Callable[[lmdb.Transaction], T]) -> T:
+    def write(self, work: Callable[[lmdb.Transaction], T]) -> T:
         """Do all of it or nothing; once more in a larger map when there was no room."""
         while True:
             try:
@@ -97,38 +97,38 @@ class DiskIndex:
     """
 
     def __init__(self, folder: Path) -> None:
-        self._folder = folder
-        self._opened: PlaceTree | None = None
+        self._directory = folder
+        self._opened: LmdbEnvironment | None = None
         self._epoch = 0
         self._used = 0
 
     def __len__(self) -> int:
         return self._used
 
-    def begin(self, mark: bytes | None) -> dict[int, Held] | None:
+    def begin(self, mark: bytes | None) -> dict[int, FileUsage] | None:
         """See `MessageIndex`."""
-        if mark is not None and self._folder.exists():
+        if mark is not None and self._directory.exists():
             with suppress(StoreFailedError):
-                self._opened = PlaceTree(self._folder)
-                if (held := self._take_up(mark)) is not None:
-                    return held
+                self._opened = LmdbEnvironment(self._directory)
+                if (usage := self._resume(mark)) is not None:
+                    return usage
         self.close()
-        shutil.rmtree(self._folder, ignore_errors=True)
-        self._folder.mkdir(parents=True)
-        self._opened = PlaceTree(self._folder)
+        shutil.rmtree(self._directory, ignore_errors=True)
+        self._directory.mkdir(parents=True)
+        self._opened = LmdbEnvironment(self._directory)
         self._epoch = self._used = 0
         return None
 
-    def keep(self, mark: bytes, files: dict[int, Held]) -> bool:
+    def keep(self, mark: bytes, files: dict[int, FileUsage]) -> bool:
         """See `MessageIndex`."""
-        packed = b"".join(_FILE.pack(number, *held) for number, held in files.items())
+        packed = b"".join(_FILE.pack(number, *usage) for number, usage in files.items())
 
         def write(transaction: lmdb.Transaction) -> None:
             transaction.put(b"epoch", _EPOCH.pack(self._epoch), db=self._tree.state)
             transaction.put(b"files", packed, db=self._tree.state)
             transaction.put(b"mark", mark, db=self._tree.state)
 
-        self._tree.change(write)
+        self._tree.write(write)
         self._tree.sync()
         return True
 
@@ -139,23 +139,23 @@ class DiskIndex:
             self._opened = None
 
     @property
-    def _tree(self) -> PlaceTree:
+    def _tree(self) -> LmdbEnvironment:
         if self._opened is None:
             raise StoreClosedError("the index of messages is closed")
         return self._opened
 
     # Entries
-    def find(self, ids: Sequence[bytes]) -> list[Place | None]:
+    def find(self, ids: Sequence[bytes]) -> list[Location | None]:
         """See `MessageIndex`."""
-        found = self._tree.look(lambda transaction: self._get(transaction, ids))
+        found = self._tree.read(lambda transaction: self._get(transaction, ids))
         entries = map(found.get, ids)
         return [entry[:2] if entry else None for entry in entries]
 
-    def insert(self, entries: Iterable[Entry]) -> None:
+    def insert(self, entries: Iterable[IndexEntry]) -> None:
         """See `MessageIndex`."""
-        packed = [(id, _VALUE.pack(where, size, refs, self._epoch)) for id, where, size, refs in entries]
+        packed = [(id, _VALUE.pack(address, size, refs, self._epoch)) for id, address, size, refs in entries]
         if packed:
-            self._tree.change(lambda transaction: self._put(transaction, packed))
+            self._tree.write(lambda transaction: self._put(transaction, packed))
             self._used += len(packed)
 
     def count(self, counts: Sequence[tuple[bytes, int]]) -> list[bool]:
@@ -165,44 +165,44 @@ class DiskIndex:
             found = self._get(transaction, [id for id, _ in counts])
             for id, refs in counts:
                 if entry := found.get(id):
-                    where, size, before, epoch = entry
-                    found[id] = where, size, refs + self._counted(before, epoch), self._epoch
+                    address, size, before, epoch = entry
+                    found[id] = address, size, refs + self._counted(before, epoch), self._epoch
             self._put(transaction, _packed(found))
             return [id in found for id, _ in counts]
 
-        return self._tree.change(write) if counts else []
+        return self._tree.write(write) if counts else []
 
-    def release(self, ids: Sequence[bytes]) -> list[Place]:
+    def release(self, ids: Sequence[bytes]) -> list[Location]:
         """See `MessageIndex`."""
 
-        def write(transaction: lmdb.Transaction) -> list[Place]:
+        def write(transaction: lmdb.Transaction) -> list[Location]:
             found = self._get(transaction, ids)
-            gone: dict[bytes, Place] = {}
+            deleted: dict[bytes, Location] = {}
             for id in ids:
                 if entry := found.get(id):
-                    where, size, before, epoch = entry
+                    address, size, before, epoch = entry
                     if (refs := self._counted(before, epoch)) > 1:
-                        found[id] = where, size, refs - 1, self._epoch
+                        found[id] = address, size, refs - 1, self._epoch
                     else:
-                        gone[id] = where, size
+                        deleted[id] = address, size
                         del found[id]
-            for id in gone:
+            for id in deleted:
                 transaction.delete(id, db=self._tree.messages)
             self._put(transaction, _packed(found))
-            return list(gone.values())
+            return list(deleted.values())
 
         if not ids:
             return []
-        released = self._tree.change(write)
+        released = self._tree.write(write)
         self._used -= len(released)
         return released
 
-    def move(self, moves: Sequence[tuple[bytes, Where, Where]]) -> list[bool]:
+    def move(self, moves: Sequence[tuple[bytes, Address, Address]]) -> list[bool]:
         """See `MessageIndex`."""
 
         def write(transaction: lmdb.Transaction) -> list[bool]:
             found = self._get(transaction, [id for id, _, _ in moves])
-            moved: _Found = {}
+            moved: _Values = {}
             done: list[bool] = []
             for id, old, new in moves:
                 entry = moved.get(id) or found.get(id)
@@ -212,9 +212,9 @@ class DiskIndex:
             self._put(transaction, _packed(moved))
             return done
 
-        return self._tree.change(write) if moves else []
+        return self._tree.write(write) if moves else []
 
-    def delete_object(self, id: bytes, old: Where) -> int | None:
+    def delete_object(self, id: bytes, old: Address) -> int | None:
         """See `MessageIndex`."""
 
         def write(transaction: lmdb.Transaction) -> int | None:
@@ -224,7 +224,7 @@ class DiskIndex:
             transaction.delete(id, db=self._tree.messages)
             return entry[1]
 
-        size = self._tree.change(write)
+        size = self._tree.write(write)
         self._used -= size is not None
         return size
 
@@ -236,27 +236,27 @@ class DiskIndex:
         """See `MessageIndex`."""
         return ([entry.id for entry in page if not entry.refs] for page in self.pages())
 
-    def pages(self) -> Iterator[list[Entry]]:
+    def pages(self) -> Iterator[list[IndexEntry]]:
         """See `MessageIndex`; in the order of the ids."""
         start = b""
-        while page := self._tree.look(partial(self._page, start)):
+        while page := self._tree.read(partial(self._page, start)):
             yield page
             start = page[-1].id + b"\0"
 
-    def _page(self, start: bytes, transaction: lmdb.Transaction) -> list[Entry]:
+    def _page(self, start: bytes, transaction: lmdb.Transaction) -> list[IndexEntry]:
         cursor = transaction.cursor(self._tree.messages)
         if not cursor.set_range(start):
             return []
-        page: list[Entry] = []
+        page: list[IndexEntry] = []
         for id, value in islice(cursor.iternext(), PAGE):
-            where, size, refs, epoch = _VALUE.unpack(value)
-            page.append(Entry(bytes(id), where, size, self._counted(refs, epoch)))
+            address, size, refs, epoch = _VALUE.unpack(value)
+            page.append(IndexEntry(bytes(id), address, size, self._counted(refs, epoch)))
         return page
 
     def _counted(self, refs: int, epoch: int) -> int:
         return refs if epoch == self._epoch else 0
 
-    def _get(self, transaction: lmdb.Transaction, ids: Sequence[bytes]) -> _Found:
+    def _get(self, transaction: lmdb.Transaction, ids: Sequence[bytes]) -> _Values:
         unpack = _VALUE.unpack
         return {bytes(id): unpack(value) for id, value in transaction.cursor(self._tree.messages).getmulti(ids)}
 
@@ -266,19 +266,19 @@ class DiskIndex:
         transaction.cursor(self._tree.messages).putmulti(packed)
 
     # The state of a clean stop
-    def _take_up(self, mark: bytes) -> dict[int, Held] | None:
+    def _resume(self, mark: bytes) -> dict[int, FileUsage] | None:
         def read(transaction: lmdb.Transaction) -> tuple[bytes, ...]:
             return tuple(
                 bytes(transaction.pop(key, db=self._tree.state) or b"") for key in (b"mark", b"epoch", b"files")
             )
 
-        kept, epoch, files = self._tree.change(read)
-        if kept != mark:
+        stored_mark, epoch, files = self._tree.write(read)
+        if stored_mark != mark:
             return None
         (self._epoch,) = _EPOCH.unpack(epoch)
-        self._used = self._tree.look(lambda transaction: transaction.stat(self._tree.messages)["entries"])
-        return {number: Held(live, count) for number, live, count in _FILE.iter_unpack(files)}
+        self._used = self._tree.read(lambda transaction: transaction.stat(self._tree.messages)["entries"])
+        return {number: FileUsage(live, count) for number, live, count in _FILE.iter_unpack(files)}
 
 
-def _packed(entries: _Found) -> list[tuple[bytes, bytes]]:
+def _packed(entries: _Values) -> list[tuple[bytes, bytes]]:
     return [(id, _VALUE.pack(*entry)) for id, entry in entries.items()]

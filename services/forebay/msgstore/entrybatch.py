@@ -57,7 +57,7 @@ class EntryBatch(NamedTuple):
         return map(QueueEntry._make, columns)
 
 
-def batches_of(entries: Iterable[QueueEntry]) -> Iterator[EntryBatch]:
+def to_batches(entries: Iterable[QueueEntry]) -> Iterator[EntryBatch]:
     """Entries as batches; a gap in their numbers, or a change of what is persistent, begins another."""
     group: list[QueueEntry] = []
     for entry in entries:

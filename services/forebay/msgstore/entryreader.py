@@ -8,12 +8,12 @@ from threading import Lock
 from google_crc32c import extend
 
 from forebay.msgstore.disk import File, Readable
-from forebay.msgstore.entrybatch import EntryBatch, batches_of
-from forebay.msgstore.indexfile import IndexFolder, Kind
+from forebay.msgstore.entrybatch import EntryBatch, to_batches
+from forebay.msgstore.indexfile import IndexDirectory, Kind
 from forebay.msgstore.queuerecord import EMBEDDED, PUBLISH, PUBLISH_HEAD, QueueEntry, decode_publish
-from forebay.msgstore.record import HEAD_SIZE, RECORD, SUMMED_FROM, Codec
+from forebay.msgstore.record import CHECKSUM_START, HEAD_SIZE, RECORD, Codec
 from forebay.msgstore.scan import UNREADABLE
-from forebay.msgstore.segment import Segment, SegmentTable, seqs_of
+from forebay.msgstore.segment import Segment, SegmentTable, segment_seqs
 from forebay.msgstore.stats import QueueIndexStats
 
 READ_AT_ONCE = 2048
@@ -36,7 +36,7 @@ class EntryReader:
     """Reads, and sets aside what is damaged. memory: guards the table; disk: held while files are read."""
 
     def __init__(
-        self, files: IndexFolder, table: SegmentTable, stats: QueueIndexStats, memory: Lock, disk: Lock
+        self, files: IndexDirectory, table: SegmentTable, stats: QueueIndexStats, memory: Lock, disk: Lock
     ) -> None:
         self._files = files
         self._table = table
@@ -57,7 +57,7 @@ class EntryReader:
         with self._memory:
             numbers = [number for number in self._table.numbers() if self._table.segment(number).stored]
         for number in numbers:
-            seqs = seqs_of(number)
+            seqs = segment_seqs(number)
             for first in range(seqs.start, seqs.stop, READ_AT_ONCE):
                 for id in self._stored(range(first, min(first + READ_AT_ONCE, seqs.stop))):
                     yield id, 1
@@ -91,7 +91,7 @@ class EntryReader:
             missing.difference_update(batch.seqs)
             batches.append(batch)
         with self._memory:
-            self._set_aside(segment, missing)
+            self._discard_damaged(segment, missing)
             return [batch._replace(deliveries=segment.deliveries(batch.seqs)) for batch in batches]
 
     def _read_saved(self, segment: Segment, saved: list[tuple[int, int]]) -> list[EntryBatch]:
@@ -110,13 +110,13 @@ class EntryReader:
         except FileNotFoundError:
             return None
 
-    def _set_aside(self, segment: Segment, seqs: set[int]) -> None:
+    def _discard_damaged(self, segment: Segment, seqs: set[int]) -> None:
         """Acknowledge entries whose record turned out damaged, and say so."""
         for seq in sorted(seqs):
             if segment.holds(range(seq, seq + 1)):
                 segment.acknowledge(range(seq, seq + 1))
                 self._stats.damaged += 1
-                log.error("entry %d of %s is damaged and set aside", seq, self._files.folder)
+                log.error("entry %d of %s is damaged and set aside", seq, self._files.directory)
 
 
 def read_entries(file: Readable, codec: Codec, saved: Sequence[tuple[int, int]]) -> Iterator[EntryBatch]:
@@ -125,7 +125,7 @@ def read_entries(file: Readable, codec: Codec, saved: Sequence[tuple[int, int]])
     Those whose record is damaged are missing.
     """
     entries = (entry for block in _blocks(saved) for entry in _read_block(file, codec, block))
-    return batches_of(entries)
+    return to_batches(entries)
 
 
 def read_stored(file: Readable, codec: Codec, saved: Sequence[tuple[int, int]]) -> Iterator[bytes]:
@@ -138,13 +138,13 @@ def read_stored(file: Readable, codec: Codec, saved: Sequence[tuple[int, int]]) 
             stop = at + _STORED
             if stop > len(data):
                 # One bad block must not cost the other entries their references.
-                if (entry := _read_alone(file, codec, offset, seq)) and entry.body is None:
+                if (entry := _read_single(file, codec, offset, seq)) and entry.body is None:
                     yield entry.id
                 continue
             marker, crc, _, kind, length, stamp, id = RECORD.unpack_from(data, at)
             if length != PUBLISH_HEAD.size or marker != codec.marker or kind != PUBLISH or stamp != seq:
                 continue
-            if not data[at + HEAD_SIZE] & EMBEDDED and extend(codec.start, data[at + SUMMED_FROM : stop]) == crc:
+            if not data[at + HEAD_SIZE] & EMBEDDED and extend(codec.start, data[at + CHECKSUM_START : stop]) == crc:
                 yield id
 
 
@@ -167,7 +167,7 @@ def _read_block(file: Readable, codec: Codec, block: list[tuple[int, int]]) -> I
         entry = _decode(codec, data, offset - base, seq)
         if entry is None:
             # It may be longer than what was read, or one of its neighbours cannot be read.
-            entry = _read_alone(file, codec, offset, seq)
+            entry = _read_single(file, codec, offset, seq)
         if entry is not None:
             yield entry
 
@@ -181,7 +181,7 @@ def _pread(file: Readable, size: int, offset: int) -> bytes:
         return b""
 
 
-def _read_alone(file: Readable, codec: Codec, offset: int, seq: int) -> QueueEntry | None:
+def _read_single(file: Readable, codec: Codec, offset: int, seq: int) -> QueueEntry | None:
     head = _pread(file, HEAD_SIZE, offset)
     if len(head) < HEAD_SIZE:
         return None
@@ -198,6 +198,6 @@ def _decode(codec: Codec, data: bytes, at: int, seq: int) -> QueueEntry | None:
     stop = at + HEAD_SIZE + length
     if marker != codec.marker or kind != PUBLISH or stamp != seq or stop > len(data):
         return None
-    if extend(codec.start, data[at + SUMMED_FROM : stop]) != crc:
+    if extend(codec.start, data[at + CHECKSUM_START : stop]) != crc:
         return None
     return decode_publish(seq, id, data[at + HEAD_SIZE : stop])

@@ -13,45 +13,45 @@ HELD = 1
 class Expiries:
     """Expiry of each place of a segment, in milliseconds since the epoch, 0 for never."""
 
-    __slots__ = ("_all", "_soonest")
+    __slots__ = ("_all", "_block_minimums")
 
-    def __init__(self, places: int) -> None:
-        self._all = array("Q", bytes(8 * places))
-        self._soonest = [0] * (places // BLOCK + 1)
+    def __init__(self, slots: int) -> None:
+        self._all = array("Q", bytes(8 * slots))
+        self._block_minimums = [0] * (slots // BLOCK + 1)
 
-    def set(self, place: int, expiries: "array[int]") -> None:
+    def set(self, slot: int, expiries: "array[int]") -> None:
         """Messages came in, or are to be told again."""
-        stop = place + len(expiries)
-        self._all[place:stop] = expiries
-        for block in range(place // BLOCK, (stop - 1) // BLOCK + 1):
-            known = self._soonest[block]
-            news = self._all[max(place, block * BLOCK) : min(stop, (block + 1) * BLOCK)]
-            first = min(filter(None, news), default=0)
-            self._soonest[block] = min(known, first) if known and first else known or first
+        stop = slot + len(expiries)
+        self._all[slot:stop] = expiries
+        for block in range(slot // BLOCK, (stop - 1) // BLOCK + 1):
+            known = self._block_minimums[block]
+            updated = self._all[max(slot, block * BLOCK) : min(stop, (block + 1) * BLOCK)]
+            first = min(filter(None, updated), default=0)
+            self._block_minimums[block] = min(known, first) if known and first else known or first
 
-    def soonest(self, state: bytearray, start: int, stop: int) -> int:
+    def next_expiry(self, state: bytearray, start: int, stop: int) -> int:
         """The first expiry of the places in that range that are held, or one before it; 0 for none."""
         found = 0
         for block, first, last in _blocks(start, stop):
-            soonest = self._soonest[block]
-            if soonest and last - first < BLOCK:
-                soonest = min(self._held(state, first, last), default=0)
-            if soonest and (not found or soonest < found):
-                found = soonest
+            next_expiry = self._block_minimums[block]
+            if next_expiry and last - first < BLOCK:
+                next_expiry = min(self._held(state, first, last), default=0)
+            if next_expiry and (not found or next_expiry < found):
+                found = next_expiry
         return found
 
     def take(self, state: bytearray, start: int, stop: int, now: int) -> list[int]:
         """The held places in that range that have expired by now; each is told once."""
         found: list[int] = []
         for block, first, last in _blocks(start, stop):
-            if 0 < self._soonest[block] <= now:
-                places = range(first, last)
-                expired = [place for place in places if 0 < self._all[place] <= now and state[place] == HELD]
-                for place in expired:
-                    self._all[place] = 0
+            if 0 < self._block_minimums[block] <= now:
+                slots = range(first, last)
+                expired = [slot for slot in slots if 0 < self._all[slot] <= now and state[slot] == HELD]
+                for slot in expired:
+                    self._all[slot] = 0
                 found += expired
-                whole = block * BLOCK
-                self._soonest[block] = min(self._held(state, whole, whole + BLOCK), default=0)
+                block_start = block * BLOCK
+                self._block_minimums[block] = min(self._held(state, block_start, block_start + BLOCK), default=0)
         return found
 
     def _held(self, state: bytearray, start: int, stop: int) -> Iterator[int]:

@@ -17,7 +17,7 @@ class Put(NamedTuple):
     """References that it gets."""
 
 
-class Flight:
+class FlyingWrite:
     """One `Put` on its way to the disk; `refs` goes down as removes overtake it."""
 
     __slots__ = ("fresh", "id", "parts", "refs", "size")
@@ -33,35 +33,35 @@ class Flight:
         return b"".join(self.parts)
 
 
-class Flights:
+class FlyingWrites:
     """All flights by message id; several of one id fly in the order they were put. Its user locks."""
 
     def __init__(self) -> None:
-        self._first: dict[bytes, Flight] = {}
-        self._later: dict[bytes, list[Flight]] = {}
+        self._first: dict[bytes, FlyingWrite] = {}
+        self._later: dict[bytes, list[FlyingWrite]] = {}
         """Those behind the first of their id; rare, and a list for each id would cost."""
 
     def __bool__(self) -> bool:
         return bool(self._first)
 
-    def add(self, flight: Flight) -> bool:
+    def add(self, write: FlyingWrite) -> bool:
         """A put begins to fly; False when another of its id is flying."""
-        alone = self._first.setdefault(flight.id, flight) is flight
+        alone = self._first.setdefault(write.id, write) is write
         if not alone:
-            self._later.setdefault(flight.id, []).append(flight)
+            self._later.setdefault(write.id, []).append(write)
         return alone
 
-    def discard(self, flight: Flight) -> None:
+    def discard(self, write: FlyingWrite) -> None:
         """It landed, or was given up."""
-        id = flight.id
+        id = write.id
         later = self._later.get(id)
         if later is None:
             del self._first[id]
             return
-        if self._first[id] is flight:
+        if self._first[id] is write:
             self._first[id] = later.pop(0)
         else:
-            later.remove(flight)
+            later.remove(write)
         if not later:
             del self._later[id]
 
@@ -70,15 +70,15 @@ class Flights:
 
         While a flight has references its removes end here, so what it counts on in the index can't vanish.
         """
-        flight = self.find(id)
-        if flight is None:
+        write = self.find(id)
+        if write is None:
             return False
-        flight.refs -= 1
+        write.refs -= 1
         return True
 
-    def find(self, id: bytes) -> Flight | None:
+    def find(self, id: bytes) -> FlyingWrite | None:
         """The oldest flight of that id that still is wanted."""
         first = self._first.get(id)
         if first is None or first.refs:
             return first
-        return next((flight for flight in self._later.get(id, ()) if flight.refs), None)
+        return next((write for write in self._later.get(id, ()) if write.refs), None)

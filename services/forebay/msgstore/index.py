@@ -6,31 +6,31 @@ from typing import NamedTuple, Protocol
 OFFSET_BITS = 32
 OFFSET_MASK = (1 << OFFSET_BITS) - 1
 
-Where = int
+Address = int
 """Place of a record: number of its file, shifted by 32 bits, and its offset there."""
 
-Place = tuple[Where, int]
+Location = tuple[Address, int]
 """Where a record is, and the octets of its body."""
 
 
-def where(file: int, offset: int) -> Where:
+def make_address(file: int, offset: int) -> Address:
     """File and offset as one number, so that records sort by place and a move is one assignment."""
     return file << OFFSET_BITS | offset
 
 
-class Entry(NamedTuple):
+class IndexEntry(NamedTuple):
     """One message as the index knows it."""
 
     id: bytes
     """16 octets."""
-    where: Where
+    address: Address
     size: int
     """Octets of the body."""
     refs: int
     """How many owners still need it."""
 
 
-class Held(NamedTuple):
+class FileUsage(NamedTuple):
     """What the index points to in one file."""
 
     live: int
@@ -47,14 +47,14 @@ class MessageIndex(Protocol):
 
     def __len__(self) -> int: ...
 
-    def begin(self, mark: bytes | None) -> dict[int, Held] | None:
+    def begin(self, mark: bytes | None) -> dict[int, FileUsage] | None:
         """Before anything else: go on with what was kept under that mark, and tell what was said of the files then.
 
         None when nothing of the kind is there: the index is empty, and what it had is gone.
         """
         ...
 
-    def keep(self, mark: bytes, files: dict[int, Held]) -> bool:
+    def keep(self, mark: bytes, files: dict[int, FileUsage]) -> bool:
         """Nothing more will be changed: make it durable under a mark. False for an index that can't do that."""
         ...
 
@@ -62,11 +62,11 @@ class MessageIndex(Protocol):
         """Let go of what it holds; nothing else is called any more."""
         ...
 
-    def find(self, ids: Sequence[bytes]) -> list[Place | None]:
+    def find(self, ids: Sequence[bytes]) -> list[Location | None]:
         """Place of each id, None for one that is not there."""
         ...
 
-    def insert(self, entries: Iterable[Entry]) -> None:
+    def insert(self, entries: Iterable[IndexEntry]) -> None:
         """Add entries whose ids are not there yet."""
         ...
 
@@ -74,18 +74,18 @@ class MessageIndex(Protocol):
         """Add references to each id; False for one that is not there."""
         ...
 
-    def release(self, ids: Sequence[bytes]) -> list[Place]:
+    def release(self, ids: Sequence[bytes]) -> list[Location]:
         """Take one reference from each; entries that had their last one are deleted and their places returned.
 
         Ids that are not there are passed over.
         """
         ...
 
-    def move(self, moves: Sequence[tuple[bytes, Where, Where]]) -> list[bool]:
+    def move(self, moves: Sequence[tuple[bytes, Address, Address]]) -> list[bool]:
         """Change the place of each id from the old to the new one; False for one whose place was another."""
         ...
 
-    def delete_object(self, id: bytes, old: Where) -> int | None:
+    def delete_object(self, id: bytes, old: Address) -> int | None:
         """Delete, only if the place still is `old`: the body's size then, None when it is not."""
         ...
 
@@ -97,6 +97,6 @@ class MessageIndex(Protocol):
         """Ids of all entries without references, in pages as `pages` has them."""
         ...
 
-    def pages(self) -> Iterator[list[Entry]]:
+    def pages(self) -> Iterator[list[IndexEntry]]:
         """All entries in any order, some thousands a page; what changes between two pages may be seen or not."""
         ...

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from forebay.msgstore.disk import Disk, File
 from forebay.msgstore.record import FILE_HEAD_SIZE, Codec, FileHead, decode_file_head, encode_file_head, new_marker
 from forebay.msgstore.recovery_report import RecoveryReport
-from forebay.msgstore.scan import Damage, Found, Scanner, guess_marker
+from forebay.msgstore.scan import Damage, ScannedRecord, Scanner, guess_marker
 
 _NAME = re.compile(r"(\d{10})\.(journal|segment)")
 
@@ -37,14 +37,14 @@ class IndexFile(NamedTuple):
     """The marker its first record shows, where the head does not."""
 
 
-class IndexFolder:
+class IndexDirectory:
     """The folder of one queue. All its files share a marker, as those of a message store do."""
 
-    def __init__(self, disk: Disk, folder: str) -> None:
-        disk.make_folder(folder)
+    def __init__(self, disk: Disk, directory: str) -> None:
+        disk.make_folder(directory)
         self.disk = disk
-        self.folder = folder
-        self.found = sorted(self._look(), key=lambda file: file.number)
+        self.directory = directory
+        self.found = sorted(self._list_files(), key=lambda file: file.number)
         """Files that were there in the beginning."""
         self.segment_sizes: dict[int, int] = {}
         """Bytes of each segment file, by number; filled by `recover` and updated by checkpoints."""
@@ -55,7 +55,7 @@ class IndexFolder:
 
     def name(self, kind: Kind, number: int) -> str:
         """Name of a file."""
-        return f"{self.folder}/{number:010d}.{kind.value}"
+        return f"{self.directory}/{number:010d}.{kind.value}"
 
     def create(self, kind: Kind, number: int) -> File:
         """A new file with its head; neither is durable yet. After an `OSError` there is none."""
@@ -71,11 +71,11 @@ class IndexFolder:
 
     def erase(self) -> None:
         """Delete all files, and the folder."""
-        for name in self.disk.names(self.folder):
-            self.disk.unlink(f"{self.folder}/{name}")
-        self.disk.remove_folder(self.folder)
+        for name in self.disk.names(self.directory):
+            self.disk.unlink(f"{self.directory}/{name}")
+        self.disk.remove_folder(self.directory)
 
-    def recover(self, file: IndexFile, report: RecoveryReport) -> Iterator[tuple[Scanner, list[Found]]]:
+    def recover(self, file: IndexFile, report: RecoveryReport) -> Iterator[tuple[Scanner, list[ScannedRecord]]]:
         """The whole records of a file found in the beginning, some at a time, with what knows their bodies meanwhile.
 
         Damage is reported, a torn tail cut, the rest made durable.
@@ -98,11 +98,11 @@ class IndexFolder:
         finally:
             handle.close()
 
-    def _look(self) -> Iterator[IndexFile]:
-        for name in self.disk.names(self.folder):
+    def _list_files(self) -> Iterator[IndexFile]:
+        for name in self.disk.names(self.directory):
             if match := _NAME.fullmatch(name):
                 kind = Kind(match[2])
-                full = f"{self.folder}/{name}"
+                full = f"{self.directory}/{name}"
                 handle = self.disk.open(full)
                 try:
                     head = decode_file_head(handle.pread(FILE_HEAD_SIZE, 0), full, kind.magic)

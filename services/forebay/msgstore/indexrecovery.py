@@ -4,8 +4,8 @@ from array import array
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
-from forebay.msgstore.entrybatch import batches_of
-from forebay.msgstore.indexfile import IndexFolder, Kind
+from forebay.msgstore.entrybatch import to_batches
+from forebay.msgstore.indexfile import IndexDirectory, Kind
 from forebay.msgstore.queuemarks import QueueMarks
 from forebay.msgstore.queuerecord import (
     ACKNOWLEDGE,
@@ -24,21 +24,21 @@ from forebay.msgstore.queuerecord import (
     ranges,
 )
 from forebay.msgstore.recovery_report import RecoveryReport
-from forebay.msgstore.scan import Found, Scanner
-from forebay.msgstore.segment import Journaled, SegmentTable, number_of, parts, seqs_of
+from forebay.msgstore.scan import ScannedRecord, Scanner
+from forebay.msgstore.segment import JournaledBatch, SegmentTable, segment_number, segment_seqs, split_by_segment
 from forebay.runtime.garbage_collection import collection_paused
 
 
 class IndexRecovery:
     """Fills segments and marks with what the files say."""
 
-    def __init__(self, files: IndexFolder, table: SegmentTable, marks: QueueMarks) -> None:
+    def __init__(self, files: IndexDirectory, table: SegmentTable, marks: QueueMarks) -> None:
         self._files = files
         self._table = table
         self._marks = marks
         self._horizon = 0
         self._segment_bytes = 0
-        self._sizes: dict[int, array[int]] = defaultdict(lambda: array("I", bytes(4 * len(seqs_of(0)))))
+        self._sizes: dict[int, array[int]] = defaultdict(lambda: array("I", bytes(4 * len(segment_seqs(0)))))
 
     def run(self, report: RecoveryReport) -> list[int]:
         """Read all; the numbers of the journals, ascending."""
@@ -49,7 +49,7 @@ class IndexRecovery:
         journals: list[int] = []
         for file in self._files.found:
             if file.kind is Kind.SEGMENT:
-                self._table.segment(file.number).filed = True
+                self._table.segment(file.number).has_file = True
                 for scanner, block in self._files.recover(file, report):
                     self._replay_segment(scanner, block)
         for file in self._files.found:
@@ -67,37 +67,37 @@ class IndexRecovery:
         """The number behind all that were ever used."""
         return max(self._horizon, self._table.highest() + 1)
 
-    def octets(self) -> int:
+    def total_bytes(self) -> int:
         """Octets of all messages that are there."""
-        octets = 0
+        total_bytes = 0
         for number, sizes in self._sizes.items():
-            start = seqs_of(number).start
-            for seqs in self._table.holding(seqs_of(number)):
-                octets += sum(sizes[seqs.start - start : seqs.stop - start])
-        return octets
+            start = segment_seqs(number).start
+            for seqs in self._table.holding(segment_seqs(number)):
+                total_bytes += sum(sizes[seqs.start - start : seqs.stop - start])
+        return total_bytes
 
     # Segments
-    def _replay_segment(self, scanner: Scanner, block: Sequence[Found]) -> None:
-        for stretch in _stretches(block):
-            if stretch[0].kind == PUBLISH:
-                self._restore(scanner, stretch)
+    def _replay_segment(self, scanner: Scanner, block: Sequence[ScannedRecord]) -> None:
+        for run in _record_runs(block):
+            if run[0].kind == PUBLISH:
+                self._restore(scanner, run)
             else:
-                self._replay_other(stretch[0], scanner.body(stretch[0]), saved=True)
+                self._replay_other(run[0], scanner.body(run[0]), saved=True)
 
-    def _restore(self, scanner: Scanner, stretch: Sequence[Found]) -> None:
+    def _restore(self, scanner: Scanner, run: Sequence[ScannedRecord]) -> None:
         """Messages of one segment with consecutive numbers; as columns, for there may be millions."""
-        flags, sizes, expiries = zip(*scanner.starts(stretch, PUBLISH_HEAD), strict=True)
-        first = stretch[0].stamp
-        segment = self._table.segment(number_of(first))
-        offsets = array("I", [found.offset for found in stretch])
+        flags, sizes, expiries = zip(*scanner.starts(run, PUBLISH_HEAD), strict=True)
+        first = run[0].stamp
+        segment = self._table.segment(segment_number(first))
+        offsets = array("I", [found.offset for found in run])
         segment.restore(first, offsets, array("Q", expiries) if any(expiries) else None)
         self._note_sizes(first, array("I", sizes))
         segment.stored |= not all(flag & EMBEDDED for flag in flags)
-        for gone in ranges(seq for seq, flag in enumerate(flags, first) if not flag & PERSISTENT):
-            segment.acknowledge(gone)
+        for transient in ranges(seq for seq, flag in enumerate(flags, first) if not flag & PERSISTENT):
+            segment.acknowledge(transient)
 
     # Journals
-    def _replay_journal(self, blocks: Iterable[tuple[Scanner, Sequence[Found]]]) -> None:
+    def _replay_journal(self, blocks: Iterable[tuple[Scanner, Sequence[ScannedRecord]]]) -> None:
         """Entries that follow each other are published together."""
         gathered: list[QueueEntry] = []
         for scanner, block in blocks:
@@ -112,16 +112,16 @@ class IndexRecovery:
         self._publish(gathered)
 
     def _publish(self, entries: list[QueueEntry]) -> None:
-        for batch in batches_of(entries):
+        for batch in to_batches(entries):
             first, ids, sizes, expiries, bodies, persistent, _ = batch
             heads = encode_heads(self._files.codec, first, ids, sizes, expiries, bodies, persistent=persistent)
-            self._table.publish(Journaled(batch, heads))
-            for seqs in parts(batch.seqs):
+            self._table.publish(JournaledBatch(batch, heads))
+            for seqs in split_by_segment(batch.seqs):
                 self._note_sizes(seqs.start, sizes[seqs.start - first : seqs.stop - first])
             if not persistent:
                 self._table.acknowledge(batch.seqs)
 
-    def _replay_other(self, found: Found, body: bytes, *, saved: bool) -> None:
+    def _replay_other(self, found: ScannedRecord, body: bytes, *, saved: bool) -> None:
         if found.kind == MARK:
             self._marks.restore(body, found.stamp)
         elif found.kind == HORIZON:
@@ -135,12 +135,12 @@ class IndexRecovery:
 
     def _note_sizes(self, first: int, sizes: "array[int]") -> None:
         """Of consecutive messages of one segment."""
-        number = number_of(first)
-        place = first - seqs_of(number).start
-        self._sizes[number][place : place + len(sizes)] = sizes
+        number = segment_number(first)
+        slot = first - segment_seqs(number).start
+        self._sizes[number][slot : slot + len(sizes)] = sizes
 
 
-def _stretches(block: Sequence[Found]) -> Iterator[Sequence[Found]]:
+def _record_runs(block: Sequence[ScannedRecord]) -> Iterator[Sequence[ScannedRecord]]:
     """Published messages with consecutive numbers of one segment together, each other record alone."""
     start, following = 0, -1
     for at, found in enumerate(block):
@@ -150,6 +150,6 @@ def _stretches(block: Sequence[Found]) -> Iterator[Sequence[Found]]:
                 yield block[start:at]
             start = at
         published = found.kind == PUBLISH
-        following = seq + 1 if published and number_of(seq) == number_of(seq + 1) else -1
+        following = seq + 1 if published and segment_number(seq) == segment_number(seq + 1) else -1
     if block:
         yield block[start:]

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from forebay.msgstore.disk import File
 from forebay.msgstore.errors import DiskFullError, MessageStoreError, StoreFailedError
-from forebay.msgstore.indexfile import IndexFolder, Kind
+from forebay.msgstore.indexfile import IndexDirectory, Kind
 from forebay.msgstore.stats import QueueIndexStats
 from forebay.msgstore.writer import NO_SPACE
 
@@ -15,8 +15,8 @@ from forebay.msgstore.writer import NO_SPACE
 class DiskHealth:
     """Makes errors of the disk ours, and remembers the one that is final."""
 
-    def __init__(self, folder: str, stats: QueueIndexStats) -> None:
-        self._folder = folder
+    def __init__(self, directory: str, stats: QueueIndexStats) -> None:
+        self._directory = directory
         self._stats = stats
         self._failed: StoreFailedError | None = None
 
@@ -25,10 +25,10 @@ class DiskHealth:
         if self._failed:
             raise self._failed
 
-    def trouble(self, error: OSError) -> MessageStoreError:
+    def translate_error(self, error: OSError) -> MessageStoreError:
         """What an error of a write means: a full disk, or the end."""
         if error.errno in NO_SPACE:
-            return DiskFullError(f"no room for {self._folder} ({error}): free space or enlarge the volume")
+            return DiskFullError(f"no room for {self._directory} ({error}): free space or enlarge the volume")
         return self._fail(error)
 
     def sync(self, file: File) -> None:
@@ -43,21 +43,21 @@ class DiskHealth:
 
     def _fail(self, error: OSError) -> StoreFailedError:
         if self._failed is None:
-            self._failed = StoreFailedError(f"the disk failed under {self._folder} ({error}): check it, restart")
+            self._failed = StoreFailedError(f"the disk failed under {self._directory} ({error}): check it, restart")
         return self._failed
 
 
-class Taken(NamedTuple):
+class JournalPosition(NamedTuple):
     """What happened up to one instant; it stays good however often its write fails."""
 
     upto: int
     """Happenings, counted from when the index was opened."""
 
 
-class Happening(NamedTuple):
+class JournalChange(NamedTuple):
     """Records of one call."""
 
-    pieces: list[bytes]
+    buffers: list[bytes]
     """Octets of the records, end to end."""
     records: int
 
@@ -66,8 +66,8 @@ class JournalBuffer:
     """Happenings in their order. Its user locks."""
 
     def __init__(self) -> None:
-        self._waiting: list[Happening] = []
-        self._gone = 0
+        self._waiting: list[JournalChange] = []
+        self._popped = 0
         self.journaled = 0
         """Records since the last checkpoint, written or not."""
 
@@ -77,33 +77,33 @@ class JournalBuffer:
     @property
     def waiting_records(self) -> int:
         """Number of records that are not written yet."""
-        return sum(happening.records for happening in self._waiting)
+        return sum(change.records for change in self._waiting)
 
-    def add(self, pieces: list[bytes], records: int) -> None:
+    def add(self, buffers: list[bytes], records: int) -> None:
         """Something happened."""
-        self._waiting.append(Happening(pieces, records))
+        self._waiting.append(JournalChange(buffers, records))
         self.journaled += records
 
-    def mark(self) -> Taken:
+    def mark(self) -> JournalPosition:
         """All that happened up to now."""
-        return Taken(self._gone + len(self._waiting))
+        return JournalPosition(self._popped + len(self._waiting))
 
-    def steal(self, taken: Taken) -> list[Happening]:
+    def pop_until(self, taken: JournalPosition) -> list[JournalChange]:
         """Take out what is covered and still waits."""
-        count = max(0, taken.upto - self._gone)
-        stolen, self._waiting = self._waiting[:count], self._waiting[count:]
-        self._gone += len(stolen)
-        return stolen
+        count = max(0, taken.upto - self._popped)
+        changes, self._waiting = self._waiting[:count], self._waiting[count:]
+        self._popped += len(changes)
+        return changes
 
-    def give_back(self, stolen: list[Happening]) -> None:
+    def put_back(self, changes: list[JournalChange]) -> None:
         """It was not written after all."""
-        self._waiting[:0] = stolen
-        self._gone -= len(stolen)
+        self._waiting[:0] = changes
+        self._popped -= len(changes)
 
 
-def joined_records(happenings: list[Happening]) -> bytes:
+def join_records(changes: list[JournalChange]) -> bytes:
     """All their records as one piece."""
-    return b"".join(chain.from_iterable(happening.pieces for happening in happenings))
+    return b"".join(chain.from_iterable(change.buffers for change in changes))
 
 
 class Journal:
@@ -112,7 +112,7 @@ class Journal:
     numbers: of the journals that recovery has found, ascending.
     """
 
-    def __init__(self, files: IndexFolder, numbers: list[int], health: DiskHealth) -> None:
+    def __init__(self, files: IndexDirectory, numbers: list[int], health: DiskHealth) -> None:
         self._files = files
         self._numbers = numbers
         self._health = health
@@ -143,7 +143,7 @@ class Journal:
             self._files.disk.unlink(self._files.name(Kind.JOURNAL, number))
             self._numbers.remove(number)
         # An old journal that came back would publish again what nobody remembers to be acknowledged.
-        self._files.disk.sync_folder(self._files.folder)
+        self._files.disk.sync_folder(self._files.directory)
         self.unsynced = False
 
     def size(self) -> int:
@@ -165,7 +165,7 @@ class Journal:
             if start:
                 file.append([start])
                 self._health.sync(file)
-            self._files.disk.sync_folder(self._files.folder)
+            self._files.disk.sync_folder(self._files.directory)
         except StoreFailedError:
             file.close()
             raise

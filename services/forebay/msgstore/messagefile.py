@@ -45,7 +45,7 @@ class MessageFile:
         return self.size - FILE_HEAD_SIZE - self.live
 
     @property
-    def wasteful(self) -> bool:
+    def mostly_garbage(self) -> bool:
         """More than half garbage."""
         return self.garbage > self.live
 
@@ -60,7 +60,7 @@ class MessageFile:
         self.count -= count
 
 
-class Handles:
+class FileHandleCache:
     """Opens files when they are needed and closes those nobody reads beyond a limit. Its user locks."""
 
     def __init__(self, disk: Disk, limit: int) -> None:

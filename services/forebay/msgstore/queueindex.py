@@ -18,12 +18,12 @@ from typing import TYPE_CHECKING
 
 from forebay.msgstore.checkpoint import Checkpoint
 from forebay.msgstore.disk import Disk
-from forebay.msgstore.entrybatch import EntryBatch, batches_of
+from forebay.msgstore.entrybatch import EntryBatch, to_batches
 from forebay.msgstore.entryreader import EntryReader
 from forebay.msgstore.errors import DiskFullError
-from forebay.msgstore.indexfile import IndexFolder
+from forebay.msgstore.indexfile import IndexDirectory
 from forebay.msgstore.indexrecovery import IndexRecovery
-from forebay.msgstore.journal import DiskHealth, Journal, JournalBuffer, Taken, joined_records
+from forebay.msgstore.journal import DiskHealth, Journal, JournalBuffer, JournalPosition, join_records
 from forebay.msgstore.queuemarks import QueueMarks
 from forebay.msgstore.queuerecord import (
     QueueEntry,
@@ -31,10 +31,10 @@ from forebay.msgstore.queuerecord import (
     encode_deliver,
     encode_heads,
     encode_mark,
-    joined,
+    interleave_bodies,
 )
 from forebay.msgstore.recovery_report import RecoveryReport
-from forebay.msgstore.segment import Journaled, SegmentTable
+from forebay.msgstore.segment import JournaledBatch, SegmentTable
 from forebay.msgstore.stats import QueueIndexStats
 
 if TYPE_CHECKING:
@@ -43,10 +43,10 @@ if TYPE_CHECKING:
 JOURNAL_LIMIT = 32768
 """Records in the journal from which a checkpoint is due."""
 
-JOURNAL_OCTETS = 64 << 20
+MAX_JOURNAL_BYTES = 64 << 20
 """Octets of the journal from which a checkpoint is due."""
 
-UNSAVED_OCTETS = 16 << 20
+MAX_UNSAVED_BYTES = 16 << 20
 """Octets of messages that the journal alone has, and memory till then, from which a checkpoint is due."""
 
 log = logging.getLogger(__name__)
@@ -65,7 +65,7 @@ class QueueIndex:
         self.report = RecoveryReport()
         """What the start has found."""
         self.stats = QueueIndexStats()
-        self._files = IndexFolder(disk, folder)
+        self._files = IndexDirectory(disk, folder)
         self._codec = self._files.codec
         self._table = SegmentTable()
         self._buffer = JournalBuffer()
@@ -87,7 +87,7 @@ class QueueIndex:
         """A file of the index was missing or truncated at the start."""
         if self.incomplete:
             log.error("an index file of %s is missing or truncated: its messages are lost", folder)
-        self.octets_found = recovery.octets()
+        self.octets_found = recovery.total_bytes()
         """Octets of the messages that the start has found."""
         with suppress(DiskFullError):
             self.checkpoint()
@@ -106,24 +106,24 @@ class QueueIndex:
             return self.next_seq if lowest is None else lowest
 
     @property
-    def unsaved_octets(self) -> int:
+    def unsaved_bytes(self) -> int:
         """Octets of messages that are kept in memory until the next checkpoint."""
         with self._buffer_lock:
-            return self._table.unsaved_octets
+            return self._table.unsaved_bytes
 
     @property
     def checkpoint_due(self) -> bool:
         """The journal is long, or what only it has is much."""
         return (
             self._buffer.journaled >= JOURNAL_LIMIT
-            or self._journal.size() >= JOURNAL_OCTETS
-            or self.unsaved_octets >= UNSAVED_OCTETS
+            or self._journal.size() >= MAX_JOURNAL_BYTES
+            or self.unsaved_bytes >= MAX_UNSAVED_BYTES
         )
 
-    # What happens
+    # Changes
     def publish(self, entries: Sequence[QueueEntry]) -> None:
         """Messages came in; durable after the next `sync`."""
-        for batch in batches_of(entries):
+        for batch in to_batches(entries):
             self.publish_batch(batch)
 
     def publish_batch(self, batch: EntryBatch) -> None:
@@ -131,8 +131,8 @@ class QueueIndex:
         first, ids, sizes, expiries, bodies, persistent, _ = batch
         heads = encode_heads(self._codec, first, ids, sizes, expiries, bodies, persistent=persistent)
         with self._buffer_lock:
-            self._table.publish(Journaled(batch, heads))
-            self._buffer.add(joined(heads, bodies), len(heads))
+            self._table.publish(JournaledBatch(batch, heads))
+            self._buffer.add(interleave_bodies(heads, bodies), len(heads))
             self.next_seq = max(self.next_seq, first + len(ids))
 
     def deliver(self, seqs: range, deliveries: int) -> None:
@@ -187,12 +187,12 @@ class QueueIndex:
             marks.update(self._new_marks)
             return marks.values()
 
-    def behind_marks(self) -> list[range]:
+    def seqs_after_marks(self) -> list[range]:
         """Sequence numbers that the start found published behind the last mark: a mark about them may be lost."""
-        return list(self._marks.behind)
+        return list(self._marks.after_last_mark)
 
     # Writing
-    def take(self) -> Taken | None:
+    def take(self) -> JournalPosition | None:
         """What happened up to now, for `write`; None when all of it was written."""
         with self._buffer_lock:
             self._take()
@@ -203,7 +203,7 @@ class QueueIndex:
         self._new_marks.clear()
         self._taken, self._taken_seq = self._buffer.mark(), self.next_seq
 
-    def write(self, taken: Taken, *, sync: bool = True) -> None:
+    def write(self, taken: JournalPosition, *, sync: bool = True) -> None:
         """Append what happened up to then to the journal. sync: and make it durable.
 
         Nothing remains to be done for what a checkpoint has covered meanwhile.
@@ -215,18 +215,18 @@ class QueueIndex:
             if sync:
                 self._journal.sync()
 
-    def _append(self, taken: Taken) -> None:
+    def _append(self, taken: JournalPosition) -> None:
         with self._buffer_lock:
-            stolen = self._buffer.steal(taken)
-        if not stolen:
+            changes = self._buffer.pop_until(taken)
+        if not changes:
             return
         try:
-            self._journal.append(joined_records(stolen))
+            self._journal.append(join_records(changes))
         except OSError as error:
             with self._buffer_lock:
-                self._buffer.give_back(stolen)
-            raise self._health.trouble(error) from error
-        self.stats.journal_writes += sum(happening.records for happening in stolen)
+                self._buffer.put_back(changes)
+            raise self._health.translate_error(error) from error
+        self.stats.journal_writes += sum(change.records for change in changes)
 
     @property
     def unsynced(self) -> bool:
@@ -235,7 +235,7 @@ class QueueIndex:
 
     def sync(self) -> None:
         """Make durable what happened before; errors as those of `write`."""
-        self.write(self.take() or Taken(0))
+        self.write(self.take() or JournalPosition(0))
 
     def checkpoint(self, *, taken_only: bool = False) -> None:
         """Move the journal's records to the segments. Errors are those of `sync`, and leave the journal in place.
@@ -248,7 +248,7 @@ class QueueIndex:
             with self._buffer_lock:
                 if not taken_only:
                     self._take()
-                stolen = self._buffer.steal(self._taken)
+                changes = self._buffer.pop_until(self._taken)
                 work = self._table.begin_saving(self._taken_seq)
                 next_seq, marks = self._taken_seq, b"".join(self._marks.records(self._codec))
                 journaled = self._buffer.journaled - self._buffer.waiting_records
@@ -258,12 +258,12 @@ class QueueIndex:
                 self._checkpoint.save(work, next_seq, marks)
                 saved = True
             except OSError as error:
-                raise self._health.trouble(error) from error
+                raise self._health.translate_error(error) from error
             finally:
                 with self._buffer_lock:
                     self._table.end_saving(work, saved=saved)
                     if not saved:
-                        self._buffer.give_back(stolen)
+                        self._buffer.put_back(changes)
                         self._buffer.journaled += journaled
             self.stats.checkpoints += 1
 
@@ -287,10 +287,10 @@ class QueueIndex:
             known = self._table.known(seqs)
             return [(each, times) for segment, part in known for each, times in segment.delivery_counts(part) if times]
 
-    def soonest(self, seqs: range) -> int:
+    def next_expiry(self, seqs: range) -> int:
         """When the first message of that range expires, or a time before it; 0 for never."""
         with self._buffer_lock:
-            return self._table.soonest(seqs)
+            return self._table.next_expiry(seqs)
 
     def take_expired(self, seqs: range, now: int) -> list[int]:
         """Numbers of that range whose messages have expired; each is told once."""
@@ -306,7 +306,7 @@ class QueueIndex:
         """Message ids this queue needs from the message store, with the number of references; for a recount."""
         return self._reader.references()
 
-    # The end
+    # Shutdown
     def close(self) -> None:
         """Make all durable and leave a short journal behind; where the disk is full, the long one is as good."""
         try:
@@ -321,3 +321,8 @@ class QueueIndex:
         with self._disk_lock:
             self._journal.close()
             self._files.erase()
+
+    # Released names
+    unsaved_octets = unsaved_bytes
+    soonest = next_expiry
+    behind_marks = seqs_after_marks

@@ -19,7 +19,7 @@ class QueueMarks:
     def __init__(self) -> None:
         self._values: dict[bytes, int] = {}
         self._pinned: dict[bytes, int] = {}
-        self.behind: list[range] = []
+        self.after_last_mark: list[range] = []
         """At the start: sequence numbers that were published behind the last mark that was news."""
 
     def set(self, name: bytes, value: int) -> None:
@@ -47,15 +47,15 @@ class QueueMarks:
     def restore(self, name: bytes, value: int) -> None:
         """The journal has this mark."""
         if value > self._values.get(name, -1) and not name.startswith(PINNED):
-            self.behind.clear()
+            self.after_last_mark.clear()
         self.set(name, value)
 
     def published(self, seq: int) -> None:
         """The journal has this entry."""
-        if self.behind and self.behind[-1].stop == seq:
-            self.behind[-1] = range(self.behind[-1].start, seq + 1)
+        if self.after_last_mark and self.after_last_mark[-1].stop == seq:
+            self.after_last_mark[-1] = range(self.after_last_mark[-1].start, seq + 1)
         else:
-            self.behind.append(range(seq, seq + 1))
+            self.after_last_mark.append(range(seq, seq + 1))
 
     def values(self) -> dict[bytes, int]:
         """All of them, the one not set for longest first."""

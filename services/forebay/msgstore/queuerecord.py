@@ -105,14 +105,14 @@ def _flags(bodies: Sequence[bytes | None] | None, persistent: bool) -> Iterable[
     return [kept | EMBEDDED * (body is not None) for body in bodies]
 
 
-def joined(heads: list[bytes], bodies: Sequence[bytes | None] | None) -> list[bytes]:
+def interleave_bodies(heads: list[bytes], bodies: Sequence[bytes | None] | None) -> list[bytes]:
     """Heads and the messages that end them, in the order in which they are written."""
     if not bodies:
         return heads
-    pieces: list[bytes] = [b""] * (2 * len(heads))
-    pieces[::2] = heads
-    pieces[1::2] = [body or b"" for body in bodies]
-    return pieces
+    buffers: list[bytes] = [b""] * (2 * len(heads))
+    buffers[::2] = heads
+    buffers[1::2] = [body or b"" for body in bodies]
+    return buffers
 
 
 def decode_publish(seq: int, id: bytes, payload: bytes) -> QueueEntry:

@@ -12,47 +12,47 @@ from typing import Final, Literal
 from google_crc32c import extend
 
 from forebay.msgstore.catalogue import Catalogue
-from forebay.msgstore.index import OFFSET_BITS, OFFSET_MASK, Place, Where
+from forebay.msgstore.index import OFFSET_BITS, OFFSET_MASK, Address, Location
 from forebay.msgstore.messagefile import MessageFile
-from forebay.msgstore.record import HEAD_SIZE, SUMMED_FROM, Codec
+from forebay.msgstore.record import CHECKSUM_START, HEAD_SIZE, Codec
 from forebay.msgstore.scan import UNREADABLE
 
-RUN = 1 << 20
+MAX_READ_BYTES = 1 << 20
 """Octets read at once at most, but for a longer record."""
 
-GAP = 4096
+MAX_GAP_BYTES = 4096
 """Garbage between two records that is read over: cheaper than another call."""
 
 
-class Temperature(Enum):
+class CacheState(Enum):
     """A stored body that is not in the page cache."""
 
     COLD = "cold"
 
 
-COLD: Final = Temperature.COLD
+COLD: Final = CacheState.COLD
 """Stands for a body that `read` would have to wait for; `fetch` it."""
 
-Body = bytes | Literal[Temperature.COLD] | None
+Body = bytes | Literal[CacheState.COLD] | None
 
-_Wanted = tuple[Where, int, int]
+_ReadTarget = tuple[Address, int, int]
 """Place, octets of the body, position among the ids asked for."""
 
-_SUM_AND_TAIL = Struct(f">I{HEAD_SIZE - SUMMED_FROM}s")
+_SUM_AND_TAIL = Struct(f">I{HEAD_SIZE - CHECKSUM_START}s")
 _SUM_AND_TAIL_SIZE = _SUM_AND_TAIL.size
 
 
 class _Request:
     """One call of `read`: what was asked, what was found so far, what it took."""
 
-    __slots__ = ("bodies", "buffer", "calls", "cold", "ids", "octets", "read", "wait")
+    __slots__ = ("bodies", "buffer", "bytes_read", "calls", "cold", "ids", "read", "wait")
 
     def __init__(self, ids: Sequence[bytes], buffer: memoryview, wait: bool) -> None:
         self.ids = ids
         self.buffer = buffer
         self.wait = wait
         self.bodies: list[Body] = [None] * len(ids)
-        self.calls = self.octets = self.read = self.cold = 0
+        self.calls = self.bytes_read = self.read = self.cold = 0
 
 
 class Reader:
@@ -68,17 +68,17 @@ class Reader:
     def read(self, ids: Sequence[bytes], *, wait: bool) -> list[Body]:
         """Bodies in the order of the ids, checksums verified: see `MessageStore.read`. wait: for a cold disk."""
         catalogue = self._catalogue
-        places, files, flying = catalogue.pin(ids)
+        locations, files, flying = catalogue.pin(ids)
         request = _Request(ids, self._take_buffer(), wait)
         try:
-            for run in _runs(places):
+            for run in _runs(locations):
                 self._read_run(request, run, files[run[0][0] >> OFFSET_BITS])
         finally:
             self._buffers.append(request.buffer)
             catalogue.unpin(files.values())
-            catalogue.count_reads(request.calls, request.octets, request.read, request.cold)
-        for position, flight in flying:
-            request.bodies[position] = flight.body()
+            catalogue.count_reads(request.calls, request.bytes_read, request.read, request.cold)
+        for position, write in flying:
+            request.bodies[position] = write.body()
         return request.bodies
 
     async def fetch(self, ids: Sequence[bytes]) -> list[bytes | None]:
@@ -101,27 +101,27 @@ class Reader:
         try:
             return self._buffers.pop()
         except IndexError:
-            return memoryview(bytearray(RUN))
+            return memoryview(bytearray(MAX_READ_BYTES))
 
-    def _read_run(self, request: _Request, run: list[_Wanted], file: MessageFile) -> None:
+    def _read_run(self, request: _Request, run: list[_ReadTarget], file: MessageFile) -> None:
         start = run[0][0]
         size = run[-1][0] + run[-1][1] + HEAD_SIZE - start
-        buffer = request.buffer[:size] if size <= RUN else memoryview(bytearray(size))
+        buffer = request.buffer[:size] if size <= MAX_READ_BYTES else memoryview(bytearray(size))
         request.calls += 1
         try:
             done = file.opened.pread_into(buffer, start & OFFSET_MASK, wait=request.wait)
         except OSError as error:
-            self._read_apart(request, run, file, error)
+            self._read_individually(request, run, file, error)
             return
         if done is None:
             request.cold += len(run)
             for _, _, position in run:
                 request.bodies[position] = COLD
         else:
-            request.octets += done
+            request.bytes_read += done
             self._decode(request, run, buffer[:done])
 
-    def _read_apart(self, request: _Request, run: list[_Wanted], file: MessageFile, error: OSError) -> None:
+    def _read_individually(self, request: _Request, run: list[_ReadTarget], file: MessageFile, error: OSError) -> None:
         """A bad block in a run must not take its neighbours with it; other errors are no fault of the record."""
         if error.errno not in UNREADABLE:
             raise error
@@ -129,42 +129,42 @@ class Reader:
             for wanted in run:
                 self._read_run(request, [wanted], file)
         else:
-            where, _, position = run[0]
-            self._catalogue.set_aside(request.ids[position], where, str(error))
+            address, _, position = run[0]
+            self._catalogue.discard_damaged(request.ids[position], address, str(error))
 
-    def _decode(self, request: _Request, run: list[_Wanted], data: memoryview) -> None:
+    def _decode(self, request: _Request, run: list[_ReadTarget], data: memoryview) -> None:
         """The hottest loop of all: no call in it that could be spared."""
         ids, bodies = request.ids, request.bodies
         head, started = _SUM_AND_TAIL.unpack_from, self._codec.start
         base = run[0][0] - HEAD_SIZE
-        damaged: list[tuple[Where, int]] = []
-        for where, size, position in run:
-            at = where - base
+        damaged: list[tuple[Address, int]] = []
+        for address, size, position in run:
+            at = address - base
             body = data[at : at + size].tobytes()
             try:
                 crc, tail = head(data, at - _SUM_AND_TAIL_SIZE)
             except struct.error:
-                damaged.append((where, position))
+                damaged.append((address, position))
                 continue
             if extend(extend(started, tail), body) == crc and tail.endswith(ids[position]):
                 bodies[position] = body
             else:
-                damaged.append((where, position))
+                damaged.append((address, position))
         request.read += len(run) - len(damaged)
-        for where, position in damaged:
-            self._catalogue.set_aside(ids[position], where, "its checksum does not match")
+        for address, position in damaged:
+            self._catalogue.discard_damaged(ids[position], address, "its checksum does not match")
 
 
-def _runs(places: list[Place | None]) -> list[list[_Wanted]]:
+def _runs(locations: list[Location | None]) -> list[list[_ReadTarget]]:
     """The places in the order of the disk, grouped into what one read gets."""
-    wanted = [(place[0], place[1], position) for position, place in enumerate(places) if place]
+    wanted = [(location[0], location[1], position) for position, location in enumerate(locations) if location]
     wanted.sort()
     starts: list[int] = []
     limit = reach = -1
-    for index, (where, size, _) in enumerate(wanted):
-        stop = where + size + HEAD_SIZE
-        if where > reach or stop > limit:
+    for index, (address, size, _) in enumerate(wanted):
+        stop = address + size + HEAD_SIZE
+        if address > reach or stop > limit:
             starts.append(index)
-            limit = min(where + RUN, where | OFFSET_MASK)
-        reach = stop + GAP
+            limit = min(address + MAX_READ_BYTES, address | OFFSET_MASK)
+        reach = stop + MAX_GAP_BYTES
     return [wanted[start:stop] for start, stop in pairwise([*starts, len(wanted)])]

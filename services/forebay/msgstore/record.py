@@ -39,7 +39,7 @@ MESSAGE = 0
 """Kind of the records in message files; queue indexes have their own."""
 
 HEAD_SIZE = RECORD.size
-SUMMED_FROM = MARKER_SIZE + 4
+CHECKSUM_START = MARKER_SIZE + 4
 """Where in a record the octets after the checksum begin."""
 
 _CRC = Struct(">I")

@@ -11,9 +11,9 @@ from time import perf_counter
 
 from forebay.msgstore import snapshot
 from forebay.msgstore.catalogue import Catalogue
-from forebay.msgstore.collector import breathe
+from forebay.msgstore.collector import yield_gil
 from forebay.msgstore.disk import Disk, File
-from forebay.msgstore.index import OFFSET_BITS, OFFSET_MASK, Entry, Held, Place, where
+from forebay.msgstore.index import OFFSET_BITS, OFFSET_MASK, FileUsage, IndexEntry, Location, make_address
 from forebay.msgstore.messagefile import MessageFile
 from forebay.msgstore.record import (
     FILE_HEAD_SIZE,
@@ -25,30 +25,30 @@ from forebay.msgstore.record import (
     new_marker,
 )
 from forebay.msgstore.recovery_report import RecoveryReport
-from forebay.msgstore.scan import Damage, Found, Scanner, guess_marker
+from forebay.msgstore.scan import Damage, ScannedRecord, Scanner, guess_marker
 from forebay.msgstore.writer import file_name
 from forebay.runtime.garbage_collection import collection_paused
 
-_make_entry: Callable[[tuple[bytes, int, int, int]], Entry] = partial(tuple.__new__, Entry)
-"""As `Entry._make`, in half the time: it is called for every message of a store."""
+_make_entry: Callable[[tuple[bytes, int, int, int]], IndexEntry] = partial(tuple.__new__, IndexEntry)
+"""As `IndexEntry._make`, in half the time: it is called for every message of a store."""
 
 _NAME = re.compile(r"(\d{10})\.messages")
 
 log = logging.getLogger(__name__)
 
 
-def snapshot_name(folder: str) -> str:
+def snapshot_name(directory: str) -> str:
     """Name of the index snapshot of a clean stop."""
-    return f"{folder}/index.snapshot"
+    return f"{directory}/index.snapshot"
 
 
-def kept_name(folder: str) -> str:
+def kept_name(directory: str) -> str:
     """Name of the snapshot without entries that a clean stop leaves beside an index that keeps them itself."""
-    return f"{folder}/index.kept"
+    return f"{directory}/index.kept"
 
 
 @dataclass
-class Recovered:
+class RecoveredState:
     """A store's state after its start."""
 
     codec: Codec
@@ -61,14 +61,14 @@ class Recovered:
 class Recovery:
     """One start of one store: fills an empty catalogue."""
 
-    def __init__(self, disk: Disk, folder: str, catalogue: Catalogue) -> None:
+    def __init__(self, disk: Disk, directory: str, catalogue: Catalogue) -> None:
         self.report = RecoveryReport()
         self._disk = disk
-        self._folder = folder
+        self._directory = directory
         self._catalogue = catalogue
         self._stamp = 0
 
-    def run(self, file_size: int) -> Recovered:
+    def run(self, file_size: int) -> RecoveredState:
         """Recover; blocks. file_size: a last file shorter than this is appended to after a clean stop.
 
         Raises `FormatError` when the files are of a newer release, and `OSError` when the disk can't be read at all.
@@ -76,7 +76,7 @@ class Recovery:
         begun = perf_counter()
         with collection_paused():
             heads = self._add_files()
-            recovered = self._take_up(file_size) or self._read_all(heads)
+            recovered = self._load_snapshot(file_size) or self._read_all(heads)
         catalogue, report = self._catalogue, self.report
         catalogue.stats.damaged = report.damaged
         report.files, report.messages = len(heads), len(catalogue.index)
@@ -89,10 +89,10 @@ class Recovery:
 
     def _add_files(self) -> dict[int, FileHead | None]:
         heads: dict[int, FileHead | None] = {}
-        for name in self._disk.names(self._folder):
+        for name in self._disk.names(self._directory):
             if match := _NAME.fullmatch(name):
                 number = int(match[1])
-                file = MessageFile(number, file_name(self._folder, number))
+                file = MessageFile(number, file_name(self._directory, number))
                 handle = self._disk.open(file.name)
                 file.size = max(handle.size(), FILE_HEAD_SIZE)
                 file.sealed = True
@@ -100,51 +100,51 @@ class Recovery:
                 heads[number] = _head(handle)
         return heads
 
-    def _fits(self, saved: snapshot.Snapshot) -> bool:
+    def _matches_files(self, saved: snapshot.Snapshot) -> bool:
         """Whether the snapshot tells of the files that are there; those it misses are named."""
         files = self._catalogue.files
         lost = saved.files.keys() - files.keys()
-        self.report.missing_files = [file_name(self._folder, number) for number in sorted(lost)]
+        self.report.missing_files = [file_name(self._directory, number) for number in sorted(lost)]
         for name in self.report.missing_files:
             log.error("message file %s is missing", name)
         return saved.files == {number: file.size for number, file in files.items()}
 
-    def _take_up(self, file_size: int) -> Recovered | None:
+    def _load_snapshot(self, file_size: int) -> RecoveredState | None:
         """Go on where a clean stop ended; None after any other."""
         index = self._catalogue.index
-        saved, kept = (self._saved(name(self._folder)) for name in (snapshot_name, kept_name))
-        held = index.begin(kept.mark if kept else None)
-        if kept is not None and held is not None:
-            self._add_held(held)
-            return self._goes_on(kept, file_size)
+        saved, kept = (self._saved(name(self._directory)) for name in (snapshot_name, kept_name))
+        usage = index.begin(kept.mark if kept else None)
+        if kept is not None and usage is not None:
+            self._add_usage(usage)
+            return self._resume(kept, file_size)
         if saved is not None:
             self._insert(saved)
-            return self._goes_on(saved, file_size)
+            return self._resume(saved, file_size)
         return None
 
     def _saved(self, name: str) -> snapshot.Snapshot | None:
         saved = snapshot.take(self._disk, name)
-        return saved if saved is not None and self._fits(saved) else None
+        return saved if saved is not None and self._matches_files(saved) else None
 
-    def _add_held(self, held: dict[int, Held]) -> None:
-        for number, (live, count) in held.items():
+    def _add_usage(self, usage: dict[int, FileUsage]) -> None:
+        for number, (live, count) in usage.items():
             self._catalogue.files[number].add_live(live, count)
 
     def _insert(self, saved: snapshot.Snapshot) -> None:
         files = self._catalogue.files
         for chunk in saved.chunks():
             self._catalogue.index.insert(chunk)
-            for _, place, size, _ in chunk:
-                files[place >> OFFSET_BITS].add_live(size + HEAD_SIZE)
+            for _, location, size, _ in chunk:
+                files[location >> OFFSET_BITS].add_live(size + HEAD_SIZE)
 
-    def _goes_on(self, saved: snapshot.Snapshot, file_size: int) -> Recovered:
+    def _resume(self, saved: snapshot.Snapshot, file_size: int) -> RecoveredState:
         files = self._catalogue.files
         self.report.clean = True
         last = files[max(files)] if files else None
         current = last if last is not None and last.size < file_size else None
-        return Recovered(Codec(saved.marker), saved.stamp, current)
+        return RecoveredState(Codec(saved.marker), saved.stamp, current)
 
-    def _read_all(self, heads: dict[int, FileHead | None]) -> Recovered:
+    def _read_all(self, heads: dict[int, FileHead | None]) -> RecoveredState:
         """The slow way. The files are synced, for what a killed process left in the page cache counts from now on."""
         codec = Codec(self._marker(heads))
         for number, file in sorted(self._catalogue.files.items()):
@@ -154,8 +154,8 @@ class Recovery:
                 file.opened.datasync()
             finally:
                 self._catalogue.unpin([file])
-        self._disk.sync_folder(self._folder)
-        return Recovered(codec, self._stamp + 1, None)
+        self._disk.sync_folder(self._directory)
+        return RecoveredState(codec, self._stamp + 1, None)
 
     def _read_file(self, file: MessageFile, head: FileHead | None, codec: Codec) -> None:
         handle = file.opened
@@ -163,46 +163,50 @@ class Recovery:
             size = min(FILE_HEAD_SIZE, handle.size())
             self.report.add([Damage(file.name, 0, size, "", torn=handle.size() <= FILE_HEAD_SIZE)])
         scanner = Scanner(handle, codec)
-        for block in scanner.blocks(breathe):
+        for block in scanner.blocks(yield_gil):
             self._enter(file, block)
         self.report.add(scanner.damages)
 
-    def _enter(self, file: MessageFile, block: list[Found]) -> None:
+    def _enter(self, file: MessageFile, block: list[ScannedRecord]) -> None:
         if not block:
             return
         _, _, stamps, ids, _ = zip(*block, strict=True)
         self._stamp = max(self._stamp, *stamps)
-        places = self._catalogue.index.find(ids)
+        locations = self._catalogue.index.find(ids)
         fresh = block
-        if len(set(ids)) < len(ids) or places.count(None) < len(ids):
-            fresh = self._fresh(block, dict(zip(ids, places, strict=True)))
+        if len(set(ids)) < len(ids) or locations.count(None) < len(ids):
+            fresh = self._fresh(block, dict(zip(ids, locations, strict=True)))
         if fresh:
             self._insert_found(file, fresh)
 
-    def _fresh(self, block: list[Found], places: dict[bytes, Place | None]) -> list[Found]:
+    def _fresh(self, block: list[ScannedRecord], locations: dict[bytes, Location | None]) -> list[ScannedRecord]:
         """Of these the newest of each id, unless a newer one was found before."""
         # Of two records with one id in one file the later is the newer: a copy has only one of each id.
         newest = {found.id: found for found in block}
-        return [found for id, found in newest.items() if (place := places[id]) is None or self._displace(found, *place)]
+        return [
+            found
+            for id, found in newest.items()
+            if (location := locations[id]) is None or self._displace(found, *location)
+        ]
 
-    def _insert_found(self, file: MessageFile, fresh: list[Found]) -> None:
+    def _insert_found(self, file: MessageFile, fresh: list[ScannedRecord]) -> None:
         offsets, sizes, _, ids, _ = zip(*fresh, strict=True)
-        wheres = map(where(file.number, 0).__add__, offsets)
-        self._catalogue.index.insert(map(_make_entry, zip(ids, wheres, sizes, repeat(0), strict=False)))
+        addresses = map(make_address(file.number, 0).__add__, offsets)
+        self._catalogue.index.insert(map(_make_entry, zip(ids, addresses, sizes, repeat(0), strict=False)))
         file.add_live(sum(sizes) + HEAD_SIZE * len(fresh), len(fresh))
 
-    def _displace(self, found: Found, place: int, size: int) -> bool:
+    def _displace(self, found: ScannedRecord, location: int, size: int) -> bool:
         """Of two records with one id the later put counts; the other, or a copy of it, is garbage."""
-        rival = self._catalogue.files[place >> OFFSET_BITS]
-        self._catalogue.pin_files([rival])
+        other = self._catalogue.files[location >> OFFSET_BITS]
+        self._catalogue.pin_files([other])
         try:
-            head = rival.opened.pread(HEAD_SIZE, place & OFFSET_MASK)
+            head = other.opened.pread(HEAD_SIZE, location & OFFSET_MASK)
         finally:
-            self._catalogue.unpin([rival])
+            self._catalogue.unpin([other])
         if RECORD.unpack(head)[5] >= found.stamp:
             return False
-        self._catalogue.index.delete_object(found.id, place)
-        rival.drop_live(size + HEAD_SIZE)
+        self._catalogue.index.delete_object(found.id, location)
+        other.drop_live(size + HEAD_SIZE)
         return True
 
     def _marker(self, heads: dict[int, FileHead | None]) -> bytes:

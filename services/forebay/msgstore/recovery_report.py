@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from forebay.msgstore.scan import Damage
 
-NAMED = 1000
+MAX_LISTED = 1000
 """Damages that a report names; beyond it they are only counted."""
 
 log = logging.getLogger(__name__)
@@ -36,7 +36,7 @@ class RecoveryReport:
         torn = sum(damage.torn for damage in damages)
         self.torn += torn
         self.damaged += len(damages) - torn
-        self.damages += damages[: NAMED - len(self.damages)]
+        self.damages += damages[: MAX_LISTED - len(self.damages)]
         for damage in damages:
             level = logging.WARNING if damage.torn else logging.ERROR
             log.log(

@@ -10,7 +10,7 @@ from google_crc32c import extend
 
 from forebay.msgstore.disk import Readable
 from forebay.msgstore.errors import FormatError
-from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE, MARKER_SIZE, RECORD, SUMMED_FROM, VERSION, Codec
+from forebay.msgstore.record import CHECKSUM_START, FILE_HEAD_SIZE, HEAD_SIZE, MARKER_SIZE, RECORD, VERSION, Codec
 
 BLOCK = 1 << 20
 """Octets read at once; a longer record is read whole."""
@@ -23,7 +23,7 @@ UNREADABLE = frozenset({errno.EIO, errno.ENOENT, errno.EBADMSG, errno.EUCLEAN})
 """Read errors that mean the data is gone. Any other error may pass, so it never counts as damage."""
 
 
-class Found(NamedTuple):
+class ScannedRecord(NamedTuple):
     """A whole record of a file."""
 
     offset: int
@@ -34,8 +34,8 @@ class Found(NamedTuple):
     kind: int
 
 
-_make_found: Callable[[tuple[int, int, int, bytes, int]], Found] = partial(tuple.__new__, Found)
-"""As `Found._make`, in half the time: it is called for every record of a store."""
+_make_found: Callable[[tuple[int, int, int, bytes, int]], ScannedRecord] = partial(tuple.__new__, ScannedRecord)
+"""As `ScannedRecord._make`, in half the time: it is called for every record of a store."""
 
 
 class Damage(NamedTuple):
@@ -64,17 +64,17 @@ class Scanner:
         self._base = 0
         self._unreadable_until = 0
 
-    def body(self, found: Found) -> bytes:
+    def body(self, found: ScannedRecord) -> bytes:
         """Body of a record of the block yielded last."""
         start = found.offset - self._base + HEAD_SIZE
         return self._data[start : start + found.size]
 
-    def starts(self, block: Sequence[Found], layout: Struct) -> list[tuple[Any, ...]]:
+    def starts(self, block: Sequence[ScannedRecord], layout: Struct) -> list[tuple[Any, ...]]:
         """The fields that the body of each of these records begins with; of the block yielded last."""
         shift, unpack, data = HEAD_SIZE - self._base, layout.unpack_from, self._data
         return [unpack(data, found.offset + shift) for found in block]
 
-    def blocks(self, pause: Callable[[], None] | None = None) -> Iterator[list[Found]]:
+    def blocks(self, pause: Callable[[], None] | None = None) -> Iterator[list[ScannedRecord]]:
         """Yield the records in order, a block of the file at a time.
 
         pause: called after each block, to let other threads run. What the disk can't read counts as damaged.
@@ -107,8 +107,8 @@ class Scanner:
             self._unreadable_until = self._at + first + wanted
             return bytes(wanted)
 
-    def _walk(self, data: bytes) -> list[Found]:
-        found: list[Found] = []
+    def _walk(self, data: bytes) -> list[ScannedRecord]:
+        found: list[ScannedRecord] = []
         marker, start = self._codec.marker, self._codec.start
         unpack, make = RECORD.unpack_from, _make_found
         at, base, size = 0, self._at, len(data)
@@ -120,7 +120,7 @@ class Scanner:
                 if stop > size and base + stop <= self._end:
                     self._wanted = max(BLOCK, stop - at)
                     break
-                if extend(start, data[at + SUMMED_FROM : stop]) == crc and stop <= size:
+                if extend(start, data[at + CHECKSUM_START : stop]) == crc and stop <= size:
                     if version != VERSION:
                         raise self._newer(version)
                     found.append(make((base + at, length, stamp, id, kind)))

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from forebay.msgstore.entrybatch import EntryBatch
 from forebay.msgstore.expiries import Expiries
-from forebay.msgstore.queuerecord import encode_acknowledge, encode_deliver, joined
+from forebay.msgstore.queuerecord import encode_acknowledge, encode_deliver, interleave_bodies
 from forebay.msgstore.record import Codec
 
 ENTRIES = 16384
@@ -27,54 +27,54 @@ _NONE, _PUBLISHED, _ACKNOWLEDGED = 0, 1, 2
 _HELD = re.compile(b"\x01+")
 
 
-class Journaled(NamedTuple):
+class JournaledBatch(NamedTuple):
     """Entries with the records that the journal has of them."""
 
     batch: EntryBatch
     heads: list[bytes]
     """Records but for the embedded messages."""
 
-    def part(self, start: int, stop: int) -> "Journaled":
+    def part(self, start: int, stop: int) -> "JournaledBatch":
         """Those from position `start` to before `stop`."""
-        return Journaled(self.batch.part(start, stop), self.heads[start:stop])
+        return JournaledBatch(self.batch.part(start, stop), self.heads[start:stop])
 
     @property
-    def octets(self) -> int:
+    def size(self) -> int:
         """What it takes in the journal, and in memory meanwhile."""
         bodies = sum(map(len, filter(None, self.batch.bodies))) if self.batch.bodies else 0
         return bodies + len(self.heads) * len(self.heads[0])
 
 
-class Unsaved:
+class UnsavedChanges:
     """What happened to a segment since its file was last written. Its ranges may name what is gone by now."""
 
-    __slots__ = ("acknowledged", "delivered", "octets", "published")
+    __slots__ = ("acknowledged", "delivered", "published", "size")
 
     def __init__(self) -> None:
-        self.published: deque[Journaled] = deque()
+        self.published: deque[JournaledBatch] = deque()
         self.delivered: list[range] = []
         self.acknowledged: list[range] = []
-        self.octets = 0
+        self.size = 0
 
     def __bool__(self) -> bool:
         return bool(self.published or self.delivered or self.acknowledged)
 
-    def after(self, before: "Unsaved") -> "Unsaved":
+    def after(self, before: "UnsavedChanges") -> "UnsavedChanges":
         """This after `before`, as one."""
         before.published += self.published
         before.delivered += self.delivered
         before.acknowledged += self.acknowledged
-        before.octets += self.octets
+        before.size += self.size
         return before
 
 
-class Records(NamedTuple):
+class SegmentRecords(NamedTuple):
     """What is appended to a segment's file."""
 
-    pieces: list[bytes]
+    buffers: list[bytes]
     """Records, end to end."""
     number: int
-    places: list[tuple[int, list[int]]]
+    positions: list[tuple[int, list[int]]]
     """The first sequence number of each stretch, and where its records begin, counted from the first piece."""
 
 
@@ -86,7 +86,7 @@ class Segment:
         "_expiries",
         "_offsets",
         "_state",
-        "filed",
+        "has_file",
         "live",
         "number",
         "start",
@@ -100,11 +100,11 @@ class Segment:
         """Its first sequence number."""
         self.live = 0
         """Published and not acknowledged."""
-        self.filed = False
+        self.has_file = False
         """Its file exists."""
         self.stored = False
         """The message store has the contents of some of its messages."""
-        self.unsaved = Unsaved()
+        self.unsaved = UnsavedChanges()
         """What its file does not say yet."""
         self._state = bytearray(ENTRIES)
         self._offsets = array("I", bytes(4 * ENTRIES))
@@ -112,7 +112,7 @@ class Segment:
         self._expiries: Expiries | None = None
 
     # What happens
-    def publish(self, journaled: Journaled) -> None:
+    def publish(self, journaled: JournaledBatch) -> None:
         """Messages came in; those that are known already are passed over."""
         batch = journaled.batch
         start, count = batch.first - self.start, len(batch.ids)
@@ -122,7 +122,7 @@ class Segment:
         self._enter(start, count, batch.expiries)
         self.stored |= batch.bodies is None or None in batch.bodies
         self.unsaved.published.append(journaled)
-        self.unsaved.octets += journaled.octets
+        self.unsaved.size += journaled.size
 
     def restore(self, first: int, offsets: "array[int]", expiries: "array[int] | None") -> None:
         """The file says that consecutive messages came in; their records are at these places in it."""
@@ -133,9 +133,9 @@ class Segment:
         if self._state.count(_NONE, start, start + count) == count:
             self._enter(start, count, expiries)
             return
-        for place in range(start, start + count):
-            if self._state[place] == _NONE:
-                self._enter(place, 1, expiries[place - start : place - start + 1] if expiries else None)
+        for slot in range(start, start + count):
+            if self._state[slot] == _NONE:
+                self._enter(slot, 1, expiries[slot - start : slot - start + 1] if expiries else None)
 
     def deliver(self, seqs: range, times: int, *, saved: bool = False) -> None:
         """Messages were delivered for the n-th time. saved: the file says so already."""
@@ -215,18 +215,18 @@ class Segment:
                 yield range(first, stop), times
                 first = stop
 
-    def soonest(self, seqs: range) -> int:
+    def next_expiry(self, seqs: range) -> int:
         """The first expiry of the held messages in the range, or a time before it; 0 for none."""
         if self._expiries is None:
             return 0
-        return self._expiries.soonest(self._state, seqs.start - self.start, seqs.stop - self.start)
+        return self._expiries.next_expiry(self._state, seqs.start - self.start, seqs.stop - self.start)
 
     def take_expired(self, seqs: range, now: int) -> list[int]:
         """The held messages in the range that have expired; each is told once."""
         if self._expiries is None:
             return []
-        places = self._expiries.take(self._state, seqs.start - self.start, seqs.stop - self.start, now)
-        return [self.start + place for place in places]
+        positions = self._expiries.take(self._state, seqs.start - self.start, seqs.stop - self.start, now)
+        return [self.start + slot for slot in positions]
 
     def set_expiries(self, first: int, expiries: "array[int]") -> None:
         """Tell again when these expire."""
@@ -236,49 +236,49 @@ class Segment:
 
     def highest(self) -> int:
         """The highest sequence number published, acknowledged or not; -1 without any."""
-        place = max(self._state.rfind(_PUBLISHED), self._state.rfind(_ACKNOWLEDGED))
-        return self.start + place if place >= 0 else -1
+        slot = max(self._state.rfind(_PUBLISHED), self._state.rfind(_ACKNOWLEDGED))
+        return self.start + slot if slot >= 0 else -1
 
     def lowest(self) -> int:
         """The lowest sequence number still here; only while some is."""
         return self.start + self._state.index(_PUBLISHED)
 
     # Saving
-    def begin_saving(self, stop: int) -> Unsaved:
+    def begin_saving(self, stop: int) -> UnsavedChanges:
         """Remove and return the unsaved changes, except the entries from sequence number `stop` on."""
-        saving, self.unsaved = self.unsaved, Unsaved()
+        saving, self.unsaved = self.unsaved, UnsavedChanges()
         published, saving.published = saving.published, deque()
         for journaled in published:
             (saving if journaled.batch.first < stop else self.unsaved).published.append(journaled)
-        self.unsaved.octets = sum(journaled.octets for journaled in self.unsaved.published)
-        saving.octets -= self.unsaved.octets
+        self.unsaved.size = sum(journaled.size for journaled in self.unsaved.published)
+        saving.size -= self.unsaved.size
         return saving
 
-    def records(self, saving: Unsaved, codec: Codec) -> Records:
+    def records(self, saving: UnsavedChanges, codec: Codec) -> SegmentRecords:
         """What is still true of that, for the segment's file."""
-        pieces: list[bytes] = []
-        places: list[tuple[int, list[int]]] = []
+        buffers: list[bytes] = []
+        positions: list[tuple[int, list[int]]] = []
         at = count = 0
         for journaled in saving.published:
             for seqs in self.holding(journaled.batch.seqs):
                 batch, heads = journaled.part(seqs.start - journaled.batch.first, seqs.stop - journaled.batch.first)
-                pieces += joined(heads, batch.bodies)
+                buffers += interleave_bodies(heads, batch.bodies)
                 lengths = map(len, heads)
                 if batch.bodies:
                     lengths = map(add, lengths, (len(body or b"") for body in batch.bodies))
                 *offsets, at = accumulate(lengths, initial=at)
-                places.append((seqs.start, offsets))
+                positions.append((seqs.start, offsets))
                 count += len(heads)
         more = [*self._deliver_records(saving.delivered, codec), *self._acknowledge_records(saving.acknowledged, codec)]
-        return Records(pieces + more, count + len(more), places)
+        return SegmentRecords(buffers + more, count + len(more), positions)
 
-    def saved_at(self, offset: int, records: Records) -> None:
+    def saved_at(self, offset: int, records: SegmentRecords) -> None:
         """Those were written to the file, from that offset on."""
-        for first, offsets in records.places:
-            place = first - self.start
-            self._offsets[place : place + len(offsets)] = array("I", [offset + at for at in offsets])
+        for first, offsets in records.positions:
+            slot = first - self.start
+            self._offsets[slot : slot + len(offsets)] = array("I", [offset + at for at in offsets])
 
-    def give_back(self, saving: Unsaved) -> None:
+    def put_back(self, saving: UnsavedChanges) -> None:
         """It was not written after all."""
         self.unsaved = self.unsaved.after(saving)
         self._forget()
@@ -291,9 +291,9 @@ class Segment:
         """Of what the file has: the others came and went without it."""
         for seqs in _merged(ranges):
             if any(self._offsets[seqs.start - self.start : seqs.stop - self.start]):
-                yield from (encode_acknowledge(codec, part) for part in self._gone(seqs))
+                yield from (encode_acknowledge(codec, part) for part in self._not_held(seqs))
 
-    def _gone(self, seqs: range) -> Iterator[range]:
+    def _not_held(self, seqs: range) -> Iterator[range]:
         """The numbers in a range that are not held."""
         start = seqs.start
         for part in self.holding(seqs):
@@ -311,7 +311,7 @@ class Segment:
         if expiries:
             self.set_expiries(self.start + start, expiries)
 
-    def _publish_unknown(self, journaled: Journaled, start: int) -> None:
+    def _publish_unknown(self, journaled: JournaledBatch, start: int) -> None:
         for position in range(len(journaled.heads)):
             if self._state[start + position] == _NONE:
                 self.publish(journaled.part(position, position + 1))
@@ -320,7 +320,7 @@ class Segment:
         """Let go of the oldest messages of the journal that are acknowledged."""
         published = self.unsaved.published
         while published and not self.holds(published[0].batch.seqs):
-            self.unsaved.octets -= published.popleft().octets
+            self.unsaved.size -= published.popleft().size
 
     def _holding(self, start: int, stop: int) -> list[range]:
         found = _HELD.finditer(bytes(self._state[start:stop]))
@@ -328,21 +328,21 @@ class Segment:
         return [range(base + match.start(), base + match.end()) for match in found]
 
 
-def number_of(seq: int) -> int:
+def segment_number(seq: int) -> int:
     """Number of the segment that a sequence number belongs to."""
     return seq // ENTRIES
 
 
-def seqs_of(number: int) -> range:
+def segment_seqs(number: int) -> range:
     """All sequence numbers of a segment."""
     return range(number * ENTRIES, (number + 1) * ENTRIES)
 
 
-def parts(seqs: range) -> Iterator[range]:
+def split_by_segment(seqs: range) -> Iterator[range]:
     """A range cut at the bounds of segments."""
     start = seqs.start
     while start < seqs.stop:
-        stop = min(seqs.stop, seqs_of(number_of(start)).stop)
+        stop = min(seqs.stop, segment_seqs(segment_number(start)).stop)
         yield range(start, stop)
         start = stop
 
@@ -365,11 +365,11 @@ def _merged(ranges: list[range]) -> list[range]:
     return merged
 
 
-class Saving(NamedTuple):
+class SegmentSave(NamedTuple):
     """A segment that a checkpoint writes."""
 
     segment: Segment
-    unsaved: Unsaved
+    unsaved: UnsavedChanges
     done: bool
     """Nothing of the segment is needed any more."""
 
@@ -396,16 +396,16 @@ class SegmentTable:
 
     def known(self, seqs: range) -> Iterator[tuple[Segment, range]]:
         """The segments that hold some of these numbers, with the part of each."""
-        for part in parts(seqs):
-            if segment := self._segments.get(number_of(part.start)):
+        for part in split_by_segment(seqs):
+            if segment := self._segments.get(segment_number(part.start)):
                 yield segment, part
 
     # What happens
-    def publish(self, journaled: Journaled) -> None:
+    def publish(self, journaled: JournaledBatch) -> None:
         """Messages came in."""
         first = journaled.batch.first
-        for part in parts(journaled.batch.seqs):
-            self.segment(number_of(part.start)).publish(journaled.part(part.start - first, part.stop - first))
+        for part in split_by_segment(journaled.batch.seqs):
+            self.segment(segment_number(part.start)).publish(journaled.part(part.start - first, part.stop - first))
 
     def deliver(self, seqs: range, times: int, *, saved: bool = False) -> None:
         """Messages were delivered for the n-th time. saved: the files say so already."""
@@ -431,13 +431,13 @@ class SegmentTable:
         return [held for segment, part in self.known(seqs) for held in segment.holding(part)]
 
     @property
-    def unsaved_octets(self) -> int:
+    def unsaved_bytes(self) -> int:
         """Octets of messages that the journal alone has."""
-        return sum(segment.unsaved.octets for segment in self._segments.values())
+        return sum(segment.unsaved.size for segment in self._segments.values())
 
-    def soonest(self, seqs: range) -> int:
+    def next_expiry(self, seqs: range) -> int:
         """When the first message of that range expires, or a time before it; 0 for never."""
-        times = [segment.soonest(part) for segment, part in self.known(seqs)]
+        times = [segment.next_expiry(part) for segment, part in self.known(seqs)]
         return min(filter(None, times), default=0)
 
     def take_expired(self, seqs: range, now: int) -> list[int]:
@@ -450,15 +450,15 @@ class SegmentTable:
             segment.set_expiries(part.start, expiries[part.start - first : part.stop - first])
 
     # Saving
-    def begin_saving(self, stop: int) -> list[Saving]:
+    def begin_saving(self, stop: int) -> list[SegmentSave]:
         """Return each segment's unsaved changes, except the entries from sequence number `stop` on."""
         touched = [segment for segment in self._segments.values() if segment.unsaved or not segment.live]
-        return [Saving(segment, segment.begin_saving(stop), not segment.live) for segment in touched]
+        return [SegmentSave(segment, segment.begin_saving(stop), not segment.live) for segment in touched]
 
-    def end_saving(self, work: list[Saving], *, saved: bool) -> None:
+    def end_saving(self, work: list[SegmentSave], *, saved: bool) -> None:
         """It was written, or was not after all."""
         for segment, unsaved, done in work:
             if not saved:
-                segment.give_back(unsaved)
+                segment.put_back(unsaved)
             elif done and not (segment.live or segment.unsaved):
                 del self._segments[segment.number]

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 from struct import Struct
 
-from forebay.msgstore.index import Entry, Held, Place, Where
+from forebay.msgstore.index import Address, FileUsage, IndexEntry, Location
 
 SHARDS = 1024
 """Tables; each grows on its own, so that growing never stops anyone for more than about a millisecond."""
@@ -28,12 +28,12 @@ class _Shard:
     The hash is Python's own for octets: keyed by a secret of the process, so nobody can choose ids that collide.
     """
 
-    __slots__ = ("filled", "mask", "most", "table")
+    __slots__ = ("filled", "mask", "max_filled", "table")
 
     def __init__(self, size: int) -> None:
         self.table = array("I", bytes(4 * size))
         self.mask = size - 1
-        self.most = 2 * self.mask // 3
+        self.max_filled = 2 * self.mask // 3
         """Places that may be filled."""
         self.filled = 0
         """Places that are not empty, those of removed entries included."""
@@ -57,33 +57,33 @@ class SlabIndex:
         self._no_id = os.urandom(_ID)
         """Stands in the slots of removed entries."""
         self._ids = bytearray(_ID) + self._no_id
-        self._wheres = array("Q", [0, 0])
+        self._addresses = array("Q", [0, 0])
         self._sizes = array("I", [0, 0])
         self._refs = array("I", [0, 0])
         self._free = 0
-        """First of the slots to be used again; `_wheres` leads to the next."""
+        """First of the slots to be used again; `_addresses` leads to the next."""
         self._used = 0
 
     def __len__(self) -> int:
         return self._used
 
-    def begin(self, mark: bytes | None) -> dict[int, Held] | None:
+    def begin(self, mark: bytes | None) -> dict[int, FileUsage] | None:
         """Nothing is kept in memory."""
         return None
 
-    def keep(self, mark: bytes, files: dict[int, Held]) -> bool:
+    def keep(self, mark: bytes, files: dict[int, FileUsage]) -> bool:
         """Nothing is kept in memory."""
         return False
 
     def close(self) -> None:
         """Nothing is held."""
 
-    def find(self, ids: Sequence[bytes]) -> list[Place | None]:
+    def find(self, ids: Sequence[bytes]) -> list[Location | None]:
         """Place of each id, None for one that is not there."""
         if run := self._run(ids):
-            return list(self._places(run))
-        shards, known, wheres, sizes = self._shards, self._ids, self._wheres, self._sizes
-        found: list[Place | None] = []
+            return list(self._locations(run))
+        shards, known, addresses, sizes = self._shards, self._ids, self._addresses, self._sizes
+        found: list[Location | None] = []
         for id in ids:
             hashed = hash(id)
             shard = shards[hashed & _SHARD_MASK]
@@ -91,21 +91,21 @@ class SlabIndex:
             at = hashed >> _SHARD_BITS & mask
             while slot := table[at]:
                 if known.startswith(id, slot * _ID):
-                    found.append((wheres[slot], sizes[slot]))
+                    found.append((addresses[slot], sizes[slot]))
                     break
                 at = at + 1 & mask
             else:
                 found.append(None)
         return found
 
-    def insert(self, entries: Iterable[Entry]) -> None:
+    def insert(self, entries: Iterable[IndexEntry]) -> None:
         """Add entries whose ids are not there yet."""
         columns = list(zip(*entries, strict=True))
         if not columns:
             return
-        ids, wheres, sizes, refs = columns
+        ids, addresses, sizes, refs = columns
         shards = self._shards
-        for id, slot in zip(ids, self._store(ids, wheres, sizes, refs), strict=True):
+        for id, slot in zip(ids, self._store(ids, addresses, sizes, refs), strict=True):
             hashed = hash(id)
             shard = shards[hashed & _SHARD_MASK]
             table, mask = shard.table, shard.mask
@@ -115,7 +115,7 @@ class SlabIndex:
             if not table[at]:
                 shard.filled += 1
             table[at] = slot
-            if shard.filled > shard.most:
+            if shard.filled > shard.max_filled:
                 self._rebuild(hashed & _SHARD_MASK)
 
     def count(self, counts: Sequence[tuple[bytes, int]]) -> list[bool]:
@@ -134,7 +134,7 @@ class SlabIndex:
             found.append(slot > 0)
         return found
 
-    def release(self, ids: Sequence[bytes]) -> list[Place]:
+    def release(self, ids: Sequence[bytes]) -> list[Location]:
         """Take one reference from each, and delete what had its last one."""
         if run := self._run(ids):
             counts = self._refs[run]
@@ -143,8 +143,8 @@ class SlabIndex:
                 return []
             if max(counts) <= 1:
                 return self._release_run(run, ids)
-        shards, known, wheres, sizes, refs = self._shards, self._ids, self._wheres, self._sizes, self._refs
-        gone: list[Place] = []
+        shards, known, addresses, sizes, refs = self._shards, self._ids, self._addresses, self._sizes, self._refs
+        deleted: list[Location] = []
         for id in ids:
             hashed = hash(id)
             shard = shards[hashed & _SHARD_MASK]
@@ -155,29 +155,29 @@ class SlabIndex:
                     if refs[slot] > 1:
                         refs[slot] -= 1
                     else:
-                        gone.append((wheres[slot], sizes[slot]))
+                        deleted.append((addresses[slot], sizes[slot]))
                         table[at] = _REMOVED
                         self._vacate(slot)
                     break
                 at = at + 1 & mask
-        self._used -= len(gone)
-        return gone
+        self._used -= len(deleted)
+        return deleted
 
-    def move(self, moves: Sequence[tuple[bytes, Where, Where]]) -> list[bool]:
+    def move(self, moves: Sequence[tuple[bytes, Address, Address]]) -> list[bool]:
         """Change the place of each, only if it still is the old one."""
         return [self._move(id, old, new) for id, old, new in moves]
 
-    def _move(self, id: bytes, old: Where, new: Where) -> bool:
+    def _move(self, id: bytes, old: Address, new: Address) -> bool:
         _, _, slot = self._seek(id)
-        if not slot or self._wheres[slot] != old:
+        if not slot or self._addresses[slot] != old:
             return False
-        self._wheres[slot] = new
+        self._addresses[slot] = new
         return True
 
-    def delete_object(self, id: bytes, old: Where) -> int | None:
+    def delete_object(self, id: bytes, old: Address) -> int | None:
         """Delete, only if the place still is `old`."""
         table, at, slot = self._seek(id)
-        if not slot or self._wheres[slot] != old:
+        if not slot or self._addresses[slot] != old:
             return None
         table[at] = _REMOVED
         self._vacate(slot)
@@ -195,14 +195,14 @@ class SlabIndex:
             for shard in self._shards
         )
 
-    def pages(self) -> Iterator[list[Entry]]:
+    def pages(self) -> Iterator[list[IndexEntry]]:
         """All entries in the order of their slots, so that they lie in runs where they are read again."""
         first = _REMOVED + 1
         while first < len(self._refs):
             page = slice(first, first + _PAGE)
             ids = chain.from_iterable(_ID_SLOT.iter_unpack(self._ids[page.start * _ID : page.stop * _ID]))
-            columns = zip(ids, self._wheres[page], self._sizes[page], self._refs[page], strict=True)
-            yield [Entry(*fields) for fields in columns if fields[0] != self._no_id]
+            columns = zip(ids, self._addresses[page], self._sizes[page], self._refs[page], strict=True)
+            yield [IndexEntry(*fields) for fields in columns if fields[0] != self._no_id]
             first = page.stop
 
     def _seek(self, id: bytes) -> tuple["array[int]", int, int]:
@@ -224,10 +224,10 @@ class SlabIndex:
             return None
         return slice(first, first + len(ids))
 
-    def _places(self, run: slice) -> Iterator[Place]:
-        return zip(self._wheres[run], self._sizes[run], strict=True)
+    def _locations(self, run: slice) -> Iterator[Location]:
+        return zip(self._addresses[run], self._sizes[run], strict=True)
 
-    def _release_run(self, run: slice, ids: Sequence[bytes]) -> list[Place]:
+    def _release_run(self, run: slice, ids: Sequence[bytes]) -> list[Location]:
         shards = self._shards
         for slot, id in enumerate(ids, run.start):
             hashed = hash(id)
@@ -237,34 +237,34 @@ class SlabIndex:
             while table[at] != slot:
                 at = at + 1 & mask
             table[at] = _REMOVED
-        gone = list(self._places(run))
+        deleted = list(self._locations(run))
         # The slots are used again in their order, so that what comes next lies in a run too.
-        self._wheres[run] = array("Q", [*range(run.start + 1, run.stop), self._free])
+        self._addresses[run] = array("Q", [*range(run.start + 1, run.stop), self._free])
         self._free = run.start
         self._ids[run.start * _ID : run.stop * _ID] = self._no_id * len(ids)
         self._used -= len(ids)
-        return gone
+        return deleted
 
     def _vacate(self, slot: int) -> None:
         """The slot can be used again; without the id, that a run does not go on into it."""
         self._ids[slot * _ID : slot * _ID + _ID] = self._no_id
-        self._wheres[slot], self._free = self._free, slot
+        self._addresses[slot], self._free = self._free, slot
 
     def _store(
-        self, ids: Sequence[bytes], wheres: Sequence[Where], sizes: Sequence[int], refs: Sequence[int]
+        self, ids: Sequence[bytes], addresses: Sequence[Address], sizes: Sequence[int], refs: Sequence[int]
     ) -> list[int]:
         """Write entries into free slots, and into new ones at the end; their slots."""
         slots: list[int] = []
         while self._free and len(slots) < len(ids):
             at, slot = len(slots), self._free
-            self._free = self._wheres[slot]
+            self._free = self._addresses[slot]
             self._ids[slot * _ID : slot * _ID + _ID] = ids[at]
-            self._wheres[slot], self._sizes[slot], self._refs[slot] = wheres[at], sizes[at], refs[at]
+            self._addresses[slot], self._sizes[slot], self._refs[slot] = addresses[at], sizes[at], refs[at]
             slots.append(slot)
         reused, first = len(slots), len(self._refs)
         slots += range(first, first + len(ids) - reused)
         self._ids += b"".join(ids[reused:])
-        self._wheres.extend(wheres[reused:])
+        self._addresses.extend(addresses[reused:])
         self._sizes.extend(sizes[reused:])
         self._refs.extend(refs[reused:])
         self._used += len(ids)

@@ -17,7 +17,7 @@ from google_crc32c import value
 
 from forebay.msgstore.disk import Disk, Readable
 from forebay.msgstore.errors import SnapshotError
-from forebay.msgstore.index import Entry
+from forebay.msgstore.index import IndexEntry
 
 VERSION = 1
 MAGIC = b"FOREBAYX"
@@ -45,9 +45,9 @@ class Snapshot(NamedTuple):
     @property
     def mark(self) -> bytes:
         """What names this stop among all of this store."""
-        return mark_of(self.marker, self.stamp)
+        return shutdown_mark(self.marker, self.stamp)
 
-    def chunks(self) -> Iterator[list[Entry]]:
+    def chunks(self) -> Iterator[list[IndexEntry]]:
         """All entries of the index, some thousands at a time."""
         return map(_entries, self.packed)
 
@@ -64,21 +64,21 @@ class Head(NamedTuple):
     """Where the first of them is; all but the last have the same size."""
 
 
-def mark_of(marker: bytes, stamp: int) -> bytes:
+def shutdown_mark(marker: bytes, stamp: int) -> bytes:
     """What names a stop of a store: its marker, and the stamp that its next record would get."""
     return marker + stamp.to_bytes(8, "big")
 
 
 def save(
-    disk: Disk, name: str, marker: bytes, stamp: int, files: dict[int, int], pages: Iterable[Iterable[Entry]]
+    disk: Disk, name: str, marker: bytes, stamp: int, files: dict[int, int], pages: Iterable[Iterable[IndexEntry]]
 ) -> None:
     """Write a snapshot and make it durable; an `OSError` leaves none."""
     fresh = f"{name}.new"
     chunks = list(_pack(chain.from_iterable(pages)))
     file = disk.create(fresh)
     try:
-        file.append([_summed(_HEAD.pack(MAGIC, VERSION, 0, marker, stamp, len(files), len(chunks), 0)[:-4])])
-        file.append([_summed(b"".join(_FILE.pack(*item) for item in files.items()))])
+        file.append([_with_checksum(_HEAD.pack(MAGIC, VERSION, 0, marker, stamp, len(files), len(chunks), 0)[:-4])])
+        file.append([_with_checksum(b"".join(_FILE.pack(*item) for item in files.items()))])
         file.append(chunks)
         file.datasync()
     except OSError:
@@ -108,11 +108,11 @@ def take(disk: Disk, name: str) -> Snapshot | None:
 
 def read_head(file: Readable) -> Head:
     """Read what comes before the chunks. Raises `SnapshotError`."""
-    head = _checked(file, 0, _HEAD.size)
+    head = _read_checksummed(file, 0, _HEAD.size)
     magic, version, _, marker, stamp, file_count, chunk_count, _ = _HEAD.unpack(head)
     if magic != MAGIC or version != VERSION:
         raise SnapshotError(f"its format version is {version}, this release reads {VERSION}")
-    files = _checked(file, _HEAD.size, file_count * _FILE.size + _CRC.size)
+    files = _read_checksummed(file, _HEAD.size, file_count * _FILE.size + _CRC.size)
     start = _HEAD.size + len(files)
     return Head(marker, stamp, dict(_FILE.iter_unpack(files[: -_CRC.size])), chunk_count, start)
 
@@ -130,9 +130,9 @@ def read_chunk(file: Readable, head: Head, number: int) -> bytes:
     return chunk
 
 
-def _entries(chunk: bytes) -> list[Entry]:
+def _entries(chunk: bytes) -> list[IndexEntry]:
     """The entries of a chunk."""
-    return [Entry._make(fields) for fields in _ENTRY.iter_unpack(chunk)]
+    return [IndexEntry._make(fields) for fields in _ENTRY.iter_unpack(chunk)]
 
 
 def _load(disk: Disk, name: str) -> Snapshot:
@@ -145,7 +145,7 @@ def _load(disk: Disk, name: str) -> Snapshot:
     return Snapshot(head.marker, head.stamp, head.files, packed)
 
 
-def _checked(file: Readable, at: int, size: int) -> bytes:
+def _read_checksummed(file: Readable, at: int, size: int) -> bytes:
     """Octets that end in their own checksum."""
     part = file.pread(size, at)
     if len(part) < size or value(part[: -_CRC.size]) != _CRC.unpack(part[-_CRC.size :])[0]:
@@ -153,11 +153,11 @@ def _checked(file: Readable, at: int, size: int) -> bytes:
     return part
 
 
-def _summed(part: bytes) -> bytes:
+def _with_checksum(part: bytes) -> bytes:
     return part + _CRC.pack(value(part))
 
 
-def _pack(entries: Iterable[Entry]) -> Iterator[bytes]:
+def _pack(entries: Iterable[IndexEntry]) -> Iterator[bytes]:
     rest = iter(entries)
     while chunk := b"".join(_ENTRY.pack(*entry) for entry in islice(rest, CHUNK)):
         yield _CHUNK.pack(len(chunk) // _ENTRY.size, value(chunk)) + chunk

@@ -9,16 +9,16 @@ from forebay.msgstore.collector import Collector
 from forebay.msgstore.committer import Committer
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.errors import MessageTooLargeError, StoreFailedError
-from forebay.msgstore.flying_writes import Flight, Put
+from forebay.msgstore.flying_writes import FlyingWrite, Put
 from forebay.msgstore.index import MessageIndex
-from forebay.msgstore.messagefile import Handles
+from forebay.msgstore.messagefile import FileHandleCache
 from forebay.msgstore.reader import Body, Reader
 from forebay.msgstore.record import HEAD_SIZE, ID_SIZE, MAX_BODY
 from forebay.msgstore.recovery import Recovery, kept_name, snapshot_name
 from forebay.msgstore.settings import StoreSettings
 from forebay.msgstore.slabindex import SlabIndex
 from forebay.msgstore.stats import StoreStats
-from forebay.msgstore.writer import FileMaker, Pace, Writer
+from forebay.msgstore.writer import MessageFileFactory, Writer, WriteThrottle
 
 PERSISTENT = "persistent"
 TRANSIENT = "transient"
@@ -36,10 +36,10 @@ class MessageStore:
 
     def __init__(self, disk: Disk, settings: StoreSettings, index: MessageIndex, *, transient: bool) -> None:
         self._disk = disk
-        self._folder = TRANSIENT if transient else PERSISTENT
+        self._directory = TRANSIENT if transient else PERSISTENT
         self._transient = transient
-        self._catalogue = Catalogue(index, Handles(disk, settings.open_files), StoreStats())
-        recovery = Recovery(disk, self._folder, self._catalogue)
+        self._catalogue = Catalogue(index, FileHandleCache(disk, settings.open_files), StoreStats())
+        recovery = Recovery(disk, self._directory, self._catalogue)
         try:
             recovered = recovery.run(settings.file_size)
         except BaseException:
@@ -48,15 +48,15 @@ class MessageStore:
         self.report = recovery.report
         """What the start has found."""
         self._codec = recovered.codec
-        maker = FileMaker(disk, self._folder, recovered.codec, self._catalogue)
+        factory = MessageFileFactory(disk, self._directory, recovered.codec, self._catalogue)
         sync = not transient
-        pace = Pace(self._catalogue)
-        self._writer = Writer(disk, self._catalogue, maker, recovered.codec, settings, pace, sync=sync)
+        throttle = WriteThrottle(self._catalogue)
+        self._writer = Writer(disk, self._catalogue, factory, recovered.codec, settings, throttle, sync=sync)
         self._writer.stamp = recovered.stamp
         self._writer.current = recovered.current
         self._reader = Reader(self._catalogue, recovered.codec)
-        self._committer = Committer(f"msgstore-{self._folder}", self._writer.commit, limit=settings.pending)
-        self._collector = Collector(disk, self._catalogue, maker, recovered.codec, self._writer, pace, sync=sync)
+        self._committer = Committer(f"msgstore-{self._directory}", self._writer.commit, limit=settings.pending)
+        self._collector = Collector(disk, self._catalogue, factory, recovered.codec, self._writer, throttle, sync=sync)
         self._closed = False
         if self.report.files and not self.report.clean:
             self.hold(UNCOUNTED)
@@ -78,11 +78,11 @@ class MessageStore:
         After a dirty stop the references are unknown: no file is deleted until `recount` was called.
         Raises `FormatError` for files of a newer release.
         """
-        folder = TRANSIENT if transient else PERSISTENT
-        disk.make_folder(folder)
+        directory = TRANSIENT if transient else PERSISTENT
+        disk.make_folder(directory)
         if transient:
-            for name in disk.names(folder):
-                disk.unlink(f"{folder}/{name}")
+            for name in disk.names(directory):
+                disk.unlink(f"{directory}/{name}")
         return cls(disk, settings or StoreSettings(), index(), transient=transient)
 
     async def put(self, puts: Sequence[Put]) -> None:
@@ -93,13 +93,13 @@ class MessageStore:
         Raises `DiskFullError` (try again later), `StoreFailedError` (fatal), `StoreClosedError`,
         `MessageTooLargeError` for a body of 4 GiB, and `ValueError` for an id or a count that is none.
         """
-        flights = [Flight(put) for put in puts]
-        _check(flights)
-        weight = sum(flight.size + HEAD_SIZE for flight in flights)
+        writes = [FlyingWrite(put) for put in puts]
+        _check(writes)
+        weight = sum(write.size + HEAD_SIZE for write in writes)
         async with self._committer.turn(weight):
-            if not self._catalogue.admit(flights):
+            if not self._catalogue.admit(writes):
                 return
-            done = self._committer.send(flights, weight)
+            done = self._committer.send(writes, weight)
         await done
 
     def remove(self, ids: Sequence[bytes]) -> None:
@@ -145,7 +145,7 @@ class MessageStore:
     @property
     def stats(self) -> StoreStats:
         """The figures of this moment."""
-        stats = self._catalogue.figures()
+        stats = self._catalogue.current_stats()
         stats.flying = self._committer.weight
         return stats
 
@@ -164,18 +164,18 @@ class MessageStore:
     def _save_index(self) -> None:
         catalogue, marker, stamp = self._catalogue, self._codec.marker, self._writer.stamp
         try:
-            if catalogue.keep(snapshot.mark_of(marker, stamp)):
-                snapshot.save(self._disk, kept_name(self._folder), marker, stamp, catalogue.sizes(), ())
+            if catalogue.keep(snapshot.shutdown_mark(marker, stamp)):
+                snapshot.save(self._disk, kept_name(self._directory), marker, stamp, catalogue.sizes(), ())
             else:
-                name = snapshot_name(self._folder)
+                name = snapshot_name(self._directory)
                 snapshot.save(self._disk, name, marker, stamp, catalogue.sizes(), catalogue.pages())
         except (OSError, StoreFailedError) as error:
             log.warning("no index snapshot, the next start reads every message file: %s", error)
 
 
-def _check(flights: Iterable[Flight]) -> None:
-    for flight in flights:
-        if flight.size > MAX_BODY:
-            raise MessageTooLargeError(f"message {flight.id.hex()} has {flight.size} octets: at most {MAX_BODY}")
-        if len(flight.id) != ID_SIZE or flight.refs < 1:
-            raise ValueError(f"put of id {flight.id.hex()}, refs {flight.refs}: 16 octets and at least one are needed")
+def _check(writes: Iterable[FlyingWrite]) -> None:
+    for write in writes:
+        if write.size > MAX_BODY:
+            raise MessageTooLargeError(f"message {write.id.hex()} has {write.size} octets: at most {MAX_BODY}")
+        if len(write.id) != ID_SIZE or write.refs < 1:
+            raise ValueError(f"put of id {write.id.hex()}, refs {write.refs}: 16 octets and at least one are needed")

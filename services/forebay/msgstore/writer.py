@@ -10,46 +10,46 @@ from typing import NamedTuple
 from forebay.msgstore.catalogue import Catalogue
 from forebay.msgstore.disk import Buffer, Disk
 from forebay.msgstore.errors import DiskFullError, MessageStoreError, StoreFailedError
-from forebay.msgstore.flying_writes import Flight
-from forebay.msgstore.index import Place, where
+from forebay.msgstore.flying_writes import FlyingWrite
+from forebay.msgstore.index import Location, make_address
 from forebay.msgstore.messagefile import MessageFile
 from forebay.msgstore.record import HEAD_SIZE, Codec, FileHead, encode_file_head
 from forebay.msgstore.settings import StoreSettings
 
 NO_SPACE = frozenset({errno.ENOSPC, errno.EDQUOT})
 
-BEHIND = 4
+MAX_GC_BACKLOG = 4
 """Files that wait for garbage collection beyond which it counts as behind."""
 
-PATIENCE = 1.0
+THROTTLE_TIMEOUT = 1.0
 """Seconds that a new file waits at most: rather more disk than no messages."""
 
 
 log = logging.getLogger(__name__)
 
 
-def file_name(folder: str, number: int) -> str:
+def file_name(directory: str, number: int) -> str:
     """Name of a message file."""
-    return f"{folder}/{number:010d}.messages"
+    return f"{directory}/{number:010d}.messages"
 
 
-class FileMaker:
+class MessageFileFactory:
     """Makes the message files of a store."""
 
-    def __init__(self, disk: Disk, folder: str, codec: Codec, catalogue: Catalogue) -> None:
+    def __init__(self, disk: Disk, directory: str, codec: Codec, catalogue: Catalogue) -> None:
         self._disk = disk
-        self._folder = folder
+        self._directory = directory
         self._codec = codec
         self._catalogue = catalogue
 
     def create(self) -> MessageFile:
         """A new file with its head, whose name is durable. After an `OSError` there is none."""
         number = self._catalogue.new_number()
-        file = MessageFile(number, file_name(self._folder, number))
+        file = MessageFile(number, file_name(self._directory, number))
         handle = self._disk.create(file.name)
         try:
             handle.append([encode_file_head(FileHead(number, self._codec.marker))])
-            self._disk.sync_folder(self._folder)
+            self._disk.sync_folder(self._directory)
         except OSError:
             handle.close()
             self._unlink(file)
@@ -69,40 +69,40 @@ class FileMaker:
             log.error("message file %s can't be deleted: %s", file.name, error)
 
 
-class Pace:
+class WriteThrottle:
     """While garbage collection is behind, a new message file takes the place of one that it has given back."""
 
     def __init__(self, catalogue: Catalogue) -> None:
         self._catalogue = catalogue
         self._changed = Condition()
-        self._given = 0
+        self._credit = 0
         self._idle = False
 
     def wait(self) -> None:
         """Before a new message file is made; blocks the writer."""
         with self._changed:
-            if not self._may_go():
-                self._changed.wait_for(self._may_go, PATIENCE)
-            self._given = max(0, self._given - 1)
+            if not self._may_proceed():
+                self._changed.wait_for(self._may_proceed, THROTTLE_TIMEOUT)
+            self._credit = max(0, self._credit - 1)
 
-    def give(self, files: int) -> None:
+    def add_credit(self, files: int) -> None:
         """Garbage collection has done away with so many files."""
         with self._changed:
             # What was given long ago does not excuse falling behind now.
-            self._given = min(self._given + files, BEHIND)
+            self._credit = min(self._credit + files, MAX_GC_BACKLOG)
             self._changed.notify_all()
 
-    def rest(self, *, idle: bool) -> None:
+    def set_idle(self, *, idle: bool) -> None:
         """Garbage collection can do nothing now, or goes on: it is no use to wait for it while it can't."""
         with self._changed:
             self._idle = idle
             self._changed.notify_all()
 
-    def _may_go(self) -> bool:
-        return self._idle or self._given > 0 or self._catalogue.backlog <= BEHIND
+    def _may_proceed(self) -> bool:
+        return self._idle or self._credit > 0 or self._catalogue.backlog <= MAX_GC_BACKLOG
 
 
-class _Touched(NamedTuple):
+class _TouchedFile(NamedTuple):
     file: MessageFile
     size: int | None
     """Octets it had before; None when it is new."""
@@ -115,17 +115,17 @@ class Writer:
         self,
         disk: Disk,
         catalogue: Catalogue,
-        maker: FileMaker,
+        factory: MessageFileFactory,
         codec: Codec,
         settings: StoreSettings,
-        pace: Pace,
+        throttle: WriteThrottle,
         *,
         sync: bool,
     ) -> None:
         self._disk = disk
-        self._pace = pace
+        self._throttle = throttle
         self._catalogue = catalogue
-        self._maker = maker
+        self._factory = factory
         self._codec = codec
         self._settings = settings
         self._sync = sync
@@ -135,22 +135,22 @@ class Writer:
         self.current: MessageFile | None = None
         self.failed: StoreFailedError | None = None
 
-    def commit(self, batch: list[list[Flight]]) -> None:
+    def commit(self, batch: list[list[FlyingWrite]]) -> None:
         """Write what must be written, sync it, and enter it into the index.
 
         Raises `DiskFullError` when there is no room: nothing of the batch is kept, and the next one tries again.
         Raises `StoreFailedError` for any other error of the disk, and for each batch after it.
         """
-        flights = [flight for put in batch for flight in put]
+        writes = [write for put in batch for write in put]
         try:
-            while flights:
+            while writes:
                 before = self.current
-                places, touched = self._write(self._catalogue.choose(flights))
-                flights = self._catalogue.settle(flights, places)
+                locations, touched = self._write(self._catalogue.choose(writes))
+                writes = self._catalogue.settle(writes, locations)
                 left = {file.number: file for file in (before, *touched) if file and file is not self.current}
                 self._catalogue.seal(left.values())
         except Exception:
-            self._catalogue.abandon(flights)
+            self._catalogue.abandon(writes)
             raise
 
     def fail(self, error: OSError) -> StoreFailedError:
@@ -160,60 +160,60 @@ class Writer:
             self.failed = StoreFailedError(f"the disk failed ({error}): check it, then restart")
         return self.failed
 
-    def _write(self, flights: list[Flight]) -> tuple[dict[bytes, Place], list[MessageFile]]:
+    def _write(self, writes: list[FlyingWrite]) -> tuple[dict[bytes, Location], list[MessageFile]]:
         if self.failed:
             raise self.failed
-        if not flights:
+        if not writes:
             return {}, []
         before = self.current
-        touched: list[_Touched] = []
+        touched: list[_TouchedFile] = []
         try:
-            self._check_room(flights)
-            places = self._append(flights, touched)
+            self._check_space(writes)
+            locations = self._append(writes, touched)
         except OSError as error:
-            raise self._give_up(before, touched, error) from error
+            raise self._roll_back(before, touched, error) from error
         files = [file for file, _ in touched]
         self._sync_files(files)
-        self._stats.writes += len(flights)
-        return places, files
+        self._stats.writes += len(writes)
+        return locations, files
 
-    def _check_room(self, flights: list[Flight]) -> None:
-        needed = sum(flight.size + HEAD_SIZE for flight in flights)
+    def _check_space(self, writes: list[FlyingWrite]) -> None:
+        needed = sum(write.size + HEAD_SIZE for write in writes)
         free = self._disk.free_bytes() - self._settings.reserve
         if needed > free:
             raise OSError(errno.ENOSPC, f"{needed} octets to write, {max(free, 0)} free above the reserve")
 
-    def _append(self, flights: list[Flight], touched: list[_Touched]) -> dict[bytes, Place]:
-        places: dict[bytes, Place] = {}
-        while len(places) < len(flights):
+    def _append(self, writes: list[FlyingWrite], touched: list[_TouchedFile]) -> dict[bytes, Location]:
+        locations: dict[bytes, Location] = {}
+        while len(locations) < len(writes):
             file = self._writable(touched)
             buffers: list[Buffer] = []
-            start = at = where(file.number, file.size)
-            limit = where(file.number, self._settings.file_size)
-            for flight in islice(flights, len(places), None):
-                buffers.append(self._codec.head(flight.id, flight.parts, flight.size, self.stamp))
-                buffers += flight.parts
-                places[flight.id] = at, flight.size
-                at += HEAD_SIZE + flight.size
+            start = at = make_address(file.number, file.size)
+            limit = make_address(file.number, self._settings.file_size)
+            for write in islice(writes, len(locations), None):
+                buffers.append(self._codec.head(write.id, write.parts, write.size, self.stamp))
+                buffers += write.parts
+                locations[write.id] = at, write.size
+                at += HEAD_SIZE + write.size
                 self.stamp += 1
                 if at >= limit:
                     break
             file.opened.append(buffers)
             file.size += at - start
             self._stats.written_bytes += at - start
-        return places
+        return locations
 
-    def _writable(self, touched: list[_Touched]) -> MessageFile:
+    def _writable(self, touched: list[_TouchedFile]) -> MessageFile:
         file = self.current
         if file is None or file.size >= self._settings.file_size:
-            self._pace.wait()
-            self.current = file = self._maker.create()
-            touched.append(_Touched(file, None))
+            self._throttle.wait()
+            self.current = file = self._factory.create()
+            touched.append(_TouchedFile(file, None))
         else:
-            touched.append(_Touched(file, file.size))
+            touched.append(_TouchedFile(file, file.size))
         return file
 
-    def _give_up(self, before: MessageFile | None, touched: list[_Touched], error: OSError) -> MessageStoreError:
+    def _roll_back(self, before: MessageFile | None, touched: list[_TouchedFile], error: OSError) -> MessageStoreError:
         """Cut back what a failed batch has written."""
         self.current = before
         if error.errno not in NO_SPACE:
@@ -221,7 +221,7 @@ class Writer:
         try:
             for file, size in touched:
                 if size is None:
-                    self._maker.delete(file)
+                    self._factory.delete(file)
                 else:
                     file.opened.truncate(size)
                     file.size = size

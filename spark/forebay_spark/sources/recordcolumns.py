@@ -11,8 +11,8 @@ import numpy as np
 from google_crc32c import extend
 from numpy.typing import NDArray
 
-from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE, SUMMED_FROM, VERSION, Codec
-from forebay.msgstore.scan import BLOCK, Damage, Found, Scanner
+from forebay.msgstore.record import CHECKSUM_START, FILE_HEAD_SIZE, HEAD_SIZE, VERSION, Codec
+from forebay.msgstore.scan import BLOCK, Damage, ScannedRecord, Scanner
 from forebay_spark.sources.sequential_file import SequentialFile
 
 HEAD = np.dtype(
@@ -91,7 +91,7 @@ class _FastReader:
     def _walk(self, data: bytes) -> int:
         """Collect the headers in a block, and return the offset of the first invalid or incomplete record."""
         unpack, checksum, add = _START.unpack_from, extend, self.headers.append
-        start, marker, head_size, summed_from = self._codec.start, self._codec.marker, HEAD_SIZE, SUMMED_FROM
+        start, marker, head_size, summed_from = self._codec.start, self._codec.marker, HEAD_SIZE, CHECKSUM_START
         at, size = 0, len(data)
         last = size - head_size
         while at <= last:
@@ -115,7 +115,7 @@ def _scan_from(file: SequentialFile, codec: Codec, since: int, damages: list[Dam
     damages += scanner.damages
 
 
-def _to_columns(found: list[Found]) -> RecordColumns:
+def _to_columns(found: list[ScannedRecord]) -> RecordColumns:
     offsets, lengths, stamps, ids, _ = zip(*found, strict=True)
     numbers = np.array([offsets, lengths, stamps], np.int64)
     return RecordColumns(numbers[0], numbers[1], numbers[2], np.frombuffer(b"".join(ids), "V16"))

@@ -12,7 +12,7 @@ import pytest
 
 from forebay.msgstore import DiskIndex, MessageStore, Put, RealDisk, SlabIndex, StoreSettings
 from forebay.msgstore.collector import Collector
-from forebay.msgstore.writer import BEHIND
+from forebay.msgstore.writer import MAX_GC_BACKLOG
 from support.common.environment import TESTS
 from support.common.eventually import eventually
 from support.common.messagestores import body, collected, ids, message_id, opened
@@ -22,14 +22,14 @@ pytestmark = pytest.mark.slow
 
 FILE = 1 << 20
 SETTINGS = StoreSettings(file_size=FILE, reserve=0)
-IN_WORK = BEHIND + 4
+IN_WORK = MAX_GC_BACKLOG + 4
 """Files beside what is promised at rest: those that may wait, the pair that is at it, its copy, and the next file."""
 
 
 @pytest.fixture
 def patient(monkeypatch):
     """The disk is bounded only while the writer waits for the collector, which a busy machine may stall."""
-    monkeypatch.setattr("forebay.msgstore.writer.PATIENCE", 60)
+    monkeypatch.setattr("forebay.msgstore.writer.THROTTLE_TIMEOUT", 60)
 
 
 def on_disk(folder):
@@ -110,7 +110,7 @@ async def test_collection_that_has_no_room_stops_no_publisher(tmp_path, monkeypa
         raise OSError(errno.ENOSPC, "no space left")
 
     monkeypatch.setattr(Collector, "_copy_pair", no_room)
-    monkeypatch.setattr("forebay.msgstore.writer.PATIENCE", 3600)
+    monkeypatch.setattr("forebay.msgstore.writer.THROTTLE_TIMEOUT", 3600)
     with opened(RealDisk(tmp_path), SETTINGS) as store:
         load = Load(store, tmp_path, size=20_000, kept=0.2, total=1_000)
         await load.run()

@@ -16,7 +16,7 @@ from forebay.msgstore import (
     StoreSettings,
 )
 from forebay.msgstore import store as store_module
-from forebay.msgstore.reader import RUN
+from forebay.msgstore.reader import MAX_READ_BYTES
 from support.common.eventually import eventually
 from support.common.messagestores import SMALL, body, collected, ids, lost, message_id, opened, put, puts
 from support.common.powerloss import PowerLossFile
@@ -65,7 +65,7 @@ async def test_message_across_the_file_limit_goes_whole(store):
 
 
 async def test_longest_messages_are_read_among_others(store):
-    sizes = {1: 200, 2: RUN, 3: 3 * RUN, 4: 200}
+    sizes = {1: 200, 2: MAX_READ_BYTES, 3: 3 * MAX_READ_BYTES, 4: 200}
     await store.put([put(number, size) for number, size in sizes.items()])
     assert store.read(ids(sizes)) == [body(number, size) for number, size in sizes.items()]
 

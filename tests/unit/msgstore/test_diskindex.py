@@ -7,7 +7,7 @@ import lmdb
 import pytest
 
 from forebay.msgstore import DiskIndex, StoreClosedError, StoreFailedError
-from forebay.msgstore.index import Entry, Held
+from forebay.msgstore.index import FileUsage, IndexEntry
 
 MARK, OTHER = b"m" * 16, b"o" * 16
 IDS = [n.to_bytes(16, "big") for n in range(1000)]
@@ -38,18 +38,18 @@ def open_index(folder):
 def kept(open_index):
     """What a clean stop has left."""
     index, _ = open_index(None)
-    index.insert(Entry(id, n, 7, 3) for n, id in enumerate(IDS))
+    index.insert(IndexEntry(id, n, 7, 3) for n, id in enumerate(IDS))
     index.forget_counts()
     index.count([(IDS[0], 2)])
-    assert index.keep(MARK, {1: Held(10, 2), 2: Held(0, 0)})
+    assert index.keep(MARK, {1: FileUsage(10, 2), 2: FileUsage(0, 0)})
 
 
 def test_clean_stop_keeps_entries_references_and_what_was_said_of_files(kept, open_index):
     index, held = open_index(MARK)
-    assert held == {1: Held(10, 2), 2: Held(0, 0)}
+    assert held == {1: FileUsage(10, 2), 2: FileUsage(0, 0)}
     assert len(index) == len(IDS)
     entries = [entry for page in index.pages() for entry in page]
-    assert entries == [Entry(id, n, 7, 2 if n == 0 else 0) for n, id in enumerate(IDS)]
+    assert entries == [IndexEntry(id, n, 7, 2 if n == 0 else 0) for n, id in enumerate(IDS)]
 
 
 @pytest.mark.parametrize("mark", [None, OTHER], ids=["dirty", "another"])
@@ -69,7 +69,7 @@ def test_files_that_are_no_index_are_made_anew(kept, open_index, folder, damage)
     (folder / "data.mdb").write_bytes(damage)
     index, held = open_index(MARK)
     assert (held, len(index)) == (None, 0)
-    index.insert([Entry(IDS[0], 1, 1, 1)])
+    index.insert([IndexEntry(IDS[0], 1, 1, 1)])
 
 
 def test_missing_folder_is_made_anew(open_index):
@@ -78,12 +78,12 @@ def test_missing_folder_is_made_anew(open_index):
 
 
 def test_it_outgrows_its_map(open_index, monkeypatch):
-    monkeypatch.setattr("forebay.msgstore.diskindex.FIRST_SIZE", 1 << 16)
+    monkeypatch.setattr("forebay.msgstore.diskindex.INITIAL_MAP_SIZE", 1 << 16)
     index, _ = open_index(None)
-    index.insert([Entry(id, 1, 1, 1) for id in IDS])
+    index.insert([IndexEntry(id, 1, 1, 1) for id in IDS])
     ids = [n.to_bytes(16, "big") for n in range(1000, 50_000)]
     for first in range(0, len(ids), 256):
-        index.insert([Entry(id, 1, 1, 1) for id in ids[first : first + 256]])
+        index.insert([IndexEntry(id, 1, 1, 1) for id in ids[first : first + 256]])
     assert index.find([ids[0], ids[-1], IDS[-1]]) == [(1, 1)] * 3
     assert index.keep(MARK, {})
     index, held = open_index(MARK)
@@ -98,7 +98,7 @@ def test_trouble_with_the_disk_is_told_as_such(open_index, monkeypatch):
 
     monkeypatch.setattr(index, "_put", broken)
     with pytest.raises(StoreFailedError, match="restart"):
-        index.insert([Entry(IDS[0], 1, 1, 1)])
+        index.insert([IndexEntry(IDS[0], 1, 1, 1)])
     assert len(index) == 0
 
 

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule, run_state_machine_as_test
 
 from forebay.msgstore import DiskIndex
-from forebay.msgstore.index import Entry, MessageIndex, where
+from forebay.msgstore.index import IndexEntry, MessageIndex, make_address
 from forebay.msgstore.slabindex import SHARDS, SlabIndex
 from support.common.environment import examples
 
@@ -51,17 +51,17 @@ def test_missing_id_is_not_found(index):
 
 
 def test_inserted_entry_is_found(index):
-    index.insert([Entry(IDS[1], where(3, 99), 7, 1)])
-    assert index.find([IDS[0], IDS[1], IDS[1]]) == [None, (where(3, 99), 7), (where(3, 99), 7)]
+    index.insert([IndexEntry(IDS[1], make_address(3, 99), 7, 1)])
+    assert index.find([IDS[0], IDS[1], IDS[1]]) == [None, (make_address(3, 99), 7), (make_address(3, 99), 7)]
 
 
 def test_entries_come_from_any_iterable(index):
-    index.insert(Entry(id, 5, 1, 1) for id in IDS)
+    index.insert(IndexEntry(id, 5, 1, 1) for id in IDS)
     assert len(index) == len(IDS)
 
 
 def test_count_adds_and_release_takes(index):
-    index.insert([Entry(IDS[0], 5, 1, 1)])
+    index.insert([IndexEntry(IDS[0], 5, 1, 1)])
     assert index.count([(IDS[0], 1), (IDS[1], 1), (IDS[0], 1)]) == [True, False, True]
     assert index.release([IDS[0], IDS[0]]) == []
     assert index.release([IDS[0]]) == [(5, 1)]
@@ -70,7 +70,7 @@ def test_count_adds_and_release_takes(index):
 
 
 def test_last_references_may_go_at_once(index):
-    index.insert([Entry(IDS[0], 5, 1, 2)])
+    index.insert([IndexEntry(IDS[0], 5, 1, 2)])
     assert index.release([IDS[0], IDS[0], IDS[0]]) == [(5, 1)]
 
 
@@ -86,7 +86,7 @@ def test_nothing_is_done_for_nobody(index):
 
 @pytest.mark.parametrize("gone", range(4))
 def test_one_gone_from_among_its_neighbours_is_not_found(index, gone):
-    entries = [Entry(id, n, 7, 1) for n, id in enumerate(IDS[:4])]
+    entries = [IndexEntry(id, n, 7, 1) for n, id in enumerate(IDS[:4])]
     index.insert(entries)
     assert index.release([IDS[gone]]) == [(gone, 7)]
     left = [None if n == gone else (n, 7) for n in range(4)]
@@ -96,14 +96,14 @@ def test_one_gone_from_among_its_neighbours_is_not_found(index, gone):
 
 
 def test_references_of_neighbours_go_one_by_one(index):
-    index.insert([Entry(IDS[0], 0, 7, 2), Entry(IDS[1], 1, 7, 3)])
+    index.insert([IndexEntry(IDS[0], 0, 7, 2), IndexEntry(IDS[1], 1, 7, 3)])
     assert index.release(IDS[:2]) == []
     assert index.release(IDS[:2]) == [(0, 7)]
     assert index.release([IDS[1], IDS[0]]) == [(1, 7)]
 
 
 def test_move_only_from_where_it_is(index):
-    index.insert([Entry(IDS[0], 5, 1, 1)])
+    index.insert([IndexEntry(IDS[0], 5, 1, 1)])
     assert index.move([(IDS[0], 6, 7), (IDS[0], 5, 7), (IDS[1], 5, 7)]) == [False, True, False]
     assert index.find([IDS[0]]) == [(7, 1)]
     assert index.move([(IDS[0], 7, 8), (IDS[0], 8, 9), (IDS[0], 7, 1)]) == [True, True, False]
@@ -111,7 +111,7 @@ def test_move_only_from_where_it_is(index):
 
 
 def test_delete_object_only_if_unchanged(index):
-    index.insert([Entry(IDS[0], 5, 11, 3)])
+    index.insert([IndexEntry(IDS[0], 5, 11, 3)])
     assert index.delete_object(IDS[0], 6) is None
     assert index.delete_object(IDS[0], 5) == 11
     assert index.delete_object(IDS[0], 5) is None
@@ -119,18 +119,18 @@ def test_delete_object_only_if_unchanged(index):
 
 
 def test_forget_counts_keeps_entries(index):
-    index.insert([Entry(IDS[0], 5, 1, 9), Entry(IDS[1], 6, 1, 9)])
+    index.insert([IndexEntry(IDS[0], 5, 1, 9), IndexEntry(IDS[1], 6, 1, 9)])
     index.forget_counts()
-    assert all_of(index) == [Entry(IDS[0], 5, 1, 0), Entry(IDS[1], 6, 1, 0)]
+    assert all_of(index) == [IndexEntry(IDS[0], 5, 1, 0), IndexEntry(IDS[1], 6, 1, 0)]
     assert index.count([(IDS[0], 2)]) == [True]
     assert [id for page in index.unowned() for id in page] == [IDS[1]]
-    assert all_of(index) == [Entry(IDS[0], 5, 1, 2), Entry(IDS[1], 6, 1, 0)]
+    assert all_of(index) == [IndexEntry(IDS[0], 5, 1, 2), IndexEntry(IDS[1], 6, 1, 0)]
     assert index.release([IDS[0], IDS[1]]) == [(6, 1)]
 
 
 def test_entries_may_change_between_pages(index):
     ids = [n.to_bytes(16, "big") for n in range(20_000)]
-    index.insert(Entry(id, 1, 1, 1) for id in ids)
+    index.insert(IndexEntry(id, 1, 1, 1) for id in ids)
     seen = []
     for page in index.pages():
         seen += [entry.id for entry in page]
@@ -141,13 +141,13 @@ def test_entries_may_change_between_pages(index):
 
 def test_many_entries_survive_growth_and_deletion(index):
     ids = [os.urandom(16) for _ in range(30_000)]
-    index.insert(Entry(id, n, n % 1000, 1) for n, id in enumerate(ids))
+    index.insert(IndexEntry(id, n, n % 1000, 1) for n, id in enumerate(ids))
     order = random.Random(1).sample(range(len(ids)), len(ids))
     gone, kept = order[:20_000], order[20_000:]
     assert len(index.release([ids[n] for n in gone])) == len(gone)
     assert index.find([ids[n] for n in kept]) == [(n, n % 1000) for n in kept]
     assert index.find([ids[n] for n in gone]) == [None] * len(gone)
-    index.insert(Entry(ids[n], n, 1, 1) for n in gone)
+    index.insert(IndexEntry(ids[n], n, 1, 1) for n in gone)
     assert len(index) == len(ids)
 
 
@@ -177,7 +177,7 @@ class Histories(RuleBasedStateMachine):
         for id, refs in known:
             self.model[id][1] += refs
         fresh = {id: [place, refs] for id, place, refs in entries if id not in self.model}
-        self.index.insert([Entry(id, place, 5, refs) for id, (place, refs) in fresh.items()])
+        self.index.insert([IndexEntry(id, place, 5, refs) for id, (place, refs) in fresh.items()])
         self.model |= fresh
 
     @rule(ids=RUNS, refs=st.integers(1, 2))
@@ -223,7 +223,7 @@ class Histories(RuleBasedStateMachine):
 
     @invariant()
     def same(self):
-        entries = {entry.id: [entry.where, entry.refs] for page in self.index.pages() for entry in page}
+        entries = {entry.id: [entry.address, entry.refs] for page in self.index.pages() for entry in page}
         assert entries == self.model
         assert len(self.index) == len(self.model)
 

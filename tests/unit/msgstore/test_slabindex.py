@@ -2,7 +2,7 @@
 
 import os
 
-from forebay.msgstore.index import Entry
+from forebay.msgstore.index import IndexEntry
 from forebay.msgstore.slabindex import SlabIndex
 
 
@@ -16,7 +16,7 @@ def test_coming_and_going_entries_take_no_more_room():
     before = places()
     for first in range(0, 10 * len(ids), 1000):
         some = ids[first % len(ids) :][:1000]
-        index.insert(Entry(id, 1, 1, 1) for id in some)
+        index.insert(IndexEntry(id, 1, 1, 1) for id in some)
         index.release(some)
     assert len(index._refs) <= 1002
     assert places() <= 2 * before
@@ -25,9 +25,9 @@ def test_coming_and_going_entries_take_no_more_room():
 def test_what_is_stored_together_lies_together_in_used_slots_too():
     index = SlabIndex()
     earlier, later = ([os.urandom(16) for _ in range(100)] for _ in range(2))
-    index.insert(Entry(id, 1, 1, 1) for id in earlier)
+    index.insert(IndexEntry(id, 1, 1, 1) for id in earlier)
     index.release(earlier)
-    index.insert(Entry(id, 1, 1, 1) for id in later)
+    index.insert(IndexEntry(id, 1, 1, 1) for id in later)
     assert len(index._refs) == 102
     assert index._run(later) == slice(2, 102)
     assert index._run(later[50:]) == slice(52, 102)
@@ -37,7 +37,7 @@ def test_what_is_stored_together_lies_together_in_used_slots_too():
 def test_it_is_written_and_read_again_in_its_order():
     index = SlabIndex()
     ids = [os.urandom(16) for _ in range(3000)]
-    index.insert(Entry(id, 1, 1, 1) for id in ids)
+    index.insert(IndexEntry(id, 1, 1, 1) for id in ids)
     index.release(ids[:7])
     again = SlabIndex()
     for page in index.pages():

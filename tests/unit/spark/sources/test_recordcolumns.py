@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.msgstore.errors import FormatError
-from forebay.msgstore.record import SUMMED_FROM, Codec, FileHead, encode_file_head
+from forebay.msgstore.record import CHECKSUM_START, Codec, FileHead, encode_file_head
 from forebay.msgstore.scan import BLOCK, Damage, Scanner
 from forebay_spark.sources import recordcolumns
 from forebay_spark.sources.recordcolumns import read_records
@@ -104,8 +104,8 @@ def test_what_the_disk_cannot_read_is_damaged(tmp_path):
 
 def test_record_of_a_newer_version_is_refused(tmp_path):
     newer = bytearray(record(1, 10))
-    newer[SUMMED_FROM] = 9
-    newer[len(MARKER) : SUMMED_FROM] = extend(CODEC.start, bytes(newer[SUMMED_FROM:])).to_bytes(4)
+    newer[CHECKSUM_START] = 9
+    newer[len(MARKER) : CHECKSUM_START] = extend(CODEC.start, bytes(newer[CHECKSUM_START:])).to_bytes(4)
     path = written(tmp_path / "file", record(0, 10) + newer)
     with pytest.raises(FormatError, match="version 9"):
         in_columns(path)
