@@ -66,7 +66,7 @@ def content_start(data: bytes, kind: bytes, name: str) -> int:
         return 0
     found, version, _ = _HEADER.unpack_from(data, BODY_OFFSET)
     if found != kind or version != VERSION:
-        raise FormatError(f"{name} is of kind {found!r}, version {version}; this release reads {kind!r}, {VERSION}")
+        raise FormatError(f"{name} has kind {found!r}, version {version}; this release reads {kind!r}, {VERSION}")
     return HEADER_SIZE
 
 

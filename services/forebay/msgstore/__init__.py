@@ -1,4 +1,6 @@
-"""One body, many queues: a reference-counted message store, and the indexes of the queues that share it."""
+"""A reference-counted message store that keeps one copy of each body, and the on-disk indexes of the queues that use
+it.
+"""
 
 from forebay.msgstore.committer import Committer
 from forebay.msgstore.disk import Buffer, Disk, File, RealDisk, replace

@@ -1,4 +1,4 @@
-"""What the threads of a store share: index, message files and flying writes, under one lock."""
+"""State shared by a message store's threads: the index, the message files and the flying writes, under one lock."""
 
 import heapq
 import logging
@@ -17,7 +17,7 @@ from forebay.msgstore.scan import ScannedRecord
 from forebay.msgstore.stats import StoreStats
 
 CHUNK = 256
-"""Entries handled while the lock is held once, so that a large batch does not stall a reader."""
+"""Entries processed per lock acquisition, so that a large batch does not stall readers."""
 
 log = logging.getLogger(__name__)
 
@@ -25,9 +25,10 @@ T = TypeVar("T")
 
 
 class Catalogue:
-    """Each method is atomic but where it says otherwise. `wake` is called when garbage collection has work.
+    """Tracks where each message is stored and which files need garbage collection.
 
-    Entries of the index always point into `files`; a file leaves it only when no entry points there.
+    Methods are atomic unless noted. `wake` is called when garbage collection has work. Index entries always point into
+    `files`, and a file is removed from `files` only when no entry points to it.
     """
 
     def __init__(self, index: MessageIndex, handles: FileHandleCache, stats: StoreStats) -> None:
@@ -45,7 +46,10 @@ class Catalogue:
 
     # Writing
     def admit(self, writes: Sequence[FlyingWrite]) -> bool:
-        """Count the flights' messages up at once if all are stored already (False), else let all of them fly."""
+        """Register the writes as flying and return True.
+
+        If all are already stored, add their references and return False.
+        """
         with self.lock:
             locations = self.index.find([write.id for write in writes])
             if None not in locations:
@@ -56,7 +60,7 @@ class Catalogue:
             return True
 
     def choose(self, writes: Sequence[FlyingWrite]) -> list[FlyingWrite]:
-        """The flights that must be written: still wanted and not stored yet, one of each id."""
+        """Return the writes that must go to disk: those still referenced and not yet stored, one per ID."""
         stored: set[bytes] = set()
         for chunk in _chunks([write.id for write in writes if not write.fresh]):
             with self.lock:
@@ -69,9 +73,9 @@ class Catalogue:
         return list(chosen.values())
 
     def settle(self, writes: Sequence[FlyingWrite], written: dict[bytes, Location]) -> list[FlyingWrite]:
-        """Enter what was written and count what was stored; atomic for each id.
+        """Index the written messages, and add references to those that were already stored. Atomic per ID.
 
-        Returns flights that must fly once more: what they would have counted up was found damaged meanwhile.
+        Return the writes to retry because their stored copy was found to be damaged meanwhile.
         """
         retry: list[FlyingWrite] = []
         for chunk in _chunks(writes):
@@ -100,13 +104,13 @@ class Catalogue:
         return retry
 
     def abandon(self, writes: Iterable[FlyingWrite]) -> None:
-        """Their write failed."""
+        """Unregister writes that failed."""
         with self.lock:
             for write in writes:
                 self._flying_writes.discard(write)
 
     def release(self, ids: Sequence[bytes]) -> None:
-        """Take one reference from each id, of a flying write first; atomic for each."""
+        """Remove one reference from each ID, from a flying write if there is one. Atomic per ID."""
         for chunk in _chunks(ids):
             with self.lock:
                 stored = [id for id in chunk if not self._flying_writes.cancel(id)] if self._flying_writes else chunk
@@ -126,10 +130,10 @@ class Catalogue:
     def pin(
         self, ids: Sequence[bytes]
     ) -> tuple[list[Location | None], dict[int, MessageFile], list[tuple[int, FlyingWrite]]]:
-        """Places of the ids, their files by number, which stay until `unpin`, and flights of ids without a place.
+        """Look up IDs and protect their files from deletion until `unpin`.
 
-        A flight comes with its position among the ids.
-        Raises `OSError` when a file is there but can't be opened, for want of descriptors for one.
+        Return the locations, the files by number, and (position, write) for each ID that is still flying. Raises
+        `OSError` if a file cannot be opened, for example at the file descriptor limit.
         """
         with self.lock:
             locations = self.index.find(ids)
@@ -150,7 +154,7 @@ class Catalogue:
         return [(position, write) for position, write in writes if write]
 
     def pin_files(self, files: Iterable[MessageFile]) -> None:
-        """As `pin`, for whole files."""
+        """Open files and protect them from deletion until `unpin`."""
         with self.lock:
             self._pin(files)
 
@@ -168,7 +172,7 @@ class Catalogue:
             raise
 
     def unpin(self, files: Iterable[MessageFile]) -> None:
-        """Let go of what `pin` held."""
+        """Release pinned files."""
         with self.lock:
             for file in files:
                 file.readers -= 1
@@ -176,7 +180,7 @@ class Catalogue:
                     self.wake()
 
     def count_reads(self, calls: int, size: int, messages: int, cold: int) -> None:
-        """Add to the figures."""
+        """Add to the read statistics."""
         with self.lock:
             self.stats.read_calls += calls
             self.stats.read_bytes += size
@@ -184,7 +188,7 @@ class Catalogue:
             self.stats.cold_reads += cold
 
     def discard_damaged(self, id: bytes, location: Address, reason: str) -> None:
-        """A record turned out damaged: forget it, unless it has moved meanwhile, and say so by name."""
+        """Remove a damaged record from the index and log it, unless it has been moved meanwhile."""
         with self.lock:
             size = self.index.delete_object(id, location)
             if size is None:
@@ -192,30 +196,30 @@ class Catalogue:
             self.stats.damaged += 1
             name = self.files[location >> OFFSET_BITS].name
             self._drop([(location, size)])
-        log.error("message %s in %s is damaged and set aside: %s", id.hex(), name, reason)
+        log.error("message %s in %s is damaged and was discarded: %s", id.hex(), name, reason)
 
     # Files
     def new_number(self) -> int:
-        """A number no file of this store has had since it was opened."""
+        """Allocate a file number that has not been used since the store was opened."""
         with self.lock:
             self._numbers += 1
             return self._numbers
 
     def add_file(self, file: MessageFile, handle: File) -> None:
-        """A file takes part from now on."""
+        """Register a file."""
         with self.lock:
             self._numbers = max(self._numbers, file.number)
             self.files[file.number] = file
             self._handles.adopt(file, handle)
 
     def forget_file(self, file: MessageFile) -> None:
-        """A file no entry points to takes no part any more; its owner deletes it."""
+        """Unregister a file that no index entry points to. The caller deletes it."""
         with self.lock:
             del self.files[file.number]
             self._handles.close(file)
 
     def seal(self, files: Iterable[MessageFile]) -> None:
-        """Nothing is appended to these files any more: garbage collection may have them."""
+        """Mark files as closed for appending, which makes them eligible for garbage collection."""
         with self.lock:
             for file in files:
                 file.sealed = True
@@ -223,18 +227,18 @@ class Catalogue:
             self._handles.trim()
 
     def reopen(self, file: MessageFile) -> None:
-        """A sealed file is appended to again."""
+        """Make a sealed file appendable again."""
         with self.lock:
             file.sealed = False
             self._handles.open(file)
 
     def hold(self, reason: str) -> None:
-        """Forbid garbage collection until `allow` is called with the same reason."""
+        """Suspend garbage collection until `allow` is called with the same reason."""
         with self.lock:
             self._holds.add(reason)
 
     def allow(self, reason: str) -> None:
-        """Take back a hold; without any left, garbage collection goes on."""
+        """Remove a hold. Garbage collection resumes when none is left."""
         with self.lock:
             self._holds.discard(reason)
             self.wake()
@@ -242,7 +246,7 @@ class Catalogue:
     # Garbage collection
     @property
     def backlog(self) -> int:
-        """Files that wait for garbage collection; none while it is forbidden."""
+        """The number of files awaiting garbage collection, or 0 while it is suspended."""
         with self.lock:
             if self._holds:
                 return 0
@@ -266,7 +270,7 @@ class Catalogue:
         self.wake()
 
     def deletable(self) -> list[MessageFile]:
-        """Files that nobody needs and nobody reads any more: the caller deletes them."""
+        """Close and return the retired files that have no readers. The caller deletes them."""
         with self.lock:
             if self._holds:
                 return []
@@ -277,7 +281,7 @@ class Catalogue:
             return ready
 
     def lock_pair(self) -> tuple[MessageFile, MessageFile] | None:
-        """The two files with the least left in them, of those more than half garbage; no one else collects them."""
+        """Reserve the two files with the least live data among those that are more than half garbage."""
         with self.lock:
             if self._holds or len(self._gc_candidates) < 2:
                 return None
@@ -288,14 +292,14 @@ class Catalogue:
             return one, two
 
     def unlock(self, files: Iterable[MessageFile]) -> None:
-        """They were not collected after all."""
+        """Release files whose collection failed."""
         with self.lock:
             for file in files:
                 file.locked = False
                 self._classify(file)
 
     def live_records(self, file: MessageFile, block: Sequence[ScannedRecord]) -> list[ScannedRecord]:
-        """Those records of a file that the index points to."""
+        """Return the records of a block that the index still points to."""
         live_records: list[ScannedRecord] = []
         for chunk in _chunks(block):
             with self.lock:
@@ -308,16 +312,16 @@ class Catalogue:
         return live_records
 
     def drop_lost(self, file: MessageFile) -> None:
-        """Forget the entries that still point into a file whose whole records were all moved: they are damaged."""
+        """Discard entries that still point into a file after all its valid records were moved. They are damaged."""
         if not file.count:
             return
         for page in self.pages():
             for entry in page:
                 if entry.address >> OFFSET_BITS == file.number:
-                    self.discard_damaged(entry.id, entry.address, "no whole record was found in its place")
+                    self.discard_damaged(entry.id, entry.address, "no valid record was found at its offset")
 
     def move(self, moves: Sequence[tuple[bytes, Address, Address, int]]) -> None:
-        """Entries (id, old place, new place, size of the body) whose record was copied; atomic for each."""
+        """Point entries to their copies, given (ID, old address, new address, body size). Atomic per entry."""
         for chunk in _chunks(moves):
             with self.lock:
                 moved = self.index.move([(id, old, new) for id, old, new, _ in chunk])
@@ -327,13 +331,16 @@ class Catalogue:
                         self.files[new >> OFFSET_BITS].add_live(size + HEAD_SIZE)
 
     def retire(self, files: Iterable[MessageFile]) -> None:
-        """Collected files: they go when their last reader has left."""
+        """Schedule collected files for deletion once they have no readers."""
         with self.lock:
             for file in files:
                 self._retire(file)
 
     def recount(self, refs: Iterable[tuple[bytes, int]]) -> list[bytes]:
-        """Replace all counts; unowned messages become garbage. Returns owned ids that are not there. Not atomic."""
+        """Replace all reference counts, and return the referenced IDs that are not stored. Not atomic.
+
+        Unreferenced messages become garbage.
+        """
         with self.lock:
             self.index.forget_counts()
         missing: list[bytes] = []
@@ -350,7 +357,7 @@ class Catalogue:
         return missing
 
     def pages(self) -> Iterator[list[IndexEntry]]:
-        """All entries of the index, atomic for each page."""
+        """Yield all index entries in pages. Atomic per page."""
         return self._each(self.index.pages())
 
     def _each(self, pages: Iterator[list[T]]) -> Iterator[list[T]]:
@@ -362,25 +369,25 @@ class Catalogue:
             yield page
 
     def sizes(self) -> dict[int, int]:
-        """Size of each file on the disk, by number."""
+        """Return the size of each file on disk, by number."""
         with self.lock:
             return {file.number: file.size for file in (*self.files.values(), *self._retired)}
 
     def keep(self, mark: bytes) -> bool:
-        """Make the index durable under a mark; False for one that can't be."""
+        """Persist the index under a shutdown mark. Return False if the index does not support that."""
         with self.lock:
             return self.index.keep(
                 mark, {file.number: FileUsage(file.live, file.count) for file in self.files.values()}
             )
 
     def close(self) -> None:
-        """Close all files, and the index."""
+        """Close all files and the index."""
         with self.lock:
             self._handles.close_all()
             self.index.close()
 
     def current_stats(self) -> StoreStats:
-        """The figures of this moment."""
+        """Return a snapshot of the statistics."""
         with self.lock:
             stats = self.stats.copy()
             files = [*self.files.values(), *self._retired]

@@ -1,4 +1,4 @@
-"""A checkpoint of a queue index: what the journal has goes to the segments, then the journal begins anew."""
+"""Queue index checkpoints: write the journal's changes to the segment files, then start a new journal."""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -12,7 +12,7 @@ from forebay.msgstore.stats import QueueIndexStats
 
 
 class Checkpoint:
-    """Writes the files of segments. Its user locks."""
+    """Writes and deletes segment files. The caller must hold the disk lock."""
 
     def __init__(self, files: IndexDirectory, journal: Journal, health: DiskHealth, stats: QueueIndexStats) -> None:
         self._files = files
@@ -21,7 +21,7 @@ class Checkpoint:
         self._stats = stats
 
     def save(self, work: Sequence[SegmentSave], next_seq: int, marks: bytes) -> None:
-        """Segments first, then a new journal with the horizon and marks. Raises `OSError` and `StoreFailedError`."""
+        """Write the segments, then a new journal with the horizon and marks. Raises `OSError` or `StoreFailedError`."""
         if sum(self._files.segment_sizes.pop(saving.segment.number, 0) for saving in work if saving.done):
             # Announce the deletions, or a crash would make them look like a loss. A full disk must not prevent them.
             with suppress(OSError):

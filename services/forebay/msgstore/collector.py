@@ -1,4 +1,4 @@
-"""Garbage collection: a thread that combines pairs of files that are mostly garbage, and deletes empty ones."""
+"""Garbage collection: a thread that merges pairs of mostly-garbage message files and deletes empty ones."""
 
 import errno
 import logging
@@ -16,13 +16,12 @@ from forebay.msgstore.scan import ScannedRecord, Scanner
 from forebay.msgstore.writer import NO_SPACE, MessageFileFactory, Writer, WriteThrottle
 
 YIELD_SECONDS = 50e-6
-"""Seconds of sleep after each block, so that the event loop gets its turn at the interpreter at once."""
+"""Sleep after each block, so that the event loop gets the GIL promptly."""
 
 RETRY_SECONDS = 1.0
-"""Seconds until a collection for which there was no room is tried again."""
+"""Delay before retrying a collection that ran out of disk space or file descriptors."""
 
 _TRANSIENT_ERRORS = NO_SPACE | {errno.EMFILE, errno.ENFILE}
-"""What may be over at the next try."""
 
 log = logging.getLogger(__name__)
 
@@ -30,12 +29,12 @@ _Move = tuple[bytes, Address, Address, int]
 
 
 def yield_gil() -> None:
-    """Let other threads run."""
+    """Sleep briefly to let other threads run."""
     sleep(YIELD_SECONDS)
 
 
 class Collector:
-    """The garbage collection of one store."""
+    """The garbage collector of one message store."""
 
     def __init__(
         self,
@@ -60,13 +59,13 @@ class Collector:
         self._thread = Thread(target=self._run, name="msgstore-gc", daemon=True)
 
     def start(self) -> None:
-        """Begin."""
+        """Start the thread."""
         self._catalogue.wake = self._work.set
         self._work.set()
         self._thread.start()
 
     def close(self) -> None:
-        """End the thread after the pair it is at."""
+        """Stop the thread after the current pair of files."""
         self._closed = True
         self._throttle.set_idle(idle=True)
         self._work.set()
@@ -80,13 +79,16 @@ class Collector:
             had_space, has_space = has_space, self.collect()
             self._throttle.set_idle(idle=self._closed or not has_space)
             if not has_space:
-                # The files it gave back count as new work: without a pause they would be tried again at once.
+                # Unlocking the files signalled new work. Clear it, or the retry would not be delayed.
                 self._work.clear()
             if had_space and not has_space and not self._writer.failed:
-                log.warning("no room for garbage collection: it is tried again every %g s", RETRY_SECONDS)
+                log.warning(
+                    "not enough disk space or file descriptors for garbage collection: retrying every %g s",
+                    RETRY_SECONDS,
+                )
 
     def collect(self) -> bool:
-        """Do what can be done now, in any thread; False when there was no room for it."""
+        """Do all pending work, on any thread. Return False if an error, such as a full disk, interrupted it."""
         self._delete_files()
         while not self._closed and self._writer.failed is None:
             pair = self._catalogue.lock_pair()
@@ -102,7 +104,7 @@ class Collector:
             try:
                 self._disk.unlink(file.name)
             except OSError as error:
-                log.error("message file %s can't be deleted: %s", file.name, error)
+                log.error("cannot delete message file %s: %s", file.name, error)
             self._catalogue.stats.gc_deleted_files += 1
             self._throttle.add_credit(1)
 
@@ -119,13 +121,13 @@ class Collector:
                 self._writer.fail(error)
             return False
         except StoreFailedError as error:
-            # The index on disk: where messages are is unknown until the next start.
+            # The on-disk index failed, so message locations are unknown until the next start.
             self._writer.failed = self._writer.failed or error
             return False
         return True
 
     def _copy_pair(self, pair: tuple[MessageFile, MessageFile]) -> None:
-        """Copy, verify, sync, move the index, and only then let the sources go: a crash leaves copies, never a loss."""
+        """Copy, verify, sync and update the index before retiring the sources, so that a crash loses nothing."""
         target = self._factory.create()
         try:
             moves = [move for source in pair for move in self._copy(source, target)]
@@ -143,7 +145,7 @@ class Collector:
         self._catalogue.stats.gc_runs += 1
 
     def _copy(self, source: MessageFile, target: MessageFile) -> list[_Move]:
-        """Copy what is needed of a file; nothing, when it has vanished from the disk."""
+        """Copy a file's live records. A file that has vanished from the disk has none."""
         moves: list[_Move] = []
         if source.handle is None:
             return moves
@@ -166,18 +168,18 @@ class Collector:
         return moves
 
     def _verify(self, target: MessageFile, moves: list[_Move]) -> None:
-        """Read the copies back: the sources must not go for something that is not there."""
+        """Read the copies back before the sources are deleted."""
         copied = [
             (found.id, make_address(target.number, found.offset), found.size)
             for block in Scanner(target.opened, self._codec).blocks(yield_gil)
             for found in block
         ]
         if copied != [(id, new, size) for id, _, new, size in moves]:
-            raise OSError(errno.EIO, f"{target.name} is no true copy of its sources")
+            raise OSError(errno.EIO, f"{target.name} does not match the files it was copied from")
 
 
 def _adjacent(records: Iterable[ScannedRecord]) -> list[list[ScannedRecord]]:
-    """Records grouped into runs without gaps."""
+    """Group records into contiguous runs."""
     runs: list[list[ScannedRecord]] = []
     end = -1
     for found in records:

@@ -1,4 +1,4 @@
-"""Group commit: one thread commits at once whatever gathered while its last commit was running."""
+"""Group commit: one thread commits, as a single batch, everything submitted during its previous commit."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -19,11 +19,11 @@ class _Entry(NamedTuple, Generic[T]):
 
 
 class Committer(Generic[T]):
-    """A named thread that turns many submissions into few commits; batches grow with load.
+    """A thread that batches submissions into commits. Batches grow with the load.
 
-    `commit` runs in that thread with the items in their order of submission; what it raises, every submitter of
-    that batch gets. `limit` bounds the weight submitted and not yet committed: further submitters wait, first come
-    first served. A single item heavier than the limit goes alone. All submitters share one event loop.
+    `commit` runs on the thread and receives the items in submission order. If it raises, every submitter of the batch
+    gets the exception. `limit` bounds the uncommitted weight: further submitters wait in FIFO order, and an item
+    heavier than the limit is committed alone. All submitters must use the same event loop.
     """
 
     def __init__(self, name: str, commit: Callable[[list[T]], None], *, limit: int) -> None:
@@ -39,14 +39,14 @@ class Committer(Generic[T]):
 
     @property
     def weight(self) -> int:
-        """Weight submitted and not yet committed."""
+        """The weight that has been submitted but not yet committed."""
         return self._weight
 
     async def submit(self, item: T, weight: int = 1) -> None:
-        """Return when the batch that holds `item` is committed, or raise what its commit raised.
+        """Wait until the item is committed, or raise the commit's exception.
 
-        A caller that is cancelled while it waits for room takes its item with it; afterwards it is committed anyway.
-        Raises `StoreClosedError` after `close`.
+        If the caller is cancelled while waiting for capacity, the item is not submitted; after that it is committed
+        regardless. Raises `StoreClosedError` after `close`.
         """
         async with self.turn(weight):
             done = self.send(item, weight)
@@ -54,20 +54,20 @@ class Committer(Generic[T]):
 
     @asynccontextmanager
     async def turn(self, weight: int) -> AsyncIterator[None]:
-        """Wait for one's turn and for room; what is sent inside comes in the order of turns."""
+        """Wait in FIFO order for capacity. Items sent inside the block are committed in that order."""
         async with self._turn:
             await self._wait_for_capacity(weight)
             yield
 
     def send(self, item: T, weight: int = 1) -> asyncio.Future[None]:
-        """Submit an item within one's turn, without waiting: the future is done when its batch is committed."""
+        """Submit an item from inside `turn`, and return a future that completes when it is committed."""
         done = asyncio.get_running_loop().create_future()
         self._weight += weight
         self._queue.put(_Entry(item, weight, done))
         return done
 
     def close(self) -> None:
-        """Commit what was submitted, then end the thread; blocks until then. Call it where `submit` is called."""
+        """Commit the pending items and stop the thread. Blocks. Call it on the submitters' event loop."""
         if not self._closed:
             self._closed = True
             self._capacity_freed.set()
@@ -79,7 +79,7 @@ class Committer(Generic[T]):
             self._capacity_freed.clear()
             await self._capacity_freed.wait()
         if self._closed:
-            raise StoreClosedError("the committer was closed: open its store again")
+            raise StoreClosedError("the store is closed: reopen it")
 
     def _run(self) -> None:
         while (entry := self._queue.get()) is not None:
@@ -100,12 +100,12 @@ class Committer(Generic[T]):
     def _attempt(self, batch: list[_Entry[T]]) -> Exception | None:
         try:
             self._commit([entry.item for entry in batch])
-        except Exception as error:  # noqa: BLE001 - it belongs to the submitters, whatever it is
+        except Exception as error:  # noqa: BLE001 - passed on to the submitters
             return error
         return None
 
     def _settle(self, batch: list[_Entry[T]], error: Exception | None) -> None:
-        # Of a loop that was closed nobody waits any more.
+        # If the loop is closed, nobody is waiting.
         with suppress(RuntimeError):
             batch[0].done.get_loop().call_soon_threadsafe(self._resolve, batch, error)
 

@@ -1,4 +1,4 @@
-"""The disk as the store sees it: one folder tree behind two small protocols, so that a test can pull the plug."""
+"""The file system interface of the message store, as two small protocols so that tests can simulate power loss."""
 
 import errno
 import os
@@ -10,89 +10,92 @@ from forebay.msgstore.diskobservers import OBSERVERS
 from forebay.osfeatures import UNSUPPORTED, read_into, sync_data, write_vector
 
 Buffer = bytes | bytearray | memoryview
-"""What may be written: bytes-like, one octet an item."""
+"""A bytes-like object with one-byte items."""
 
 MAX_IOVECS = 1024
-"""Buffers one `writev` takes (IOV_MAX of Linux)."""
+"""Maximum buffers per `writev` call (IOV_MAX on Linux)."""
 
 COPY_BLOCK = 1 << 20
 _NO_COPY_RANGE = UNSUPPORTED | {errno.EXDEV, errno.EPERM}  # EPERM: a seccomp profile that does not know the call
 
 
 class Readable(Protocol):
-    """An open file that is only read."""
+    """A file opened for reading."""
 
     @property
     def name(self) -> str:
-        """Name relative to the disk."""
+        """The path relative to the disk's root."""
         ...
 
     def pread(self, size: int, offset: int) -> bytes:
-        """Up to `size` octets from `offset`; fewer only at the end of the file."""
+        """Read `size` bytes at `offset`, or fewer at the end of the file."""
         ...
 
     def size(self) -> int:
-        """Octets in the file."""
+        """Return the file size in bytes."""
         ...
 
 
 class File(Readable, Protocol):
-    """An open file. One thread appends; any thread reads."""
+    """An open file. One thread may append, and any thread may read."""
 
     def append(self, buffers: Sequence[Buffer]) -> int:
-        """Write all buffers at the end and return the offset where they begin; after an `OSError` nothing is added."""
+        """Append all buffers and return their start offset. If `OSError` is raised, nothing was appended."""
         ...
 
     def copy_from(self, source: "File", size: int, offset: int) -> int:
-        """Append `size` octets of another file, inside the kernel where it can; as `append` else."""
+        """Like `append`, but copy `size` bytes from another file, in the kernel where possible."""
         ...
 
     def pread_into(self, buffer: memoryview, offset: int, *, wait: bool) -> int | None:
-        """Fill a buffer and return the octets read, fewer only at the end of the file; None instead of waiting."""
+        """Fill a buffer and return the byte count, which is smaller only at the end of the file.
+
+        If `wait` is false, return None instead of waiting for the disk.
+        """
         ...
 
     def datasync(self) -> None:
-        """Return when the content is durable; the name needs `Disk.sync_folder`."""
+        """Make the content durable. A new file's name also needs `Disk.sync_folder`."""
         ...
 
     def truncate(self, size: int) -> None:
-        """Cut the file."""
+        """Truncate the file to `size` bytes."""
         ...
 
     def close(self) -> None:
-        """Give the descriptor back."""
+        """Close the file."""
         ...
 
 
 class Disk(Protocol):
-    """One folder tree; names are relative to its root, with `/` between folder and file."""
+    """A directory tree. Names are `/`-separated paths relative to its root."""
 
     def create(self, name: str) -> File:
-        """A new empty file; `FileExistsError` when the name is taken."""
+        """Create an empty file. Raises `FileExistsError`."""
         ...
 
     def open(self, name: str) -> File:
-        """An existing file, to read and append; `FileNotFoundError` when there is none."""
+        """Open an existing file for reading and appending. Raises `FileNotFoundError`."""
         ...
 
     def names(self, folder: str = "") -> list[str]:
-        """Sorted names of what is directly in a folder, without the folder's own; none when it is missing."""
+        """Return the sorted base names in a directory, or an empty list if it does not exist."""
         ...
 
     def exists(self, name: str) -> bool:
-        """Whether there is a file or folder of that name."""
+        """Return whether a file or directory exists."""
         ...
 
     def make_folder(self, name: str) -> None:
-        """Make a folder and those above it, durably; nothing happens when it is there."""
+        """Durably create a directory and its parents, unless it exists."""
         ...
 
     def remove_folder(self, name: str) -> None:
-        """Remove an empty folder."""
+        """Remove an empty directory."""
         ...
 
     def rename(self, old: str, new: str) -> None:
-        """Give a file another name, replacing what had it; durable after `sync_folder`."""
+        """Rename a file, replacing any existing target. Durable after `sync_folder`."""
         ...
 
     def unlink(self, name: str) -> None:
@@ -100,16 +103,16 @@ class Disk(Protocol):
         ...
 
     def sync_folder(self, folder: str = "") -> None:
-        """Return when the names in a folder are durable."""
+        """Make a directory's entries durable."""
         ...
 
     def free_bytes(self) -> int:
-        """Octets that may still be written."""
+        """Return the available space in bytes."""
         ...
 
 
 def replace(disk: Disk, name: str, data: Buffer) -> None:
-    """Replace a small file whole: after a power loss its content is the old or the new one, never a mixture."""
+    """Atomically replace a small file: after a power loss it has either the old or the new content."""
     fresh = f"{name}.new"
     if disk.exists(fresh):
         disk.unlink(fresh)
@@ -124,7 +127,7 @@ def replace(disk: Disk, name: str, data: Buffer) -> None:
 
 
 class RealFile:
-    """A file of the operating system."""
+    """A `File` backed by a file descriptor."""
 
     def __init__(self, path: Path, name: str, flags: int) -> None:
         self._name = name
@@ -135,11 +138,11 @@ class RealFile:
 
     @property
     def name(self) -> str:
-        """Name relative to its disk."""
+        """The path relative to the disk's root."""
         return self._name
 
     def append(self, buffers: Sequence[Buffer]) -> int:
-        """`pwritev` in pieces the kernel takes; what an error left behind is cut off again."""
+        """Append with `pwritev`, and truncate a partial write on error."""
         OBSERVERS.before_write(self._path)
         start = self._end
         try:
@@ -155,7 +158,7 @@ class RealFile:
         done = write_vector(self._fd, buffers, self._end)
         self._end += done
         if done < size:
-            # A full disk or a signal cuts a write short; only the next try tells which.
+            # A short write means a full disk or a signal. Only the next write shows which.
             rest = memoryview(b"".join(buffers))[done:]
             while rest:
                 done = os.pwrite(self._fd, rest, self._end)
@@ -163,7 +166,7 @@ class RealFile:
                 rest = rest[done:]
 
     def copy_from(self, source: File, size: int, offset: int) -> int:
-        """`copy_file_range`, or through memory where the file system has none."""
+        """Append with `copy_file_range`, or through memory where that is unsupported."""
         OBSERVERS.before_write(self._path)
         start = self._end
         try:
@@ -186,7 +189,7 @@ class RealFile:
                     raise
                 return False
             if not copied:
-                raise OSError(errno.EIO, f"{source.name} ends before octet {offset + size}")
+                raise OSError(errno.EIO, f"{source.name} ends before offset {offset + size}")
             self._end += copied
         return True
 
@@ -195,20 +198,20 @@ class RealFile:
             wanted = min(COPY_BLOCK, offset + size - first)
             block = source.pread(wanted, first)
             if len(block) < wanted:
-                raise OSError(errno.EIO, f"{source.name} ends before octet {offset + size}")
+                raise OSError(errno.EIO, f"{source.name} ends before offset {offset + size}")
             self._write([block])
 
     def pread(self, size: int, offset: int) -> bytes:
-        """Up to `size` octets from `offset`."""
+        """Read up to `size` bytes at `offset`."""
         data = os.pread(self._fd, size, offset)
         if len(data) < size and data:
-            # A read is cut short by a signal or at 2 GiB; only an empty one means the end.
+            # A signal or the 2 GiB limit can shorten a read. Only an empty read means end of file.
             while len(data) < size and (more := os.pread(self._fd, size - len(data), offset + len(data))):
                 data += more
         return data
 
     def pread_into(self, buffer: memoryview, offset: int, *, wait: bool) -> int | None:
-        """`preadv`, with RWF_NOWAIT where it must not wait and the file system knows that."""
+        """Read with `preadv`, using RWF_NOWAIT if `wait` is false and the file system supports it."""
         if wait or not self._nowait:
             done = 0
             while done < len(buffer) and (more := read_into(self._fd, buffer[done:], offset + done)):
@@ -226,56 +229,56 @@ class RealFile:
         return done if done == len(buffer) or offset + done >= self._end else None
 
     def datasync(self) -> None:
-        """`fdatasync`."""
+        """Call `fdatasync`."""
         sync_data(self._fd)
 
     def size(self) -> int:
-        """Octets written so far."""
+        """Return the file size in bytes."""
         return self._end
 
     def truncate(self, size: int) -> None:
-        """Cut the file; the next append goes to the new end."""
+        """Truncate the file. The next append starts at the new end."""
         with OBSERVERS.truncating(self._path, size):
             os.ftruncate(self._fd, size)
         self._end = size
 
     def close(self) -> None:
-        """Close the descriptor; a second time does nothing."""
+        """Close the file descriptor. Idempotent."""
         if self._fd >= 0:
             os.close(self._fd)
             self._fd = -1
 
 
 class RealDisk:
-    """A folder of the operating system; made when missing."""
+    """A `Disk` backed by a directory, which is created if missing."""
 
     def __init__(self, path: str | Path) -> None:
         self.path = Path(path)
         self.make_folder("")
 
     def create(self, name: str) -> File:
-        """Open with O_EXCL, for the owner alone."""
+        """Create a file with O_EXCL and mode 0600."""
         path = self.path / name
         OBSERVERS.before_write(path)
         return RealFile(path, name, os.O_CREAT | os.O_EXCL)
 
     def open(self, name: str) -> File:
-        """Open to read and append."""
+        """Open a file for reading and appending."""
         return RealFile(self.path / name, name, 0)
 
     def names(self, folder: str = "") -> list[str]:
-        """Sorted names in a folder."""
+        """Return the sorted names in a directory."""
         try:
             return sorted(os.listdir(self.path / folder))
         except FileNotFoundError:
             return []
 
     def exists(self, name: str) -> bool:
-        """Whether the name is taken."""
+        """Return whether a file or directory exists."""
         return (self.path / name).exists()
 
     def make_folder(self, name: str) -> None:
-        """Make it and its parents, and sync the folder above each."""
+        """Create a directory and its parents, and sync the parent of each new one."""
         path = self.path / name
         missing = [folder for folder in (path, *path.parents) if not folder.exists()]
         for folder in missing:
@@ -285,26 +288,26 @@ class RealDisk:
             _sync(folder.parent)
 
     def remove_folder(self, name: str) -> None:
-        """`rmdir`."""
+        """Remove an empty directory."""
         with OBSERVERS.removing(path := self.path / name):
             path.rmdir()
 
     def rename(self, old: str, new: str) -> None:
-        """`rename`, atomic within one file system."""
+        """Rename a file atomically."""
         with OBSERVERS.removing(source := self.path / old, target := self.path / new):
             os.replace(source, target)
 
     def unlink(self, name: str) -> None:
-        """`unlink`; who has the file open goes on reading it."""
+        """Delete a file. Open handles can still read it."""
         with OBSERVERS.removing(path := self.path / name):
             os.unlink(path)
 
     def sync_folder(self, folder: str = "") -> None:
-        """`fsync` of the folder."""
+        """Call `fsync` on a directory."""
         _sync(self.path / folder)
 
     def free_bytes(self) -> int:
-        """What `statvfs` grants to a process without privileges."""
+        """Return the space available to an unprivileged process."""
         stat = os.statvfs(self.path)
         return stat.f_bavail * stat.f_frsize
 

@@ -1,10 +1,10 @@
-"""The index on disk, for more messages than memory has room for: an LMDB tree by message id.
+"""An LMDB-backed message index, for stores with more messages than fit in memory.
 
-It is never synced but at a clean stop: what a crash leaves of it is thrown away and made anew from the message files,
-as the index in memory is. What the page cache keeps of it is memory that the system takes back when it must.
+The index is synced only on a clean shutdown. After a crash it is discarded and rebuilt from the message files, like the
+in-memory index. Its pages live in the page cache, which the kernel can reclaim.
 
-    messages   id 16 -> place 8 | size 4 | references 4 | epoch 4; references of an older epoch count as none
-    state      "mark" -> that of the clean stop; "epoch" -> 4; "files" -> for each number 8 | live octets 8 | count 8
+    messages   ID 16 -> address 8 | size 4 | references 4 | epoch 4; references from an older epoch count as 0
+    state      "mark" -> shutdown mark; "epoch" -> 4; "files" -> for each: number 8 | live bytes 8 | count 8
 """
 
 import shutil
@@ -22,26 +22,26 @@ from forebay.msgstore.errors import StoreClosedError, StoreFailedError
 from forebay.msgstore.index import Address, FileUsage, IndexEntry, Location
 
 PAGE = 4096
-"""Entries a page."""
+"""Entries per page returned by `pages`."""
 
 _VALUE = Struct("<QIII")
 _EPOCH = Struct("<I")
 _FILE = Struct("<QQQ")
 
 _Values = dict[bytes, tuple[Address, int, int, int]]
-"""Place, size, references and epoch by id."""
+"""Address, size, references and epoch by ID."""
 
 
 INITIAL_MAP_SIZE = 64 << 20
-"""Octets of the map at first; it doubles when it is full."""
+"""In bytes. The map doubles whenever it is full."""
 
 T = TypeVar("T")
 
 
 class LmdbEnvironment:
-    """An environment with two databases; its user locks, and its folder belongs to one process.
+    """The index's two LMDB databases. Not thread-safe, and only one process may use the directory.
 
-    Raises `StoreFailedError` for any error of LMDB.
+    Every LMDB error is raised as `StoreFailedError`.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -56,7 +56,7 @@ class LmdbEnvironment:
             raise _failed(error) from error
 
     def read(self, work: Callable[[lmdb.Transaction], T]) -> T:
-        """Do what only reads."""
+        """Run `work` in a read-only transaction."""
         try:
             with self._environment.begin() as transaction:
                 return work(transaction)
@@ -64,7 +64,7 @@ class LmdbEnvironment:
             raise _failed(error) from error
 
     def write(self, work: Callable[[lmdb.Transaction], T]) -> T:
-        """Do all of it or nothing; once more in a larger map when there was no room."""
+        """Run `work` in a write transaction. If the map is full, grow it and retry."""
         while True:
             try:
                 with self._environment.begin(write=True) as transaction:
@@ -75,25 +75,25 @@ class LmdbEnvironment:
                 raise _failed(error) from error
 
     def sync(self) -> None:
-        """Make all durable."""
+        """Flush to disk."""
         try:
             self._environment.sync(force=True)
         except lmdb.Error as error:
             raise _failed(error) from error
 
     def close(self) -> None:
-        """Close the files."""
+        """Close the environment."""
         self._environment.close()
 
 
 def _failed(error: lmdb.Error) -> StoreFailedError:
-    return StoreFailedError(f"the index of messages on disk failed ({error}): check the disk, restart")
+    return StoreFailedError(f"the on-disk message index failed ({error}): check the disk, then restart")
 
 
 class DiskIndex:
-    """A `MessageIndex` in a folder of its own, which nobody else may touch. `begin` makes it ready.
+    """A `MessageIndex` stored in a directory that it owns exclusively. Call `begin` before any other method.
 
-    Raises `StoreFailedError` when the disk does not do as it is told: the next start makes it anew.
+    Raises `StoreFailedError` on disk errors. The next start rebuilds the index.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -141,7 +141,7 @@ class DiskIndex:
     @property
     def _tree(self) -> LmdbEnvironment:
         if self._opened is None:
-            raise StoreClosedError("the index of messages is closed")
+            raise StoreClosedError("the message index is closed")
         return self._opened
 
     # Entries
@@ -229,7 +229,7 @@ class DiskIndex:
         return size
 
     def forget_counts(self) -> None:
-        """See `MessageIndex`; costs the same however many there are."""
+        """Reset all reference counts in constant time, by starting a new epoch."""
         self._epoch += 1
 
     def unowned(self) -> Iterator[list[bytes]]:
@@ -237,7 +237,7 @@ class DiskIndex:
         return ([entry.id for entry in page if not entry.refs] for page in self.pages())
 
     def pages(self) -> Iterator[list[IndexEntry]]:
-        """See `MessageIndex`; in the order of the ids."""
+        """Yield all entries in pages, ordered by ID."""
         start = b""
         while page := self._tree.read(partial(self._page, start)):
             yield page
@@ -261,11 +261,11 @@ class DiskIndex:
         return {bytes(id): unpack(value) for id, value in transaction.cursor(self._tree.messages).getmulti(ids)}
 
     def _put(self, transaction: lmdb.Transaction, packed: list[tuple[bytes, bytes]]) -> None:
-        # Ids of one time are neighbours in the tree: in their order each of its pages is touched once.
+        # IDs from the same period are adjacent in the tree, so sorted writes touch each page once.
         packed.sort()
         transaction.cursor(self._tree.messages).putmulti(packed)
 
-    # The state of a clean stop
+    # State saved by a clean shutdown
     def _resume(self, mark: bytes) -> dict[int, FileUsage] | None:
         def read(transaction: lmdb.Transaction) -> tuple[bytes, ...]:
             return tuple(

@@ -1,4 +1,4 @@
-"""Notifies observers before `RealDisk` changes a file, so that a backup can retain the previous state.
+"""Notify observers before `RealDisk` changes a file, so that a backup can retain the previous state.
 
 The registry is process-wide because a service opens many `RealDisk` objects on one directory tree.
 """
@@ -11,7 +11,7 @@ from typing import Protocol
 
 
 class DiskObserver(Protocol):
-    """Called on the writing thread, for every path in the process. Its methods must not raise."""
+    """Receives changes to every path in the process, on the writing thread. Its methods must not raise."""
 
     def before_write(self, path: Path) -> None:
         """A file or directory is about to be created, or a file appended to."""

@@ -1,4 +1,4 @@
-"""Entries of a queue index as columns: consecutive sequence numbers, as they come and go."""
+"""A columnar representation of consecutive queue entries."""
 
 from array import array
 from collections.abc import Iterable, Iterator, Sequence
@@ -9,10 +9,10 @@ from forebay.msgstore.queuerecord import QueueEntry
 
 
 class EntryBatch(NamedTuple):
-    """Messages with consecutive sequence numbers in one queue; see `QueueEntry` for what the columns say."""
+    """Queue entries with consecutive sequence numbers, stored as columns. See `QueueEntry` for the fields."""
 
     first: int
-    """Sequence number of the first."""
+    """Sequence number of the first entry."""
     ids: list[bytes]
     sizes: "array[int]"
     expiries: "array[int] | None" = None
@@ -25,11 +25,11 @@ class EntryBatch(NamedTuple):
 
     @property
     def seqs(self) -> range:
-        """All sequence numbers."""
+        """The sequence numbers of the entries."""
         return range(self.first, self.first + len(self.ids))
 
     def part(self, start: int, stop: int) -> "EntryBatch":
-        """The entries from position `start` to before `stop`, counted from 0."""
+        """Return the entries at positions `start` up to but excluding `stop`."""
         if start <= 0 and stop >= len(self.ids):
             return self
         return EntryBatch(
@@ -43,7 +43,7 @@ class EntryBatch(NamedTuple):
         )
 
     def entries(self) -> Iterator[QueueEntry]:
-        """One by one."""
+        """Yield the individual entries."""
         columns = zip(
             self.seqs,
             self.ids,
@@ -58,7 +58,7 @@ class EntryBatch(NamedTuple):
 
 
 def to_batches(entries: Iterable[QueueEntry]) -> Iterator[EntryBatch]:
-    """Entries as batches; a gap in their numbers, or a change of what is persistent, begins another."""
+    """Group entries into batches, splitting at each gap in the sequence and each change of persistence."""
     group: list[QueueEntry] = []
     for entry in entries:
         if group and (entry.seq != group[-1].seq + 1 or entry.persistent != group[-1].persistent):

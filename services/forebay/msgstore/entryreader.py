@@ -1,4 +1,4 @@
-"""Entries of a queue index, read from where they are: the files of segments, or memory till the next checkpoint."""
+"""Read queue entries from the segment files, or from memory if they have not been checkpointed yet."""
 
 import logging
 from collections.abc import Iterator, Sequence
@@ -17,23 +17,23 @@ from forebay.msgstore.segment import Segment, SegmentTable, segment_seqs
 from forebay.msgstore.stats import QueueIndexStats
 
 READ_AT_ONCE = 2048
-"""Entries in memory at once while all are gone through."""
+"""Entries held in memory at a time during a full scan."""
 
 BLOCK = 1 << 20
-"""Octets read at once, but for the end of the last record."""
+"""Maximum bytes per read, not counting the last record."""
 
 _STORED = HEAD_SIZE + PUBLISH_HEAD.size
-"""Octets of the record of a message that is not embedded."""
+"""Size of a publish record without an embedded body."""
 
 _SLACK = 8192
-"""Octets read behind the start of the last record: it most likely ends there."""
+"""Bytes read past the start of the last record, which usually covers all of it."""
 
 
 log = logging.getLogger(__name__)
 
 
 class EntryReader:
-    """Reads, and sets aside what is damaged. memory: guards the table; disk: held while files are read."""
+    """Reads queue entries and discards damaged ones. The `memory` lock guards the table, and `disk` the files."""
 
     def __init__(
         self, files: IndexDirectory, table: SegmentTable, stats: QueueIndexStats, memory: Lock, disk: Lock
@@ -45,7 +45,7 @@ class EntryReader:
         self._disk = disk
 
     def batches(self, seqs: range) -> list[EntryBatch]:
-        """Entries of that range that are held, in order."""
+        """Return the unacknowledged entries in a range, in order."""
         with self._disk:
             with self._memory:
                 known = list(self._table.known(seqs))
@@ -53,7 +53,7 @@ class EntryReader:
         return sorted(batches, key=lambda batch: batch.first)
 
     def references(self) -> Iterator[tuple[bytes, int]]:
-        """Ids that are needed of the message store, each with one reference."""
+        """Yield (ID, 1) for each entry whose body is in the message store."""
         with self._memory:
             numbers = [number for number in self._table.numbers() if self._table.segment(number).stored]
         for number in numbers:
@@ -63,7 +63,7 @@ class EntryReader:
                     yield id, 1
 
     def _stored(self, seqs: range) -> list[bytes]:
-        """Ids of the messages in a part of one segment that are held and not embedded."""
+        """Return the IDs of unacknowledged, non-embedded messages in a range within one segment."""
         found: list[bytes] = []
         with self._disk:
             with self._memory:
@@ -104,32 +104,29 @@ class EntryReader:
             file.close()
 
     def _open(self, segment: Segment) -> File | None:
-        """The file of a segment; None when it has vanished."""
+        """Open a segment's file, or return None if it is missing."""
         try:
             return self._files.disk.open(self._files.name(Kind.SEGMENT, segment.number))
         except FileNotFoundError:
             return None
 
     def _discard_damaged(self, segment: Segment, seqs: set[int]) -> None:
-        """Acknowledge entries whose record turned out damaged, and say so."""
+        """Acknowledge and log entries whose records are damaged."""
         for seq in sorted(seqs):
             if segment.holds(range(seq, seq + 1)):
                 segment.acknowledge(range(seq, seq + 1))
                 self._stats.damaged += 1
-                log.error("entry %d of %s is damaged and set aside", seq, self._files.directory)
+                log.error("entry %d of %s is damaged and was discarded", seq, self._files.directory)
 
 
 def read_entries(file: Readable, codec: Codec, saved: Sequence[tuple[int, int]]) -> Iterator[EntryBatch]:
-    """Entries of these sequence numbers, in order, each with the place of its record in the file.
-
-    Those whose record is damaged are missing.
-    """
+    """Read the entries at the given (sequence number, offset) pairs, in order, omitting damaged ones."""
     entries = (entry for block in _blocks(saved) for entry in _read_block(file, codec, block))
     return to_batches(entries)
 
 
 def read_stored(file: Readable, codec: Codec, saved: Sequence[tuple[int, int]]) -> Iterator[bytes]:
-    """Of these, ids of the messages that are not embedded; those whose record is damaged are missing."""
+    """Like `read_entries`, but yield only the IDs of messages that are not embedded."""
     for block in _blocks(saved):
         base = block[0][1]
         data = _pread(file, block[-1][1] - base + _SLACK, base)
@@ -149,7 +146,7 @@ def read_stored(file: Readable, codec: Codec, saved: Sequence[tuple[int, int]]) 
 
 
 def _blocks(saved: Sequence[tuple[int, int]]) -> Iterator[list[tuple[int, int]]]:
-    """Neighbours that one read gets."""
+    """Group neighbouring records into single reads."""
     block: list[tuple[int, int]] = []
     for item in saved:
         if block and not block[-1][1] < item[1] < block[0][1] + BLOCK:

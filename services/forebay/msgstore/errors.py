@@ -1,13 +1,4 @@
-"""What can go wrong in the message store.
-
-MessageStoreError
-├── DiskFullError        no room for this batch; nothing of it was kept; try again later
-├── StoreFailedError     the disk failed a write or a sync; fatal: restart, so that recovery reads what is there
-├── StoreClosedError     the store or its committer was closed
-├── MessageTooLargeError longer than a record can say
-├── SnapshotError        an index snapshot is damaged or of another version
-└── FormatError          a file is not of a format this release reads
-"""
+"""Exceptions raised by the message store and the queue indexes."""
 
 
 class MessageStoreError(Exception):
@@ -15,24 +6,24 @@ class MessageStoreError(Exception):
 
 
 class DiskFullError(MessageStoreError):
-    """The disk, or what is left of it above the reserve, has no room for this batch: free space or raise the size."""
+    """The batch does not fit in the free space above the reserve, and none of it was stored. Free space and retry."""
 
 
 class StoreFailedError(MessageStoreError):
-    """The disk failed a write or a sync, so what is on it is unknown: restart the process after checking the disk."""
+    """A write or sync failed, so the state of the disk is unknown. Fatal: check the disk and restart."""
 
 
 class StoreClosedError(MessageStoreError):
-    """It was closed before: open it again."""
+    """The store or its committer has been closed."""
 
 
 class MessageTooLargeError(MessageStoreError):
-    """A body is longer than a record's length field can say: split it."""
+    """A body exceeds the maximum length of a record."""
 
 
 class SnapshotError(MessageStoreError):
-    """An index snapshot can't be used: the store does without, and reads every message file instead."""
+    """An index snapshot is damaged or has another version. The store scans the message files instead."""
 
 
 class FormatError(MessageStoreError):
-    """A file was written by a newer release, or is no file of ours: upgrade, or move it out of the folder."""
+    """A file has a newer or unknown format. Upgrade, or move the file out of the directory."""

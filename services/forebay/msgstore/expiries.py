@@ -1,17 +1,17 @@
-"""When the messages of a segment expire, all in memory: what expires is found without reading the disk."""
+"""In-memory expiry times of a queue segment, so that expired messages are found without reading the disk."""
 
 from array import array
 from collections.abc import Iterator
 
 BLOCK = 1024
-"""Places whose first expiry is remembered together."""
+"""Number of slots that share one cached minimum."""
 
 HELD = 1
-"""State of a place whose message is still there."""
+"""State of a slot whose message is published and not acknowledged."""
 
 
 class Expiries:
-    """Expiry of each place of a segment, in milliseconds since the epoch, 0 for never."""
+    """The expiry time of each slot in a segment, in milliseconds since the epoch. 0 means never."""
 
     __slots__ = ("_all", "_block_minimums")
 
@@ -20,7 +20,7 @@ class Expiries:
         self._block_minimums = [0] * (slots // BLOCK + 1)
 
     def set(self, slot: int, expiries: "array[int]") -> None:
-        """Messages came in, or are to be told again."""
+        """Set the expiry times of consecutive slots."""
         stop = slot + len(expiries)
         self._all[slot:stop] = expiries
         for block in range(slot // BLOCK, (stop - 1) // BLOCK + 1):
@@ -30,7 +30,7 @@ class Expiries:
             self._block_minimums[block] = min(known, first) if known and first else known or first
 
     def next_expiry(self, state: bytearray, start: int, stop: int) -> int:
-        """The first expiry of the places in that range that are held, or one before it; 0 for none."""
+        """Return a lower bound on the earliest expiry of the held slots in a range, or 0 if none expires."""
         found = 0
         for block, first, last in _blocks(start, stop):
             next_expiry = self._block_minimums[block]
@@ -41,7 +41,7 @@ class Expiries:
         return found
 
     def take(self, state: bytearray, start: int, stop: int, now: int) -> list[int]:
-        """The held places in that range that have expired by now; each is told once."""
+        """Return the held slots in a range that have expired, and clear their times so that each is returned once."""
         found: list[int] = []
         for block, first, last in _blocks(start, stop):
             if 0 < self._block_minimums[block] <= now:
@@ -60,6 +60,6 @@ class Expiries:
 
 
 def _blocks(start: int, stop: int) -> Iterator[tuple[int, int, int]]:
-    """Number and bounds of each block's part of the range."""
+    """Yield (block number, start, stop) for each block's share of a range."""
     for block in range(start // BLOCK, (stop - 1) // BLOCK + 1):
         yield block, max(start, block * BLOCK), min(stop, (block + 1) * BLOCK)

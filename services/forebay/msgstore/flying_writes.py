@@ -1,4 +1,4 @@
-"""Flying writes: messages given to the store and not yet in its index."""
+"""Flying writes: messages that have been submitted to the store but are not yet in its index."""
 
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -7,18 +7,18 @@ from forebay.msgstore.disk import Buffer
 
 
 class Put(NamedTuple):
-    """A message to be stored, or to be counted up when it is stored already."""
+    """A request to store a message, or to add references if it is already stored."""
 
     id: bytes
-    """16 octets."""
+    """16 bytes."""
     parts: Sequence[Buffer]
-    """The body, end to end."""
+    """The body, as buffers to concatenate."""
     refs: int = 1
-    """References that it gets."""
+    """The number of references to add."""
 
 
 class FlyingWrite:
-    """One `Put` on its way to the disk; `refs` goes down as removes overtake it."""
+    """A `Put` in progress. `refs` decreases if the message is removed before the write completes."""
 
     __slots__ = ("fresh", "id", "parts", "refs", "size")
 
@@ -26,33 +26,33 @@ class FlyingWrite:
         self.id, self.parts, self.refs = put
         self.size = sum(map(len, self.parts))
         self.fresh = False
-        """Nothing of that id was stored or flying before it: it need not be looked up again."""
+        """The ID was neither stored nor flying when this write was admitted, so it needs no second lookup."""
 
     def body(self) -> bytes:
-        """The body in one piece."""
+        """Return the body as one bytes object."""
         return b"".join(self.parts)
 
 
 class FlyingWrites:
-    """All flights by message id; several of one id fly in the order they were put. Its user locks."""
+    """The flying writes by message ID, in submission order. Not thread-safe."""
 
     def __init__(self) -> None:
         self._first: dict[bytes, FlyingWrite] = {}
         self._later: dict[bytes, list[FlyingWrite]] = {}
-        """Those behind the first of their id; rare, and a list for each id would cost."""
+        """Further writes of the same ID. These are rare, so a list for every ID would be wasteful."""
 
     def __bool__(self) -> bool:
         return bool(self._first)
 
     def add(self, write: FlyingWrite) -> bool:
-        """A put begins to fly; False when another of its id is flying."""
+        """Register a write. Return False if another write of the same ID is flying."""
         alone = self._first.setdefault(write.id, write) is write
         if not alone:
             self._later.setdefault(write.id, []).append(write)
         return alone
 
     def discard(self, write: FlyingWrite) -> None:
-        """It landed, or was given up."""
+        """Unregister a write that has completed or failed."""
         id = write.id
         later = self._later.get(id)
         if later is None:
@@ -66,9 +66,9 @@ class FlyingWrites:
             del self._later[id]
 
     def cancel(self, id: bytes) -> bool:
-        """Take one reference from a flight of that id; False when none has any left.
+        """Remove one reference from a flying write of this ID. Return False if none has a reference left.
 
-        While a flight has references its removes end here, so what it counts on in the index can't vanish.
+        Removes are absorbed here first, so an index entry that a flying write relies on cannot disappear.
         """
         write = self.find(id)
         if write is None:
@@ -77,7 +77,7 @@ class FlyingWrites:
         return True
 
     def find(self, id: bytes) -> FlyingWrite | None:
-        """The oldest flight of that id that still is wanted."""
+        """Return the oldest write of this ID that still has references."""
         first = self._first.get(id)
         if first is None or first.refs:
             return first

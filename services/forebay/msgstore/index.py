@@ -1,4 +1,4 @@
-"""What the store needs of an index from message id to place; the implementation is pluggable."""
+"""The interface of the pluggable index that maps message IDs to locations and reference counts."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple, Protocol
@@ -7,96 +7,96 @@ OFFSET_BITS = 32
 OFFSET_MASK = (1 << OFFSET_BITS) - 1
 
 Address = int
-"""Place of a record: number of its file, shifted by 32 bits, and its offset there."""
+"""A record's position: its file number shifted left by 32 bits, plus its offset."""
 
 Location = tuple[Address, int]
-"""Where a record is, and the octets of its body."""
+"""A record's address and body size."""
 
 
 def make_address(file: int, offset: int) -> Address:
-    """File and offset as one number, so that records sort by place and a move is one assignment."""
+    """Combine a file number and offset into one integer, which sorts in disk order and updates in one assignment."""
     return file << OFFSET_BITS | offset
 
 
 class IndexEntry(NamedTuple):
-    """One message as the index knows it."""
+    """The index's entry for one message."""
 
     id: bytes
-    """16 octets."""
+    """16 bytes."""
     address: Address
     size: int
-    """Octets of the body."""
+    """Body size in bytes."""
     refs: int
-    """How many owners still need it."""
+    """Reference count."""
 
 
 class FileUsage(NamedTuple):
-    """What the index points to in one file."""
+    """The live records in one message file."""
 
     live: int
-    """Octets of the records."""
+    """Their total size in bytes."""
     messages: int
 
 
 class MessageIndex(Protocol):
-    """Index from message id to place and reference count.
+    """An index from message ID to location and reference count.
 
-    The store calls it under its own lock, so that each call is atomic to all threads. Writing inserts and counts,
-    garbage collection moves and deletes, reading only finds. To find an id that is not there must be cheap.
+    The store calls it under its own lock, so implementations need not be thread-safe. The writer inserts and counts,
+    garbage collection moves and deletes, and readers only find. Looking up a missing ID must be cheap.
     """
 
     def __len__(self) -> int: ...
 
     def begin(self, mark: bytes | None) -> dict[int, FileUsage] | None:
-        """Before anything else: go on with what was kept under that mark, and tell what was said of the files then.
+        """Resume from the state that `keep` saved under `mark`, and return its file usage. Called first.
 
-        None when nothing of the kind is there: the index is empty, and what it had is gone.
+        If there is no such state, discard any content and return None.
         """
         ...
 
     def keep(self, mark: bytes, files: dict[int, FileUsage]) -> bool:
-        """Nothing more will be changed: make it durable under a mark. False for an index that can't do that."""
+        """Persist the final state under a shutdown mark. Return False if the index cannot be persisted."""
         ...
 
     def close(self) -> None:
-        """Let go of what it holds; nothing else is called any more."""
+        """Release all resources. Called last."""
         ...
 
     def find(self, ids: Sequence[bytes]) -> list[Location | None]:
-        """Place of each id, None for one that is not there."""
+        """Return the location of each ID, or None for an unknown ID."""
         ...
 
     def insert(self, entries: Iterable[IndexEntry]) -> None:
-        """Add entries whose ids are not there yet."""
+        """Add entries. Their IDs must not be in the index."""
         ...
 
     def count(self, counts: Sequence[tuple[bytes, int]]) -> list[bool]:
-        """Add references to each id; False for one that is not there."""
+        """Add references to each ID, and return whether each was found."""
         ...
 
     def release(self, ids: Sequence[bytes]) -> list[Location]:
-        """Take one reference from each; entries that had their last one are deleted and their places returned.
+        """Remove one reference from each ID. Delete entries that have none left, and return their locations.
 
-        Ids that are not there are passed over.
+        Unknown IDs are ignored.
         """
         ...
 
     def move(self, moves: Sequence[tuple[bytes, Address, Address]]) -> list[bool]:
-        """Change the place of each id from the old to the new one; False for one whose place was another."""
+        """Change each ID's address from old to new if it still has the old one, and return whether each was changed."""
         ...
 
     def delete_object(self, id: bytes, old: Address) -> int | None:
-        """Delete, only if the place still is `old`: the body's size then, None when it is not."""
+        """Delete an entry if its address is still `old`, and return its body size. Otherwise return None."""
         ...
 
     def forget_counts(self) -> None:
-        """Set every reference count to zero; the entries stay."""
+        """Set every reference count to zero without deleting entries."""
         ...
 
     def unowned(self) -> Iterator[list[bytes]]:
-        """Ids of all entries without references, in pages as `pages` has them."""
+        """Yield the IDs of all unreferenced entries, in pages."""
         ...
 
     def pages(self) -> Iterator[list[IndexEntry]]:
-        """All entries in any order, some thousands a page; what changes between two pages may be seen or not."""
+        """Yield all entries in any order, in pages of a few thousand. Changes between pages may or may not be seen."""
         ...

@@ -1,4 +1,4 @@
-"""Files of a queue index: names, heads, and reading them whatever their state."""
+"""The directory of a queue index: naming, creating and recovering its journal and segment files."""
 
 import re
 from collections import Counter
@@ -15,37 +15,37 @@ _NAME = re.compile(r"(\d{10})\.(journal|segment)")
 
 
 class Kind(Enum):
-    """Kinds of files; the value is the ending of their names."""
+    """The type of an index file. The value is its file name extension."""
 
     JOURNAL = "journal"
     SEGMENT = "segment"
 
     @property
     def magic(self) -> bytes:
-        """What such a file begins with."""
+        """The first bytes of a file of this type."""
         return b"FOREBAYJ" if self is Kind.JOURNAL else b"FOREBAYS"
 
 
 class IndexFile(NamedTuple):
-    """A file found in the folder of a queue."""
+    """A file found in a queue's directory."""
 
     kind: Kind
     number: int
     head: FileHead | None
-    """None when it is damaged."""
+    """None if the header is damaged."""
     guess: bytes | None
-    """The marker its first record shows, where the head does not."""
+    """The marker of the first record, if the header is damaged."""
 
 
 class IndexDirectory:
-    """The folder of one queue. All its files share a marker, as those of a message store do."""
+    """The directory of one queue. All its files share one record marker."""
 
     def __init__(self, disk: Disk, directory: str) -> None:
         disk.make_folder(directory)
         self.disk = disk
         self.directory = directory
         self.found = sorted(self._list_files(), key=lambda file: file.number)
-        """Files that were there in the beginning."""
+        """The files that existed when the index was opened."""
         self.segment_sizes: dict[int, int] = {}
         """Bytes of each segment file, by number; filled by `recover` and updated by checkpoints."""
         known = Counter(file.head.marker if file.head else file.guess for file in self.found)
@@ -54,11 +54,11 @@ class IndexDirectory:
         self.codec = Codec(best or new_marker())
 
     def name(self, kind: Kind, number: int) -> str:
-        """Name of a file."""
+        """Return a file's path."""
         return f"{self.directory}/{number:010d}.{kind.value}"
 
     def create(self, kind: Kind, number: int) -> File:
-        """A new file with its head; neither is durable yet. After an `OSError` there is none."""
+        """Create a file and write its header, without syncing. If `OSError` is raised, no file is left."""
         name = self.name(kind, number)
         file = self.disk.create(name)
         try:
@@ -70,15 +70,15 @@ class IndexDirectory:
         return file
 
     def erase(self) -> None:
-        """Delete all files, and the folder."""
+        """Delete all files and the directory."""
         for name in self.disk.names(self.directory):
             self.disk.unlink(f"{self.directory}/{name}")
         self.disk.remove_folder(self.directory)
 
     def recover(self, file: IndexFile, report: RecoveryReport) -> Iterator[tuple[Scanner, list[ScannedRecord]]]:
-        """The whole records of a file found in the beginning, some at a time, with what knows their bodies meanwhile.
+        """Yield a file's valid records in blocks, each with the scanner that holds their bodies.
 
-        Damage is reported, a torn tail cut, the rest made durable.
+        Also report damage, truncate a torn tail and sync the file.
         """
         handle = self.disk.open(self.name(file.kind, file.number))
         try:
@@ -110,7 +110,7 @@ class IndexDirectory:
                 finally:
                     handle.close()
                 if handle.size() < FILE_HEAD_SIZE:
-                    # A crash while it was made; what is appended to it would not be found again.
+                    # A crash interrupted its creation. Records appended to it would not be found again.
                     self.disk.unlink(full)
                 else:
                     yield IndexFile(kind, int(match[1]), head, guess)

@@ -1,4 +1,4 @@
-"""The start of a queue index: its files read once, in the order in which they were written."""
+"""Queue index recovery: replay the segment files and journals once, in the order in which they were written."""
 
 from array import array
 from collections import defaultdict
@@ -30,7 +30,7 @@ from forebay.runtime.garbage_collection import collection_paused
 
 
 class IndexRecovery:
-    """Fills segments and marks with what the files say."""
+    """Rebuilds the segment table and the marks from the files."""
 
     def __init__(self, files: IndexDirectory, table: SegmentTable, marks: QueueMarks) -> None:
         self._files = files
@@ -41,7 +41,7 @@ class IndexRecovery:
         self._sizes: dict[int, array[int]] = defaultdict(lambda: array("I", bytes(4 * len(segment_seqs(0)))))
 
     def run(self, report: RecoveryReport) -> list[int]:
-        """Read all; the numbers of the journals, ascending."""
+        """Replay all files, and return the journal numbers in ascending order."""
         with collection_paused():
             return self._read(report)
 
@@ -64,11 +64,11 @@ class IndexRecovery:
         return only_segments or sum(self._files.segment_sizes.values()) < self._segment_bytes
 
     def next_seq(self) -> int:
-        """The number behind all that were ever used."""
+        """Return the first sequence number that has never been used."""
         return max(self._horizon, self._table.highest() + 1)
 
     def total_bytes(self) -> int:
-        """Octets of all messages that are there."""
+        """Return the total size of the unacknowledged messages."""
         total_bytes = 0
         for number, sizes in self._sizes.items():
             start = segment_seqs(number).start
@@ -85,7 +85,7 @@ class IndexRecovery:
                 self._replay_other(run[0], scanner.body(run[0]), saved=True)
 
     def _restore(self, scanner: Scanner, run: Sequence[ScannedRecord]) -> None:
-        """Messages of one segment with consecutive numbers; as columns, for there may be millions."""
+        """Restore consecutive messages of one segment. Works on columns, because there may be millions."""
         flags, sizes, expiries = zip(*scanner.starts(run, PUBLISH_HEAD), strict=True)
         first = run[0].stamp
         segment = self._table.segment(segment_number(first))
@@ -98,7 +98,7 @@ class IndexRecovery:
 
     # Journals
     def _replay_journal(self, blocks: Iterable[tuple[Scanner, Sequence[ScannedRecord]]]) -> None:
-        """Entries that follow each other are published together."""
+        """Replay a journal, publishing adjacent entries as one batch."""
         gathered: list[QueueEntry] = []
         for scanner, block in blocks:
             for found in block:
@@ -134,14 +134,14 @@ class IndexRecovery:
             self._table.acknowledge(decode_acknowledge(found.stamp, body), saved=saved)
 
     def _note_sizes(self, first: int, sizes: "array[int]") -> None:
-        """Of consecutive messages of one segment."""
+        """Record the sizes of consecutive messages in one segment."""
         number = segment_number(first)
         slot = first - segment_seqs(number).start
         self._sizes[number][slot : slot + len(sizes)] = sizes
 
 
 def _record_runs(block: Sequence[ScannedRecord]) -> Iterator[Sequence[ScannedRecord]]:
-    """Published messages with consecutive numbers of one segment together, each other record alone."""
+    """Group publish records that are consecutive within one segment. Yield any other record alone."""
     start, following = 0, -1
     for at, found in enumerate(block):
         seq = found.stamp

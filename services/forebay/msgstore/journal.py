@@ -1,4 +1,4 @@
-"""The journal of a queue on its disk: the file that is appended to, and those that a checkpoint has not deleted yet."""
+"""A queue index's write-ahead journal, its in-memory buffer, and the handling of its disk errors."""
 
 from contextlib import suppress
 from itertools import chain
@@ -13,7 +13,7 @@ from forebay.msgstore.writer import NO_SPACE
 
 
 class DiskHealth:
-    """Makes errors of the disk ours, and remembers the one that is final."""
+    """Translates disk errors into this package's exceptions, and remembers a fatal one."""
 
     def __init__(self, directory: str, stats: QueueIndexStats) -> None:
         self._directory = directory
@@ -21,18 +21,20 @@ class DiskHealth:
         self._failed: StoreFailedError | None = None
 
     def check(self) -> None:
-        """Raise `StoreFailedError` when the disk has failed before: what is on it is unknown."""
+        """Raise `StoreFailedError` if the disk has failed before."""
         if self._failed:
             raise self._failed
 
     def translate_error(self, error: OSError) -> MessageStoreError:
-        """What an error of a write means: a full disk, or the end."""
+        """Return `DiskFullError` for a full disk. Record any other error as fatal and return `StoreFailedError`."""
         if error.errno in NO_SPACE:
-            return DiskFullError(f"no room for {self._directory} ({error}): free space or enlarge the volume")
+            return DiskFullError(
+                f"disk full while writing {self._directory} ({error}): free space or enlarge the volume"
+            )
         return self._fail(error)
 
     def sync(self, file: File) -> None:
-        """Make a file durable. Raises `StoreFailedError`: a sync that failed is never tried again."""
+        """Sync a file. Raises `StoreFailedError`, because a failed sync cannot be retried safely."""
         begun = perf_counter()
         try:
             file.datasync()
@@ -43,33 +45,33 @@ class DiskHealth:
 
     def _fail(self, error: OSError) -> StoreFailedError:
         if self._failed is None:
-            self._failed = StoreFailedError(f"the disk failed under {self._directory} ({error}): check it, restart")
+            self._failed = StoreFailedError(f"disk error in {self._directory} ({error}): check the disk, then restart")
         return self._failed
 
 
 class JournalPosition(NamedTuple):
-    """What happened up to one instant; it stays good however often its write fails."""
+    """A position in the journal buffer. It stays valid if writing up to it fails."""
 
     upto: int
-    """Happenings, counted from when the index was opened."""
+    """The number of changes since the index was opened."""
 
 
 class JournalChange(NamedTuple):
-    """Records of one call."""
+    """The records produced by one call to the index."""
 
     buffers: list[bytes]
-    """Octets of the records, end to end."""
+    """The encoded records, to be concatenated."""
     records: int
 
 
 class JournalBuffer:
-    """Happenings in their order. Its user locks."""
+    """Changes that have not been written to the journal yet, in order. Not thread-safe."""
 
     def __init__(self) -> None:
         self._waiting: list[JournalChange] = []
         self._popped = 0
         self.journaled = 0
-        """Records since the last checkpoint, written or not."""
+        """Records since the last checkpoint, whether written or not."""
 
     def __len__(self) -> int:
         return len(self._waiting)
@@ -80,36 +82,36 @@ class JournalBuffer:
         return sum(change.records for change in self._waiting)
 
     def add(self, buffers: list[bytes], records: int) -> None:
-        """Something happened."""
+        """Append a change."""
         self._waiting.append(JournalChange(buffers, records))
         self.journaled += records
 
     def mark(self) -> JournalPosition:
-        """All that happened up to now."""
+        """Return the current end position."""
         return JournalPosition(self._popped + len(self._waiting))
 
     def pop_until(self, taken: JournalPosition) -> list[JournalChange]:
-        """Take out what is covered and still waits."""
+        """Remove and return the buffered changes before a position."""
         count = max(0, taken.upto - self._popped)
         changes, self._waiting = self._waiting[:count], self._waiting[count:]
         self._popped += len(changes)
         return changes
 
     def put_back(self, changes: list[JournalChange]) -> None:
-        """It was not written after all."""
+        """Restore changes whose write failed."""
         self._waiting[:0] = changes
         self._popped -= len(changes)
 
 
 def join_records(changes: list[JournalChange]) -> bytes:
-    """All their records as one piece."""
+    """Concatenate the records of several changes."""
     return b"".join(chain.from_iterable(change.buffers for change in changes))
 
 
 class Journal:
-    """Opened after recovery. Its user locks.
+    """The current journal file, and older ones that no checkpoint has deleted yet. Not thread-safe.
 
-    numbers: of the journals that recovery has found, ascending.
+    `numbers` lists the journals that recovery found, in ascending order.
     """
 
     def __init__(self, files: IndexDirectory, numbers: list[int], health: DiskHealth) -> None:
@@ -118,23 +120,23 @@ class Journal:
         self._health = health
         self._file = self._last() if numbers else self._create(b"")
         self.unsynced = False
-        """Something was appended and is not durable yet."""
+        """Whether there are appended records that have not been synced."""
 
     def append(self, records: bytes) -> None:
-        """Add records at the end. Raises `OSError`: none of them counts then."""
+        """Append records. If `OSError` is raised, none were appended."""
         self._file.append([records])
         self.unsynced = True
 
     def sync(self) -> None:
-        """Make durable what was appended. Raises `StoreFailedError`."""
+        """Sync the appended records. Raises `StoreFailedError`."""
         if self.unsynced:
             self._health.sync(self._file)
             self.unsynced = False
 
     def replace(self, start: bytes) -> None:
-        """Begin anew with these records, and delete all before, which the segments have by now.
+        """Start a new journal with the records in `start`, and delete the old ones, which must be checkpointed.
 
-        Raises `OSError`: the old journal goes on.
+        Raises `OSError`; if the new file could not be created, the old journal stays in use.
         """
         old, file = list(self._numbers), self._file
         self._file = self._create(start)
@@ -142,12 +144,12 @@ class Journal:
         for number in old:
             self._files.disk.unlink(self._files.name(Kind.JOURNAL, number))
             self._numbers.remove(number)
-        # An old journal that came back would publish again what nobody remembers to be acknowledged.
+        # If an old journal reappeared after a crash, it would republish acknowledged entries.
         self._files.disk.sync_folder(self._files.directory)
         self.unsynced = False
 
     def size(self) -> int:
-        """Octets of the file."""
+        """Return the size of the current file in bytes."""
         return self._file.size()
 
     def close(self) -> None:

@@ -1,4 +1,4 @@
-"""A message file as the store accounts for it, and the bound on how many are open at once."""
+"""In-memory state of each message file, and a cache that limits how many are open."""
 
 import errno
 import logging
@@ -10,7 +10,10 @@ log = logging.getLogger(__name__)
 
 
 class MessageFile:
-    """Sizes and state of one file; guarded by the catalogue's lock, but for `handle.append` and its `size`."""
+    """The size and state of one message file.
+
+    Guarded by the catalogue's lock, except for appending to `handle` and updating `size`.
+    """
 
     __slots__ = ("count", "handle", "live", "locked", "name", "number", "readers", "retired", "sealed", "size")
 
@@ -18,50 +21,50 @@ class MessageFile:
         self.number = number
         self.name = name
         self.size = FILE_HEAD_SIZE
-        """Octets in the file; grows only by what was written whole."""
+        """File size in bytes, counting only complete writes."""
         self.live = 0
-        """Octets of the records that the index points to."""
+        """Bytes of the records that the index points to."""
         self.count = 0
         """Number of those records."""
         self.readers = 0
         self.handle: File | None = None
         self.sealed = False
-        """Nothing is appended any more."""
+        """Closed for appending."""
         self.locked = False
-        """Garbage collection is at work on it."""
+        """Being garbage collected."""
         self.retired = False
-        """To be deleted when the last reader has left."""
+        """To be deleted once it has no readers."""
 
     @property
     def opened(self) -> File:
-        """Its handle; raises `FileNotFoundError` when it has vanished from the disk."""
+        """The open handle. Raises `FileNotFoundError` if the file is missing from the disk."""
         if self.handle is None:
-            raise FileNotFoundError(errno.ENOENT, "message file has vanished", self.name)
+            raise FileNotFoundError(errno.ENOENT, "message file is missing", self.name)
         return self.handle
 
     @property
     def garbage(self) -> int:
-        """Octets of records nobody needs, and of damage."""
+        """Bytes of unreferenced or damaged records."""
         return self.size - FILE_HEAD_SIZE - self.live
 
     @property
     def mostly_garbage(self) -> bool:
-        """More than half garbage."""
+        """Whether more than half of the file is garbage."""
         return self.garbage > self.live
 
     def add_live(self, size: int, count: int = 1) -> None:
-        """Records came into the index."""
+        """Account for records added to the index."""
         self.live += size
         self.count += count
 
     def drop_live(self, size: int, count: int = 1) -> None:
-        """Records left the index."""
+        """Account for records removed from the index."""
         self.live -= size
         self.count -= count
 
 
 class FileHandleCache:
-    """Opens files when they are needed and closes those nobody reads beyond a limit. Its user locks."""
+    """Opens message files on demand, and closes idle ones above a limit. Not thread-safe."""
 
     def __init__(self, disk: Disk, limit: int) -> None:
         self._disk = disk
@@ -69,22 +72,22 @@ class FileHandleCache:
         self._open: dict[int, MessageFile] = {}
 
     def open(self, file: MessageFile) -> None:
-        """See to it that the file's handle is there; it stays None when the file has vanished."""
+        """Open a file unless it is open. If it is missing, log an error and leave its handle None."""
         if file.handle is not None:
             return
         try:
             self.adopt(file, self._disk.open(file.name))
         except FileNotFoundError:
-            log.error("message file %s has vanished", file.name)
+            log.error("message file %s is missing", file.name)
 
     def adopt(self, file: MessageFile, handle: File) -> None:
-        """The file was opened elsewhere."""
+        """Take ownership of an open handle."""
         file.handle = handle
         self._open[file.number] = file
         self.trim()
 
     def trim(self) -> None:
-        """Close files nobody is at, the longest open first, down to the limit."""
+        """Close idle files, earliest opened first, until the limit is met."""
         surplus = len(self._open) - self._limit
         if surplus > 0:
             idle = [file for file in self._open.values() if file.sealed and not file.readers]

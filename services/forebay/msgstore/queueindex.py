@@ -1,12 +1,12 @@
-"""The index of one queue: a journal of all that happens, and segments that it is worked into now and then.
+"""The persistent index of one queue: a journal of changes, periodically checkpointed into segment files.
 
-    queue folder   0000000007.journal     records in the order of events, of all segments alike
-                   0000000002.segment     records of the sequence numbers 2 * 16384 to 3 * 16384 - 1
+    queue directory   0000000007.journal   records of all segments, in the order of events
+                      0000000002.segment   records of sequence numbers 2 * 16384 to 3 * 16384 - 1
 
-`sync` makes the journal durable, which is enough to confirm. `checkpoint` writes what is still true of the journal
-to the segments, syncs them, and only then deletes the journal; a segment that is acknowledged whole goes without
-being read. A crash at any point leaves some records twice, which changes nothing, and never one too few. A journal
-begins with the marks and with the first number that was never used, for the messages before it may all be gone.
+`sync` makes the journal durable, which is enough to confirm a publish. `checkpoint` writes the records that still
+matter to the segments, syncs them, and only then deletes the journal. A fully acknowledged segment is deleted without
+being read. A crash can duplicate records, which is harmless, but never loses one. Each journal starts with the marks
+and the next sequence number, because all earlier messages may have been deleted.
 """
 
 import logging
@@ -41,29 +41,29 @@ if TYPE_CHECKING:
     from array import array
 
 JOURNAL_LIMIT = 32768
-"""Records in the journal from which a checkpoint is due."""
+"""Journal records at which a checkpoint is due."""
 
 MAX_JOURNAL_BYTES = 64 << 20
-"""Octets of the journal from which a checkpoint is due."""
+"""Journal size at which a checkpoint is due."""
 
 MAX_UNSAVED_BYTES = 16 << 20
-"""Octets of messages that the journal alone has, and memory till then, from which a checkpoint is due."""
+"""Size of the entries held in memory, and not yet in a segment file, at which a checkpoint is due."""
 
 log = logging.getLogger(__name__)
 
 
 class QueueIndex:
-    """Index of one queue; opening it recovers it, and blocks.
+    """The index of one queue. The constructor blocks while it recovers the index and drops transient entries.
 
-    `publish`, `deliver`, `acknowledge`, `mark` and `take` never touch the disk and belong to one thread. `write`,
-    `sync`, `checkpoint`, `read`, `references`, `close` and `erase` block and may run in others meanwhile. Entries that
-    are not persistent are forgotten at the start. Raises `FormatError` for files of a newer release.
+    `publish`, `deliver`, `acknowledge`, `mark` and `take` do no I/O and must be called on one thread. `write`, `sync`,
+    `checkpoint`, `read`, `references`, `close` and `erase` block, and may run concurrently on other threads. Raises
+    `FormatError` for files in a newer format.
     """
 
     def __init__(self, disk: Disk, folder: str) -> None:
         begun = perf_counter()
         self.report = RecoveryReport()
-        """What the start has found."""
+        """The result of recovery."""
         self.stats = QueueIndexStats()
         self._files = IndexDirectory(disk, folder)
         self._codec = self._files.codec
@@ -80,15 +80,15 @@ class QueueIndex:
         self._checkpoint = Checkpoint(self._files, self._journal, self._health, self.stats)
         self._reader = EntryReader(self._files, self._table, self.stats, self._buffer_lock, self._disk_lock)
         self.next_seq = recovery.next_seq()
-        """Sequence number behind the highest that was published; it never falls, whatever is acknowledged."""
+        """One past the highest sequence number ever published. It never decreases."""
         self._taken, self._taken_seq = self._buffer.mark(), self.next_seq
         """End of the buffer and `next_seq` at the last `take`."""
         self.incomplete = recovery.incomplete()
-        """A file of the index was missing or truncated at the start."""
+        """Whether recovery found an index file missing or truncated."""
         if self.incomplete:
             log.error("an index file of %s is missing or truncated: its messages are lost", folder)
         self.octets_found = recovery.total_bytes()
-        """Octets of the messages that the start has found."""
+        """Total size of the recovered messages."""
         with suppress(DiskFullError):
             self.checkpoint()
         self.report.messages = len(self)
@@ -100,20 +100,20 @@ class QueueIndex:
 
     @property
     def low_seq(self) -> int:
-        """The lowest sequence number that is not acknowledged; `next_seq` when there is none."""
+        """The lowest unacknowledged sequence number, or `next_seq` if there is none."""
         with self._buffer_lock:
             lowest = self._table.lowest()
             return self.next_seq if lowest is None else lowest
 
     @property
     def unsaved_bytes(self) -> int:
-        """Octets of messages that are kept in memory until the next checkpoint."""
+        """Bytes of entries that stay in memory until the next checkpoint."""
         with self._buffer_lock:
             return self._table.unsaved_bytes
 
     @property
     def checkpoint_due(self) -> bool:
-        """The journal is long, or what only it has is much."""
+        """Whether the journal or the unsaved entries have reached a limit."""
         return (
             self._buffer.journaled >= JOURNAL_LIMIT
             or self._journal.size() >= MAX_JOURNAL_BYTES
@@ -122,12 +122,12 @@ class QueueIndex:
 
     # Changes
     def publish(self, entries: Sequence[QueueEntry]) -> None:
-        """Messages came in; durable after the next `sync`."""
+        """Add entries. They are durable after the next `sync`."""
         for batch in to_batches(entries):
             self.publish_batch(batch)
 
     def publish_batch(self, batch: EntryBatch) -> None:
-        """As `publish`, and fast; a number that was published before is passed over."""
+        """Like `publish`, but faster. Sequence numbers that were already published are skipped."""
         first, ids, sizes, expiries, bodies, persistent, _ = batch
         heads = encode_heads(self._codec, first, ids, sizes, expiries, bodies, persistent=persistent)
         with self._buffer_lock:
@@ -136,28 +136,28 @@ class QueueIndex:
             self.next_seq = max(self.next_seq, first + len(ids))
 
     def deliver(self, seqs: range, deliveries: int) -> None:
-        """Messages were handed out for the n-th time."""
+        """Set the delivery count of a range of entries."""
         with self._buffer_lock:
             self._table.deliver(seqs, deliveries)
             self._buffer.add([encode_deliver(self._codec, seqs, deliveries)], 1)
 
     def acknowledge(self, seqs: range) -> None:
-        """The queue is done with these messages; those acknowledged already are passed over."""
+        """Remove a range of entries. Those already acknowledged are skipped."""
         with self._buffer_lock:
             self._table.acknowledge(seqs)
             self._buffer.add([encode_acknowledge(self._codec, seqs)], 1)
 
     def mark(self, name: bytes, value: int) -> None:
-        """Keep a small fact: the highest value of that name, durable with what was published before it.
+        """Raise the named mark to `value`. The mark becomes durable together with the entries published before it.
 
-        There may be 10,000 names; beyond that the one not set for longest goes. See also `queuemarks.PINNED`.
+        Up to 10,000 marks are kept, and the least recently set is evicted. See also `queuemarks.PINNED`.
         """
         with self._buffer_lock:
             self._new_marks.append((name, value))
             self._buffer.add([encode_mark(self._codec, name, value)], 1)
 
     def replace_marks(self, values: Mapping[bytes, int]) -> None:
-        """Replace all marks, also by lower values. Blocks until that is durable; errors as those of `checkpoint`."""
+        """Replace all marks, even with lower values. Blocks until they are durable, and raises like `checkpoint`."""
         with self._buffer_lock:
             self._marks, self._new_marks = QueueMarks(), list(values.items())
         self.checkpoint()
@@ -181,19 +181,19 @@ class QueueIndex:
         self.checkpoint()
 
     def marks(self) -> dict[bytes, int]:
-        """The value of each mark."""
+        """Return the value of each mark."""
         with self._buffer_lock:
             marks = self._marks.copy()
             marks.update(self._new_marks)
             return marks.values()
 
     def seqs_after_marks(self) -> list[range]:
-        """Sequence numbers that the start found published behind the last mark: a mark about them may be lost."""
+        """Return the sequence numbers that recovery found after the last mark. Their marks may have been lost."""
         return list(self._marks.after_last_mark)
 
     # Writing
     def take(self) -> JournalPosition | None:
-        """What happened up to now, for `write`; None when all of it was written."""
+        """Return the position to `write` up to, or None if there are no unwritten changes."""
         with self._buffer_lock:
             self._take()
             return self._taken if self._buffer else None
@@ -204,10 +204,10 @@ class QueueIndex:
         self._taken, self._taken_seq = self._buffer.mark(), self.next_seq
 
     def write(self, taken: JournalPosition, *, sync: bool = True) -> None:
-        """Append what happened up to then to the journal. sync: and make it durable.
+        """Append the changes up to a position to the journal, and sync it unless `sync` is false.
 
-        Nothing remains to be done for what a checkpoint has covered meanwhile.
-        Raises `DiskFullError`: try again, or `take` again, nothing is lost; and `StoreFailedError`, which is final.
+        Changes that a checkpoint has covered meanwhile are skipped. Raises `DiskFullError`, after which nothing is lost
+        and the call can be retried with the same or a newer position, or `StoreFailedError`, which is fatal.
         """
         with self._disk_lock:
             self._health.check()
@@ -230,11 +230,11 @@ class QueueIndex:
 
     @property
     def unsynced(self) -> bool:
-        """Something was written and is not durable yet."""
+        """Whether the journal has writes that are not durable yet."""
         return self._journal.unsynced
 
     def sync(self) -> None:
-        """Make durable what happened before; errors as those of `write`."""
+        """Make all earlier changes durable. Raises like `write`."""
         self.write(self.take() or JournalPosition(0))
 
     def checkpoint(self, *, taken_only: bool = False) -> None:
@@ -269,15 +269,15 @@ class QueueIndex:
 
     # Reading
     def read(self, seqs: range) -> list[QueueEntry]:
-        """Entries of that range that are not acknowledged, in order."""
+        """Return the unacknowledged entries in a range, in order."""
         return [entry for batch in self.read_batches(seqs) for entry in batch.entries()]
 
     def read_batches(self, seqs: range) -> list[EntryBatch]:
-        """As `read`."""
+        """Like `read`, but return batches."""
         return self._reader.batches(seqs)
 
     def holding(self, seqs: range) -> list[range]:
-        """The numbers of that range that are not acknowledged."""
+        """Return the unacknowledged sequence numbers in a range."""
         with self._buffer_lock:
             return self._table.holding(seqs)
 
@@ -288,27 +288,27 @@ class QueueIndex:
             return [(each, times) for segment, part in known for each, times in segment.delivery_counts(part) if times]
 
     def next_expiry(self, seqs: range) -> int:
-        """When the first message of that range expires, or a time before it; 0 for never."""
+        """Return a lower bound on the earliest expiry in a range, or 0 if nothing expires."""
         with self._buffer_lock:
             return self._table.next_expiry(seqs)
 
     def take_expired(self, seqs: range, now: int) -> list[int]:
-        """Numbers of that range whose messages have expired; each is told once."""
+        """Return the sequence numbers in a range that have expired. Each is returned only once."""
         with self._buffer_lock:
             return self._table.take_expired(seqs, now)
 
     def set_expiries(self, first: int, expiries: "array[int]") -> None:
-        """Tell again when these consecutive messages expire."""
+        """Set the expiry times of consecutive entries again, so that `take_expired` can return them."""
         with self._buffer_lock:
             self._table.set_expiries(first, expiries)
 
     def references(self) -> Iterator[tuple[bytes, int]]:
-        """Message ids this queue needs from the message store, with the number of references; for a recount."""
+        """Yield (ID, reference count) for the bodies that this queue needs, as input to `MessageStore.recount`."""
         return self._reader.references()
 
     # Shutdown
     def close(self) -> None:
-        """Make all durable and leave a short journal behind; where the disk is full, the long one is as good."""
+        """Sync, checkpoint and close. If the disk is full, the checkpoint is skipped; the journal is sufficient."""
         try:
             self.sync()
             with suppress(DiskFullError):
@@ -317,7 +317,7 @@ class QueueIndex:
             self._journal.close()
 
     def erase(self) -> None:
-        """Delete the queue's files; the index is of no use afterwards."""
+        """Delete the queue's files. The index cannot be used afterwards."""
         with self._disk_lock:
             self._journal.close()
             self._files.erase()

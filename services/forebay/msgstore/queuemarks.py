@@ -1,4 +1,4 @@
-"""Small facts that a queue keeps beside its entries: the highest number taken from each publisher."""
+"""Marks: named counters stored with a queue, such as the highest sequence number accepted from each publisher."""
 
 from collections.abc import Iterable, Iterator
 
@@ -6,7 +6,7 @@ from forebay.msgstore.queuerecord import encode_mark
 from forebay.msgstore.record import Codec
 
 NAMES = 10_000
-"""Marks a queue; beyond it the one that was not set for longest goes."""
+"""Maximum marks per queue. The least recently set is evicted."""
 PINNED = b"\xff"
 """Prefix of marks that are exempt from `NAMES`: their owner bounds and removes them. No UTF-8 name begins with it."""
 REMOVED = (1 << 64) - 1
@@ -14,16 +14,16 @@ REMOVED = (1 << 64) - 1
 
 
 class QueueMarks:
-    """Values by name; a value never goes down."""
+    """Mark values by name. Unless it is pinned, a mark never decreases."""
 
     def __init__(self) -> None:
         self._values: dict[bytes, int] = {}
         self._pinned: dict[bytes, int] = {}
         self.after_last_mark: list[range] = []
-        """At the start: sequence numbers that were published behind the last mark that was news."""
+        """Set by recovery: the sequence numbers published after the last record that raised a mark."""
 
     def set(self, name: bytes, value: int) -> None:
-        """Raise a mark; the name counts as used last."""
+        """Raise a mark and make it the most recently set."""
         if not name.startswith(PINNED):
             self._values[name] = max(value, self._values.pop(name, 0))
         elif value == REMOVED:
@@ -45,22 +45,22 @@ class QueueMarks:
         return other
 
     def restore(self, name: bytes, value: int) -> None:
-        """The journal has this mark."""
+        """Replay a mark record from the journal."""
         if value > self._values.get(name, -1) and not name.startswith(PINNED):
             self.after_last_mark.clear()
         self.set(name, value)
 
     def published(self, seq: int) -> None:
-        """The journal has this entry."""
+        """Replay a publish record from the journal."""
         if self.after_last_mark and self.after_last_mark[-1].stop == seq:
             self.after_last_mark[-1] = range(self.after_last_mark[-1].start, seq + 1)
         else:
             self.after_last_mark.append(range(seq, seq + 1))
 
     def values(self) -> dict[bytes, int]:
-        """All of them, the one not set for longest first."""
+        """Return all marks: the pinned ones, then the others from least to most recently set."""
         return self._pinned | self._values
 
     def records(self, codec: Codec) -> Iterator[bytes]:
-        """All of them for a new journal."""
+        """Encode all marks for a new journal."""
         return (encode_mark(codec, name, value) for name, value in self.values().items())

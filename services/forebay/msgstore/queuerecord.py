@@ -1,13 +1,13 @@
-"""Records of a queue index: publish, deliver, acknowledge, mark, horizon. Journal and segments hold the same ones.
+"""The record formats of a queue index, which are the same in journals and segment files.
 
-They are records as `record` describes them, with the sequence number, or the first of a range, as stamp. Bodies:
+They use the framing in `record`. The stamp is the sequence number, or the first of a range. The bodies are:
 
-    publish      flags 1 | zero 3 | size of the message 4 | expiry 8 | the message itself, when it is embedded
-    deliver      length of the range 4 | times delivered 4
-    acknowledge  length of the range 4
-    mark         the mark's name; the stamp is its value. In journals alone
-    horizon      nothing; the stamp is the first number that was never used, and the id is the total size of the
-                 segment files (0 if unknown). In journals alone
+    publish      flags 1 | zero 3 | message size 4 | expiry 8 | the message, if it is embedded
+    deliver      range length 4 | delivery count 4
+    acknowledge  range length 4
+    mark         the mark's name; the stamp is its value (journals only)
+    horizon      empty; the stamp is the first unused sequence number, and the ID is the total size of the
+                 segment files, or 0 if unknown (journals only)
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -26,12 +26,12 @@ MARK = 4
 HORIZON = 5
 
 EMBED_BELOW = 4096
-"""Octets from which a message goes to the message store even if one queue alone gets it."""
+"""Messages of this size or larger go to the message store even if only one queue receives them."""
 
 PUBLISH_HEAD = Struct(">BxxxIQ")
-"""What the body of a publish record begins with: flags, size, expiry."""
+"""The fixed part of a publish record's body: flags, size and expiry."""
 _PUBLISH_SUMMED = Struct(">BBxxIQ16sBxxxIQ")
-"""What a publish record's checksum covers behind the marker, but for the message."""
+"""The fields of a publish record between the checksum and the embedded message."""
 _START = Struct(">8sI")
 _DELIVER = Struct(">II")
 _ACKNOWLEDGE = Struct(">I")
@@ -45,28 +45,28 @@ class QueueEntry(NamedTuple):
     """One message in one queue."""
 
     seq: int
-    """Its place in the queue; grows by one a message."""
+    """Position in the queue; increases by one per message."""
     id: bytes
-    """16 octets, as in the message store."""
+    """The 16-byte ID used by the message store."""
     size: int
-    """Octets of the message."""
+    """Message size in bytes."""
     expiry: int = 0
     """Milliseconds since the epoch; 0 for never."""
     persistent: bool = True
-    """Else it is forgotten at the next start."""
+    """If false, the entry is dropped on restart."""
     body: bytes | None = None
-    """The message, when it is embedded; else it is in the message store."""
+    """The message if it is embedded, or None if it is in the message store."""
     deliveries: int = 0
-    """How often it was handed to a consumer."""
+    """How many times it has been delivered to a consumer."""
 
 
 def embeds(size: int, queues: int) -> bool:
-    """Whether a message of that size, which so many queues get, is kept in the index of its queue."""
+    """Return whether a message of this size, routed to this many queues, is embedded in the queue index."""
     return queues == 1 and size < EMBED_BELOW
 
 
 def encode_publish(codec: Codec, entry: QueueEntry) -> bytes:
-    """Record of a message that came into the queue."""
+    """Encode a publish record."""
     body = entry.body or b""
     flags = PERSISTENT * entry.persistent | EMBEDDED * (entry.body is not None)
     payload = PUBLISH_HEAD.pack(flags, entry.size, entry.expiry) + body
@@ -83,7 +83,7 @@ def encode_heads(
     *,
     persistent: bool,
 ) -> list[bytes]:
-    """Publish records of consecutive numbers, each without the embedded message that ends it."""
+    """Encode publish records for consecutive sequence numbers, without their trailing embedded messages."""
     summed, begin = _PUBLISH_SUMMED.pack, _START.pack
     embedded: Sequence[bytes] = [body or b"" for body in bodies] if bodies else [b""] * len(ids)
     columns = zip(count(first), ids, sizes, expiries or repeat(0), map(len, embedded), _flags(bodies, persistent))
@@ -106,7 +106,7 @@ def _flags(bodies: Sequence[bytes | None] | None, persistent: bool) -> Iterable[
 
 
 def interleave_bodies(heads: list[bytes], bodies: Sequence[bytes | None] | None) -> list[bytes]:
-    """Heads and the messages that end them, in the order in which they are written."""
+    """Interleave record heads with their embedded messages, in write order."""
     if not bodies:
         return heads
     buffers: list[bytes] = [b""] * (2 * len(heads))
@@ -116,48 +116,48 @@ def interleave_bodies(heads: list[bytes], bodies: Sequence[bytes | None] | None)
 
 
 def decode_publish(seq: int, id: bytes, payload: bytes) -> QueueEntry:
-    """Read the body of a publish record."""
+    """Decode the body of a publish record."""
     flags, size, expiry = PUBLISH_HEAD.unpack_from(payload)
     body = payload[PUBLISH_HEAD.size :] if flags & EMBEDDED else None
     return QueueEntry(seq, id, size, expiry, bool(flags & PERSISTENT), body)
 
 
 def encode_deliver(codec: Codec, seqs: range, deliveries: int) -> bytes:
-    """Record that these messages were delivered for the n-th time; a repeat of it changes nothing."""
+    """Encode a deliver record. It holds an absolute count, so replay is idempotent."""
     payload = _DELIVER.pack(len(seqs), deliveries)
     return codec.head(_NO_ID, (payload,), len(payload), seqs.start, DELIVER) + payload
 
 
 def decode_deliver(first: int, payload: bytes) -> tuple[range, int]:
-    """Read the body of a deliver record: sequence numbers and times delivered."""
+    """Decode the body of a deliver record into sequence numbers and a delivery count."""
     count, deliveries = _DELIVER.unpack(payload)
     return range(first, first + count), deliveries
 
 
 def encode_acknowledge(codec: Codec, seqs: range) -> bytes:
-    """Record that the queue is done with these messages."""
+    """Encode an acknowledge record."""
     payload = _ACKNOWLEDGE.pack(len(seqs))
     return codec.head(_NO_ID, (payload,), len(payload), seqs.start, ACKNOWLEDGE) + payload
 
 
 def decode_acknowledge(first: int, payload: bytes) -> range:
-    """Read the body of an acknowledge record."""
+    """Decode the body of an acknowledge record."""
     (count,) = _ACKNOWLEDGE.unpack(payload)
     return range(first, first + count)
 
 
 def encode_mark(codec: Codec, name: bytes, value: int) -> bytes:
-    """Record of a small fact beside the messages."""
+    """Encode a mark record."""
     return codec.head(_NO_ID, (name,), len(name), value, MARK) + name
 
 
 def encode_horizon(codec: Codec, next_seq: int, segment_bytes: int = 0) -> bytes:
-    """Record that all lower numbers were used, though nothing may be left to show it."""
+    """Encode a horizon record, which preserves `next_seq` even after all entries have been deleted."""
     return codec.head(segment_bytes.to_bytes(len(_NO_ID)), (), 0, next_seq, HORIZON)
 
 
 def ranges(seqs: Iterable[int]) -> Iterator[range]:
-    """Ascending numbers as ranges without gaps."""
+    """Group ascending numbers into contiguous ranges."""
     start = stop = None
     for seq in seqs:
         if start is None or seq != stop:

@@ -1,4 +1,4 @@
-"""Direct reads: bodies from their files without asking the writer, neighbours by one read."""
+"""Read message bodies directly from their files, bypassing the writer and coalescing adjacent records."""
 
 import asyncio
 import struct
@@ -18,32 +18,32 @@ from forebay.msgstore.record import CHECKSUM_START, HEAD_SIZE, Codec
 from forebay.msgstore.scan import UNREADABLE
 
 MAX_READ_BYTES = 1 << 20
-"""Octets read at once at most, but for a longer record."""
+"""Maximum size of one read, unless a single record is larger."""
 
 MAX_GAP_BYTES = 4096
-"""Garbage between two records that is read over: cheaper than another call."""
+"""Reading over this much garbage between two records is cheaper than another system call."""
 
 
 class CacheState(Enum):
-    """A stored body that is not in the page cache."""
+    """The type of the `COLD` sentinel."""
 
     COLD = "cold"
 
 
 COLD: Final = CacheState.COLD
-"""Stands for a body that `read` would have to wait for; `fetch` it."""
+"""Returned by `read` for a body that is not in the page cache. Use `fetch` to get it."""
 
 Body = bytes | Literal[CacheState.COLD] | None
 
 _ReadTarget = tuple[Address, int, int]
-"""Place, octets of the body, position among the ids asked for."""
+"""Address, body size and position among the requested IDs."""
 
 _SUM_AND_TAIL = Struct(f">I{HEAD_SIZE - CHECKSUM_START}s")
 _SUM_AND_TAIL_SIZE = _SUM_AND_TAIL.size
 
 
 class _Request:
-    """One call of `read`: what was asked, what was found so far, what it took."""
+    """The state and statistics of one `read` call."""
 
     __slots__ = ("bodies", "buffer", "bytes_read", "calls", "cold", "ids", "read", "wait")
 
@@ -56,17 +56,17 @@ class _Request:
 
 
 class Reader:
-    """Reads bodies; safe in any thread."""
+    """Reads message bodies. Thread-safe."""
 
     def __init__(self, catalogue: Catalogue, codec: Codec) -> None:
         self._catalogue = catalogue
         self._codec = codec
         self._buffers: list[memoryview] = []
-        """Not in use: fresh memory costs more, page by page, than all the rest of a read."""
+        """Reusable buffers. Page faults on fresh memory would cost more than the rest of a read."""
         self._pool = ThreadPoolExecutor(1, "msgstore-reader")
 
     def read(self, ids: Sequence[bytes], *, wait: bool) -> list[Body]:
-        """Bodies in the order of the ids, checksums verified: see `MessageStore.read`. wait: for a cold disk."""
+        """Return verified bodies in the order of the IDs; see `MessageStore.read`. With `wait`, block on cold data."""
         catalogue = self._catalogue
         locations, files, flying = catalogue.pin(ids)
         request = _Request(ids, self._take_buffer(), wait)
@@ -82,7 +82,7 @@ class Reader:
         return request.bodies
 
     async def fetch(self, ids: Sequence[bytes]) -> list[bytes | None]:
-        """As `read`, but what is cold is read in a thread: never COLD."""
+        """Like `read`, but read cold bodies on a thread instead of returning `COLD`."""
         bodies = self.read(ids, wait=False)
         cold = [position for position, body in enumerate(bodies) if body is COLD]
         if cold:
@@ -94,7 +94,7 @@ class Reader:
         return [body for body in bodies if body is not COLD]
 
     def close(self) -> None:
-        """End the thread."""
+        """Stop the thread."""
         self._pool.shutdown()
 
     def _take_buffer(self) -> memoryview:
@@ -122,7 +122,10 @@ class Reader:
             self._decode(request, run, buffer[:done])
 
     def _read_individually(self, request: _Request, run: list[_ReadTarget], file: MessageFile, error: OSError) -> None:
-        """A bad block in a run must not take its neighbours with it; other errors are no fault of the record."""
+        """Retry a failed read record by record, so that a bad block costs only its own records.
+
+        Errors that do not indicate lost data are raised.
+        """
         if error.errno not in UNREADABLE:
             raise error
         if len(run) > 1:
@@ -133,7 +136,7 @@ class Reader:
             self._catalogue.discard_damaged(request.ids[position], address, str(error))
 
     def _decode(self, request: _Request, run: list[_ReadTarget], data: memoryview) -> None:
-        """The hottest loop of all: no call in it that could be spared."""
+        """Verify and extract the bodies of a run. This is the hottest loop, so it avoids function calls."""
         ids, bodies = request.ids, request.bodies
         head, started = _SUM_AND_TAIL.unpack_from, self._codec.start
         base = run[0][0] - HEAD_SIZE
@@ -152,11 +155,11 @@ class Reader:
                 damaged.append((address, position))
         request.read += len(run) - len(damaged)
         for address, position in damaged:
-            self._catalogue.discard_damaged(ids[position], address, "its checksum does not match")
+            self._catalogue.discard_damaged(ids[position], address, "checksum mismatch")
 
 
 def _runs(locations: list[Location | None]) -> list[list[_ReadTarget]]:
-    """The places in the order of the disk, grouped into what one read gets."""
+    """Sort locations into disk order and group them into single reads."""
     wanted = [(location[0], location[1], position) for position, location in enumerate(locations) if location]
     wanted.sort()
     starts: list[int] = []

@@ -1,15 +1,15 @@
-"""The on-disk format of files of records, version 1. Integers are big-endian, checksums CRC-32C.
+"""The on-disk record format, version 1. Integers are big-endian, and checksums are CRC-32C.
 
-    file    head, then records end to end
-    head    magic 8 | version 2 | zero 2 | file number 8 | marker 8 | checksum of all before 4
-    record  marker 8 | checksum 4 | version 1 | kind 1 | zero 2 | length of the body 4 | stamp 8 | id 16 | body
+    file    head, then records back to back
+    head    magic 8 | version 2 | zero 2 | file number 8 | marker 8 | checksum of the preceding fields 4
+    record  marker 8 | checksum 4 | version 1 | kind 1 | zero 2 | body length 4 | stamp 8 | ID 16 | body
 
-The marker is drawn at random when a store is made and begins each of its records. Whoever sends messages can't
-know it, so after damage the next record is where the marker is found next: a body that looks like records is never
-taken for some. Files of one store share it, which lets garbage collection copy records as they are.
+The marker is chosen at random when a store is created, and starts every record. After damage, scanning resumes at the
+next marker. Publishers cannot know it, so a body that imitates records is never mistaken for them. All files of a store
+share the marker, which lets garbage collection copy records unchanged.
 
-A record's checksum covers everything else in it, the marker included. The stamp grows with every record written and
-stays the same in a copy: of two records with one id, the higher stamp is the newer message.
+A record's checksum covers all its other fields, including the marker. The stamp increases with every record written and
+is preserved in copies: of two records with the same ID, the one with the higher stamp is newer.
 """
 
 import os
@@ -27,46 +27,46 @@ MAGIC = b"FOREBAYM"
 MARKER_SIZE = 8
 ID_SIZE = 16
 MAX_BODY = 0xFFFF_FFFF
-"""Octets of the longest body."""
+"""Maximum body size in bytes."""
 
 _FILE = Struct(">8sHHQ8sI")
 FILE_HEAD_SIZE = _FILE.size
 _TAIL = Struct(">BBxxIQ16s")
 RECORD = Struct(">8sIBBxxIQ16s")
-"""Fields of a record's head: marker, checksum, version, kind, length, stamp, id."""
+"""A record header: marker, checksum, version, kind, length, stamp and ID."""
 
 MESSAGE = 0
-"""Kind of the records in message files; queue indexes have their own."""
+"""The record kind in message files. Queue indexes define their own kinds."""
 
 HEAD_SIZE = RECORD.size
 CHECKSUM_START = MARKER_SIZE + 4
-"""Where in a record the octets after the checksum begin."""
+"""Offset within a record of the first byte after the checksum."""
 
 _CRC = Struct(">I")
 
 
 class FileHead(NamedTuple):
-    """What a message file says of itself."""
+    """The fields of a file header."""
 
     number: int
     marker: bytes
 
 
 def new_marker() -> bytes:
-    """A marker for a new store."""
+    """Return a random marker for a new store."""
     return os.urandom(MARKER_SIZE)
 
 
 def encode_file_head(head: FileHead, magic: bytes = MAGIC) -> bytes:
-    """The octets a file begins with."""
+    """Encode a file header."""
     start = _FILE.pack(magic, VERSION, 0, head.number, head.marker, 0)[:-4]
     return start + _CRC.pack(value(start))
 
 
 def decode_file_head(data: bytes, name: str, magic: bytes = MAGIC) -> FileHead | None:
-    """Read a file's head; None when it is damaged.
+    """Decode a file header, or return None if it is damaged.
 
-    Raises `FormatError` when it is whole, but of a version this release does not read.
+    Raises `FormatError` if it is valid but has an unsupported version.
     """
     if len(data) < FILE_HEAD_SIZE:
         return None
@@ -79,15 +79,15 @@ def decode_file_head(data: bytes, name: str, magic: bytes = MAGIC) -> FileHead |
 
 
 class Codec:
-    """Makes and checks the records of one marker."""
+    """Encodes record headers for one marker."""
 
     def __init__(self, marker: bytes) -> None:
         self.marker = marker
         self.start = value(marker)
-        """Checksum of the marker, which every record's checksum goes on from."""
+        """The CRC of the marker, which is the initial value of every record's checksum."""
 
     def head(self, id: bytes, parts: Sequence[Buffer], size: int, stamp: int, kind: int = MESSAGE) -> bytes:
-        """Head of a record whose body is `parts` end to end, `size` octets together."""
+        """Encode the header of a record whose body is the concatenation of `parts`, `size` bytes in total."""
         tail = _TAIL.pack(VERSION, kind, size, stamp, id)
         crc = extend(self.start, tail)
         for part in parts:

@@ -1,4 +1,4 @@
-"""What a store does when it is opened: take the snapshot of a clean stop, or read every message file."""
+"""Message store recovery: load the snapshot of a clean shutdown, or scan every message file."""
 
 import logging
 import re
@@ -30,7 +30,7 @@ from forebay.msgstore.writer import file_name
 from forebay.runtime.garbage_collection import collection_paused
 
 _make_entry: Callable[[tuple[bytes, int, int, int]], IndexEntry] = partial(tuple.__new__, IndexEntry)
-"""As `IndexEntry._make`, in half the time: it is called for every message of a store."""
+"""Equivalent to `IndexEntry._make` but twice as fast. It is called for every message."""
 
 _NAME = re.compile(r"(\d{10})\.messages")
 
@@ -38,28 +38,28 @@ log = logging.getLogger(__name__)
 
 
 def snapshot_name(directory: str) -> str:
-    """Name of the index snapshot of a clean stop."""
+    """Return the path of the index snapshot that a clean shutdown writes."""
     return f"{directory}/index.snapshot"
 
 
 def kept_name(directory: str) -> str:
-    """Name of the snapshot without entries that a clean stop leaves beside an index that keeps them itself."""
+    """Return the path of the entry-less snapshot that is written instead if the index persists itself."""
     return f"{directory}/index.kept"
 
 
 @dataclass
 class RecoveredState:
-    """A store's state after its start."""
+    """The state that the writer resumes from."""
 
     codec: Codec
     stamp: int
-    """Of the next record."""
+    """The stamp of the next record."""
     current: MessageFile | None
-    """A file that may be appended to."""
+    """The file to append to, if any."""
 
 
 class Recovery:
-    """One start of one store: fills an empty catalogue."""
+    """Fills an empty catalogue when a store is opened."""
 
     def __init__(self, disk: Disk, directory: str, catalogue: Catalogue) -> None:
         self.report = RecoveryReport()
@@ -69,9 +69,9 @@ class Recovery:
         self._stamp = 0
 
     def run(self, file_size: int) -> RecoveredState:
-        """Recover; blocks. file_size: a last file shorter than this is appended to after a clean stop.
+        """Recover the store. Blocks. After a clean shutdown, the last file is reused if it is below `file_size`.
 
-        Raises `FormatError` when the files are of a newer release, and `OSError` when the disk can't be read at all.
+        Raises `FormatError` for files in a newer format, or `OSError` if the disk cannot be read at all.
         """
         begun = perf_counter()
         with collection_paused():
@@ -101,7 +101,7 @@ class Recovery:
         return heads
 
     def _matches_files(self, saved: snapshot.Snapshot) -> bool:
-        """Whether the snapshot tells of the files that are there; those it misses are named."""
+        """Return whether the snapshot matches the files on disk, and report those that are missing."""
         files = self._catalogue.files
         lost = saved.files.keys() - files.keys()
         self.report.missing_files = [file_name(self._directory, number) for number in sorted(lost)]
@@ -110,7 +110,7 @@ class Recovery:
         return saved.files == {number: file.size for number, file in files.items()}
 
     def _load_snapshot(self, file_size: int) -> RecoveredState | None:
-        """Go on where a clean stop ended; None after any other."""
+        """Resume from a clean shutdown, or return None if there was none."""
         index = self._catalogue.index
         saved, kept = (self._saved(name(self._directory)) for name in (snapshot_name, kept_name))
         usage = index.begin(kept.mark if kept else None)
@@ -145,7 +145,7 @@ class Recovery:
         return RecoveredState(Codec(saved.marker), saved.stamp, current)
 
     def _read_all(self, heads: dict[int, FileHead | None]) -> RecoveredState:
-        """The slow way. The files are synced, for what a killed process left in the page cache counts from now on."""
+        """Scan every file. Also sync them, because the store now relies on data that may only be in the page cache."""
         codec = Codec(self._marker(heads))
         for number, file in sorted(self._catalogue.files.items()):
             self._catalogue.pin_files([file])
@@ -180,8 +180,8 @@ class Recovery:
             self._insert_found(file, fresh)
 
     def _fresh(self, block: list[ScannedRecord], locations: dict[bytes, Location | None]) -> list[ScannedRecord]:
-        """Of these the newest of each id, unless a newer one was found before."""
-        # Of two records with one id in one file the later is the newer: a copy has only one of each id.
+        """Return the newest record of each ID in a block, unless the index already has a newer one."""
+        # Within one file the later record is newer, because garbage collection copies each ID only once.
         newest = {found.id: found for found in block}
         return [
             found
@@ -196,7 +196,7 @@ class Recovery:
         file.add_live(sum(sizes) + HEAD_SIZE * len(fresh), len(fresh))
 
     def _displace(self, found: ScannedRecord, location: int, size: int) -> bool:
-        """Of two records with one id the later put counts; the other, or a copy of it, is garbage."""
+        """Remove the indexed record if `found` is newer, and return whether it was removed."""
         other = self._catalogue.files[location >> OFFSET_BITS]
         self._catalogue.pin_files([other])
         try:
@@ -210,7 +210,7 @@ class Recovery:
         return True
 
     def _marker(self, heads: dict[int, FileHead | None]) -> bytes:
-        """The marker most file heads carry; without any whole head, what the first record begins with."""
+        """Return the most common marker in the file headers or, if all are damaged, that of the first valid record."""
         known = Counter(head.marker for head in heads.values() if head)
         if known:
             return known.most_common(1)[0][0]

@@ -1,4 +1,4 @@
-"""What the start of a store or a queue index found."""
+"""The result of recovering a message store or a queue index."""
 
 import logging
 from collections.abc import Sequence
@@ -7,32 +7,32 @@ from dataclasses import dataclass, field
 from forebay.msgstore.scan import Damage
 
 MAX_LISTED = 1000
-"""Damages that a report names; beyond it they are only counted."""
+"""Damaged ranges beyond this number are only counted."""
 
 log = logging.getLogger(__name__)
 
 
 @dataclass
 class RecoveryReport:
-    """What the start of a store found. Whatever is not named here is served."""
+    """Statistics and damage found during recovery. All data not listed here is available."""
 
     clean: bool = False
-    """The stop before was clean: the index was read from its snapshot, not from the message files."""
+    """The previous shutdown was clean, so the index was loaded from a snapshot instead of the message files."""
     files: int = 0
     messages: int = 0
     octets: int = 0
-    """Of all message files."""
+    """Total size of the files in bytes."""
     seconds: float = 0.0
     damaged: int = 0
-    """Stretches set aside; each a record, or a place where records may have been."""
+    """Number of damaged ranges that were skipped. Each held, or may have held, records."""
     torn: int = 0
-    """Files that end in an unfinished write, as a crash leaves it; nothing confirmed is lost by that."""
+    """Number of files that end in an incomplete write. No confirmed message is affected."""
     missing_files: list[str] = field(default_factory=list)
     damages: list[Damage] = field(default_factory=list)
-    """By name, the first thousand."""
+    """The first 1,000 damaged ranges."""
 
     def add(self, damages: Sequence[Damage]) -> None:
-        """Count and name what a file has lost."""
+        """Count, list and log a file's damaged ranges."""
         torn = sum(damage.torn for damage in damages)
         self.torn += torn
         self.damaged += len(damages) - torn
@@ -40,5 +40,10 @@ class RecoveryReport:
         for damage in damages:
             level = logging.WARNING if damage.torn else logging.ERROR
             log.log(
-                level, "%s: %d octets at %d hold no whole record %s", damage.file, damage.size, damage.offset, damage.id
+                level,
+                "%s: skipped %d damaged bytes at offset %d %s",
+                damage.file,
+                damage.size,
+                damage.offset,
+                damage.id,
             )

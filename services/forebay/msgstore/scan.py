@@ -1,4 +1,4 @@
-"""Walking a file of records: every record's checksum verified, whatever is damaged passed over and named."""
+"""Scan a record file, verifying every checksum and skipping and reporting damaged ranges."""
 
 import errno
 from collections.abc import Callable, Iterator, Sequence
@@ -13,45 +13,45 @@ from forebay.msgstore.errors import FormatError
 from forebay.msgstore.record import CHECKSUM_START, FILE_HEAD_SIZE, HEAD_SIZE, MARKER_SIZE, RECORD, VERSION, Codec
 
 BLOCK = 1 << 20
-"""Octets read at once; a longer record is read whole."""
+"""Bytes per read. A larger record is read in one piece."""
 
 
 PAGE = 4096
-"""What a bad block on the disk takes with it."""
+"""The granularity at which unreadable data is skipped."""
 
 UNREADABLE = frozenset({errno.EIO, errno.ENOENT, errno.EBADMSG, errno.EUCLEAN})
 """Read errors that mean the data is gone. Any other error may pass, so it never counts as damage."""
 
 
 class ScannedRecord(NamedTuple):
-    """A whole record of a file."""
+    """A valid record found in a file."""
 
     offset: int
     size: int
-    """Octets of the body."""
+    """Body size in bytes."""
     stamp: int
     id: bytes
     kind: int
 
 
 _make_found: Callable[[tuple[int, int, int, bytes, int]], ScannedRecord] = partial(tuple.__new__, ScannedRecord)
-"""As `ScannedRecord._make`, in half the time: it is called for every record of a store."""
+"""Equivalent to `ScannedRecord._make` but twice as fast. It is called for every record."""
 
 
 class Damage(NamedTuple):
-    """A stretch of a file that holds no whole record."""
+    """A byte range of a file that holds no valid record."""
 
     file: str
     offset: int
     size: int
     id: str
-    """Message id in hex where a record's head was left to tell it, else empty."""
+    """The message ID in hex if the record header is still readable, otherwise empty."""
     torn: bool
-    """At the end of the file: most likely a write that a crash cut short before it was confirmed."""
+    """The range is at the end of the file, so it is probably an unconfirmed write that a crash interrupted."""
 
 
 class Scanner:
-    """Finds the whole records of one file. `damages` holds what it passed over, once `blocks` is exhausted."""
+    """Finds the valid records of one file. Once `blocks` is exhausted, `damages` lists the skipped ranges."""
 
     def __init__(self, file: Readable, codec: Codec) -> None:
         self.damages: list[Damage] = []
@@ -65,20 +65,20 @@ class Scanner:
         self._unreadable_until = 0
 
     def body(self, found: ScannedRecord) -> bytes:
-        """Body of a record of the block yielded last."""
+        """Return the body of a record in the most recently yielded block."""
         start = found.offset - self._base + HEAD_SIZE
         return self._data[start : start + found.size]
 
     def starts(self, block: Sequence[ScannedRecord], layout: Struct) -> list[tuple[Any, ...]]:
-        """The fields that the body of each of these records begins with; of the block yielded last."""
+        """Unpack the leading fields of each record's body. The records must be in the most recently yielded block."""
         shift, unpack, data = HEAD_SIZE - self._base, layout.unpack_from, self._data
         return [unpack(data, found.offset + shift) for found in block]
 
     def blocks(self, pause: Callable[[], None] | None = None) -> Iterator[list[ScannedRecord]]:
-        """Yield the records in order, a block of the file at a time.
+        """Yield the records in order, one block at a time. Unreadable data counts as damage.
 
-        pause: called after each block, to let other threads run. What the disk can't read counts as damaged.
-        Raises `FormatError` for a record of a newer version.
+        `pause` is called after each block, to let other threads run. Raises `FormatError` for a record in a newer
+        format.
         """
         while self._at < self._end:
             data = self._read()
@@ -134,7 +134,7 @@ class Scanner:
         return found
 
     def _resynchronise(self, data: bytes, at: int, id: str) -> int:
-        """Pass over damage up to the next marker, or to where one could begin in the octets not read yet."""
+        """Skip to the next marker, or to the first offset where one could extend into the unread data."""
         next_at = data.find(self._codec.marker, at + 1)
         if next_at < 0:
             last = self._at + len(data) == self._end
@@ -155,7 +155,7 @@ class Scanner:
 
 
 def guess_marker(file: Readable) -> bytes | None:
-    """The marker of a file whose head is damaged, if its first record is whole."""
+    """Return the marker of a file's first record if that record is valid. Used when the file header is damaged."""
     marker = file.pread(MARKER_SIZE, FILE_HEAD_SIZE)
     if len(marker) == MARKER_SIZE and next(Scanner(file, Codec(marker)).blocks(), None):
         return marker

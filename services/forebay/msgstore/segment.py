@@ -1,7 +1,7 @@
-"""A segment of a queue index in memory: what is published and acknowledged, and what its file does not say yet.
+"""The in-memory state of a queue index, divided into segments of 16,384 sequence numbers.
 
-An octet of state, four of the place in the file, two of deliveries and eight of expiry where there are any: that is
-what a message costs in memory that is on disk alone.
+An entry is "held" from when it is published until it is acknowledged. A checkpointed entry costs 1 byte of memory for
+its state and 4 for its file offset, plus 2 for the delivery count and 8 for the expiry if its segment uses them.
 """
 
 import re
@@ -18,35 +18,35 @@ from forebay.msgstore.queuerecord import encode_acknowledge, encode_deliver, int
 from forebay.msgstore.record import Codec
 
 ENTRIES = 16384
-"""Sequence numbers a segment."""
+"""Sequence numbers per segment."""
 
 MOST_DELIVERIES = 0xFFFF
-"""Deliveries are counted up to this."""
+"""Delivery counts saturate at this value."""
 
 _NONE, _PUBLISHED, _ACKNOWLEDGED = 0, 1, 2
 _HELD = re.compile(b"\x01+")
 
 
 class JournaledBatch(NamedTuple):
-    """Entries with the records that the journal has of them."""
+    """A batch of entries together with their encoded journal records."""
 
     batch: EntryBatch
     heads: list[bytes]
-    """Records but for the embedded messages."""
+    """The records, without their embedded messages."""
 
     def part(self, start: int, stop: int) -> "JournaledBatch":
-        """Those from position `start` to before `stop`."""
+        """Return the entries at positions `start` up to but excluding `stop`."""
         return JournaledBatch(self.batch.part(start, stop), self.heads[start:stop])
 
     @property
     def size(self) -> int:
-        """What it takes in the journal, and in memory meanwhile."""
+        """Bytes used in the journal, and in memory until the next checkpoint."""
         bodies = sum(map(len, filter(None, self.batch.bodies))) if self.batch.bodies else 0
         return bodies + len(self.heads) * len(self.heads[0])
 
 
 class UnsavedChanges:
-    """What happened to a segment since its file was last written. Its ranges may name what is gone by now."""
+    """Changes to a segment since its file was last written. They may refer to entries acknowledged since."""
 
     __slots__ = ("acknowledged", "delivered", "published", "size")
 
@@ -60,7 +60,7 @@ class UnsavedChanges:
         return bool(self.published or self.delivered or self.acknowledged)
 
     def after(self, before: "UnsavedChanges") -> "UnsavedChanges":
-        """This after `before`, as one."""
+        """Append these changes to `before`, and return it."""
         before.published += self.published
         before.delivered += self.delivered
         before.acknowledged += self.acknowledged
@@ -69,17 +69,17 @@ class UnsavedChanges:
 
 
 class SegmentRecords(NamedTuple):
-    """What is appended to a segment's file."""
+    """Encoded records to append to a segment file."""
 
     buffers: list[bytes]
-    """Records, end to end."""
+    """The records, to be concatenated."""
     number: int
     positions: list[tuple[int, list[int]]]
-    """The first sequence number of each stretch, and where its records begin, counted from the first piece."""
+    """For each run of entries: its first sequence number and the records' offsets within `buffers`."""
 
 
 class Segment:
-    """State of a segment; every change may be repeated without effect, as recovery does. Its user locks."""
+    """The state of one segment. Every change is idempotent, as recovery requires. Not thread-safe."""
 
     __slots__ = (
         "_deliveries",
@@ -97,23 +97,22 @@ class Segment:
     def __init__(self, number: int) -> None:
         self.number = number
         self.start = number * ENTRIES
-        """Its first sequence number."""
+        """The first sequence number."""
         self.live = 0
-        """Published and not acknowledged."""
+        """The number of held entries."""
         self.has_file = False
-        """Its file exists."""
         self.stored = False
-        """The message store has the contents of some of its messages."""
+        """Whether any entry's body is in the message store."""
         self.unsaved = UnsavedChanges()
-        """What its file does not say yet."""
+        """Changes that are not in the segment file yet."""
         self._state = bytearray(ENTRIES)
         self._offsets = array("I", bytes(4 * ENTRIES))
         self._deliveries: array[int] | None = None
         self._expiries: Expiries | None = None
 
-    # What happens
+    # Changes
     def publish(self, journaled: JournaledBatch) -> None:
-        """Messages came in; those that are known already are passed over."""
+        """Add entries, skipping those that are already known."""
         batch = journaled.batch
         start, count = batch.first - self.start, len(batch.ids)
         if self._state.count(_NONE, start, start + count) < count:
@@ -125,7 +124,7 @@ class Segment:
         self.unsaved.size += journaled.size
 
     def restore(self, first: int, offsets: "array[int]", expiries: "array[int] | None") -> None:
-        """The file says that consecutive messages came in; their records are at these places in it."""
+        """Replay consecutive publish records found at these offsets in the segment file."""
         start, count = first - self.start, len(offsets)
         # In a segment file, a record that follows the acknowledgement of its number was written by `republish`.
         self.release(range(first, first + count))
@@ -138,7 +137,7 @@ class Segment:
                 self._enter(slot, 1, expiries[slot - start : slot - start + 1] if expiries else None)
 
     def deliver(self, seqs: range, times: int, *, saved: bool = False) -> None:
-        """Messages were delivered for the n-th time. saved: the file says so already."""
+        """Set the delivery count of a range. `saved` means that the segment file already has the change."""
         if self._deliveries is None:
             self._deliveries = array("H", bytes(2 * ENTRIES))
         start = seqs.start - self.start
@@ -147,7 +146,7 @@ class Segment:
             _extend(self.unsaved.delivered, seqs)
 
     def acknowledge(self, seqs: range, *, saved: bool = False) -> None:
-        """Messages are done with."""
+        """Acknowledge a range. `saved` means that the segment file already has the change."""
         state, start, stop = self._state, seqs.start - self.start, seqs.stop - self.start
         held = state.count(_PUBLISHED, start, stop)
         if not held:
@@ -169,27 +168,27 @@ class Segment:
             if self._expiries is not None:
                 self._expiries.set(start, array("Q", [0]))
 
-    # What is there
+    # Queries
     def has_acknowledged(self, seqs: range) -> bool:
         """Return whether any of these numbers is recorded as acknowledged."""
         return self._state.find(_ACKNOWLEDGED, seqs.start - self.start, seqs.stop - self.start) >= 0
 
     def holds(self, seqs: range) -> int:
-        """How many of these are here and not acknowledged."""
+        """Return the number of held entries in a range."""
         return self._state.count(_PUBLISHED, seqs.start - self.start, seqs.stop - self.start)
 
     def holding(self, seqs: range) -> list[range]:
-        """Those of the segment's numbers in the range that are here and not acknowledged."""
+        """Return the held sequence numbers in a range."""
         return self._holding(seqs.start - self.start, seqs.stop - self.start)
 
     def saved(self, seqs: range) -> Iterator[tuple[int, int]]:
-        """Numbers in the range that are held and whose record is in the file, with its place there."""
+        """Yield (sequence number, file offset) for each held entry in a range that is in the segment file."""
         for part in self.holding(seqs):
             offsets = self._offsets[part.start - self.start : part.stop - self.start]
             yield from ((seq, offset) for seq, offset in zip(part, offsets, strict=True) if offset)
 
     def journaled(self, seqs: range) -> Iterator[EntryBatch]:
-        """Entries in the range that are held and whose record is in the journal alone."""
+        """Yield the held entries in a range that are only in the journal."""
         for batch, _ in self.unsaved.published:
             start, stop = max(batch.first, seqs.start), min(batch.first + len(batch.ids), seqs.stop)
             if start < stop:
@@ -197,7 +196,7 @@ class Segment:
                     yield batch.part(part.start - batch.first, part.stop - batch.first)
 
     def deliveries(self, seqs: range) -> "array[int] | None":
-        """How often each of these was delivered; None when none was."""
+        """Return the delivery counts of a range, or None if all are zero."""
         if self._deliveries is None:
             return None
         part = self._deliveries[seqs.start - self.start : seqs.stop - self.start]
@@ -216,31 +215,31 @@ class Segment:
                 first = stop
 
     def next_expiry(self, seqs: range) -> int:
-        """The first expiry of the held messages in the range, or a time before it; 0 for none."""
+        """Return a lower bound on the earliest expiry of the held entries in a range, or 0 if none expires."""
         if self._expiries is None:
             return 0
         return self._expiries.next_expiry(self._state, seqs.start - self.start, seqs.stop - self.start)
 
     def take_expired(self, seqs: range, now: int) -> list[int]:
-        """The held messages in the range that have expired; each is told once."""
+        """Return the held sequence numbers in a range that have expired. Each is returned only once."""
         if self._expiries is None:
             return []
         positions = self._expiries.take(self._state, seqs.start - self.start, seqs.stop - self.start, now)
         return [self.start + slot for slot in positions]
 
     def set_expiries(self, first: int, expiries: "array[int]") -> None:
-        """Tell again when these expire."""
+        """Set the expiry times of consecutive entries."""
         if self._expiries is None:
             self._expiries = Expiries(ENTRIES)
         self._expiries.set(first - self.start, expiries)
 
     def highest(self) -> int:
-        """The highest sequence number published, acknowledged or not; -1 without any."""
+        """Return the highest published sequence number, even if it is acknowledged, or -1."""
         slot = max(self._state.rfind(_PUBLISHED), self._state.rfind(_ACKNOWLEDGED))
         return self.start + slot if slot >= 0 else -1
 
     def lowest(self) -> int:
-        """The lowest sequence number still here; only while some is."""
+        """Return the lowest held sequence number. The segment must not be empty."""
         return self.start + self._state.index(_PUBLISHED)
 
     # Saving
@@ -255,7 +254,7 @@ class Segment:
         return saving
 
     def records(self, saving: UnsavedChanges, codec: Codec) -> SegmentRecords:
-        """What is still true of that, for the segment's file."""
+        """Encode the changes that still matter for the segment file."""
         buffers: list[bytes] = []
         positions: list[tuple[int, list[int]]] = []
         at = count = 0
@@ -273,13 +272,13 @@ class Segment:
         return SegmentRecords(buffers + more, count + len(more), positions)
 
     def saved_at(self, offset: int, records: SegmentRecords) -> None:
-        """Those were written to the file, from that offset on."""
+        """Record the entries' file offsets after `records` was written at `offset`."""
         for first, offsets in records.positions:
             slot = first - self.start
             self._offsets[slot : slot + len(offsets)] = array("I", [offset + at for at in offsets])
 
     def put_back(self, saving: UnsavedChanges) -> None:
-        """It was not written after all."""
+        """Restore changes whose write failed."""
         self.unsaved = self.unsaved.after(saving)
         self._forget()
 
@@ -288,13 +287,12 @@ class Segment:
             yield from (encode_deliver(codec, seqs, times) for seqs, times in self.delivery_counts(part))
 
     def _acknowledge_records(self, ranges: list[range], codec: Codec) -> Iterator[bytes]:
-        """Of what the file has: the others came and went without it."""
+        """Encode acknowledgements, but only for ranges that have entries in the file."""
         for seqs in _merged(ranges):
             if any(self._offsets[seqs.start - self.start : seqs.stop - self.start]):
                 yield from (encode_acknowledge(codec, part) for part in self._not_held(seqs))
 
     def _not_held(self, seqs: range) -> Iterator[range]:
-        """The numbers in a range that are not held."""
         start = seqs.start
         for part in self.holding(seqs):
             if part.start > start:
@@ -317,7 +315,7 @@ class Segment:
                 self.publish(journaled.part(position, position + 1))
 
     def _forget(self) -> None:
-        """Let go of the oldest messages of the journal that are acknowledged."""
+        """Free the oldest unsaved batches that are fully acknowledged."""
         published = self.unsaved.published
         while published and not self.holds(published[0].batch.seqs):
             self.unsaved.size -= published.popleft().size
@@ -329,17 +327,17 @@ class Segment:
 
 
 def segment_number(seq: int) -> int:
-    """Number of the segment that a sequence number belongs to."""
+    """Return the number of the segment that contains a sequence number."""
     return seq // ENTRIES
 
 
 def segment_seqs(number: int) -> range:
-    """All sequence numbers of a segment."""
+    """Return the sequence numbers of a segment."""
     return range(number * ENTRIES, (number + 1) * ENTRIES)
 
 
 def split_by_segment(seqs: range) -> Iterator[range]:
-    """A range cut at the bounds of segments."""
+    """Split a range at segment boundaries."""
     start = seqs.start
     while start < seqs.stop:
         stop = min(seqs.stop, segment_seqs(segment_number(start)).stop)
@@ -355,7 +353,7 @@ def _extend(ranges: list[range], seqs: range) -> None:
 
 
 def _merged(ranges: list[range]) -> list[range]:
-    """The same numbers, ascending and each once."""
+    """Merge ranges into ascending, disjoint ones."""
     merged: list[range] = []
     for seqs in sorted(ranges, key=lambda seqs: seqs.start):
         if merged and seqs.start <= merged[-1].stop:
@@ -366,16 +364,16 @@ def _merged(ranges: list[range]) -> list[range]:
 
 
 class SegmentSave(NamedTuple):
-    """A segment that a checkpoint writes."""
+    """One segment's share of a checkpoint."""
 
     segment: Segment
     unsaved: UnsavedChanges
     done: bool
-    """Nothing of the segment is needed any more."""
+    """The segment holds no entries, so its file can be deleted."""
 
 
 class SegmentTable:
-    """Segments by number; a range of sequence numbers goes to those that it touches. Its user locks."""
+    """A queue's segments by number. Dispatches each range to the segments that it overlaps. Not thread-safe."""
 
     def __init__(self) -> None:
         self._segments: dict[int, Segment] = {}
@@ -384,68 +382,68 @@ class SegmentTable:
         return sum(segment.live for segment in self._segments.values())
 
     def numbers(self) -> list[int]:
-        """Those of all segments, ascending."""
+        """Return the segment numbers in ascending order."""
         return sorted(self._segments)
 
     def segment(self, number: int) -> Segment:
-        """The segment of that number, made when it is missing."""
+        """Return a segment, creating it if necessary."""
         segment = self._segments.get(number)
         if segment is None:
             segment = self._segments[number] = Segment(number)
         return segment
 
     def known(self, seqs: range) -> Iterator[tuple[Segment, range]]:
-        """The segments that hold some of these numbers, with the part of each."""
+        """Yield each existing segment that overlaps a range, with the overlap."""
         for part in split_by_segment(seqs):
             if segment := self._segments.get(segment_number(part.start)):
                 yield segment, part
 
-    # What happens
+    # Changes
     def publish(self, journaled: JournaledBatch) -> None:
-        """Messages came in."""
+        """Add entries."""
         first = journaled.batch.first
         for part in split_by_segment(journaled.batch.seqs):
             self.segment(segment_number(part.start)).publish(journaled.part(part.start - first, part.stop - first))
 
     def deliver(self, seqs: range, times: int, *, saved: bool = False) -> None:
-        """Messages were delivered for the n-th time. saved: the files say so already."""
+        """Set the delivery count of a range. `saved` means that the files already have the change."""
         for segment, part in self.known(seqs):
             segment.deliver(part, times, saved=saved)
 
     def acknowledge(self, seqs: range, *, saved: bool = False) -> None:
-        """Messages are done with."""
+        """Acknowledge a range. `saved` means that the files already have the change."""
         for segment, part in self.known(seqs):
             segment.acknowledge(part, saved=saved)
 
-    # What is there
+    # Queries
     def lowest(self) -> int | None:
-        """The lowest sequence number that is held."""
+        """Return the lowest held sequence number, or None."""
         return min((segment.lowest() for segment in self._segments.values() if segment.live), default=None)
 
     def highest(self) -> int:
-        """The highest sequence number that is known, acknowledged or not; -1 without any."""
+        """Return the highest known sequence number, even if it is acknowledged, or -1."""
         return max((segment.highest() for segment in self._segments.values()), default=-1)
 
     def holding(self, seqs: range) -> list[range]:
-        """The numbers of that range that are held."""
+        """Return the held sequence numbers in a range."""
         return [held for segment, part in self.known(seqs) for held in segment.holding(part)]
 
     @property
     def unsaved_bytes(self) -> int:
-        """Octets of messages that the journal alone has."""
+        """Bytes of the entries that are only in the journal."""
         return sum(segment.unsaved.size for segment in self._segments.values())
 
     def next_expiry(self, seqs: range) -> int:
-        """When the first message of that range expires, or a time before it; 0 for never."""
+        """Return a lower bound on the earliest expiry in a range, or 0 if nothing expires."""
         times = [segment.next_expiry(part) for segment, part in self.known(seqs)]
         return min(filter(None, times), default=0)
 
     def take_expired(self, seqs: range, now: int) -> list[int]:
-        """Numbers of that range whose messages have expired; each is told once."""
+        """Return the sequence numbers in a range that have expired. Each is returned only once."""
         return [seq for segment, part in self.known(seqs) for seq in segment.take_expired(part, now)]
 
     def set_expiries(self, first: int, expiries: "array[int]") -> None:
-        """Tell again when these consecutive messages expire."""
+        """Set the expiry times of consecutive entries."""
         for segment, part in self.known(range(first, first + len(expiries))):
             segment.set_expiries(part.start, expiries[part.start - first : part.stop - first])
 
@@ -456,7 +454,7 @@ class SegmentTable:
         return [SegmentSave(segment, segment.begin_saving(stop), not segment.live) for segment in touched]
 
     def end_saving(self, work: list[SegmentSave], *, saved: bool) -> None:
-        """It was written, or was not after all."""
+        """Finish a checkpoint: drop empty segments if it succeeded, or restore the changes if it failed."""
         for segment, unsaved, done in work:
             if not saved:
                 segment.put_back(unsaved)

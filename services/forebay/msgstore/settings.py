@@ -7,13 +7,13 @@ MEBIBYTE = 1 << 20
 
 @dataclass(frozen=True)
 class StoreSettings:
-    """Sizes and bounds of one store; all in octets but where said."""
+    """Size limits of a message store, in bytes unless noted."""
 
     file_size: int = 16 * MEBIBYTE
-    """A message file that has reached this is closed; the message that crosses it goes into it whole."""
+    """A message file is closed when it reaches this size. The last message is never split and may exceed it."""
     pending: int = 64 * MEBIBYTE
-    """Bodies given to `put` and not yet written; beyond it `put` waits."""
+    """`put` waits while this much data is submitted but not yet written."""
     reserve: int = 32 * MEBIBYTE
-    """Free space that `put` leaves alone, so that garbage collection can work on a full disk."""
+    """Free space that `put` does not use, so that garbage collection can run on a full disk."""
     open_files: int = 256
-    """Files held open at once, beside those being read (a number)."""
+    """Number of files kept open, in addition to those being read."""

@@ -1,4 +1,7 @@
-"""The index in memory: open addressing over slabs of machine integers, about 42 octets a message."""
+"""The in-memory message index: open-addressing hash tables over flat integer arrays.
+
+It takes about 42 bytes per message, several times less than a dict of Python objects.
+"""
 
 import os
 from array import array
@@ -9,7 +12,7 @@ from struct import Struct
 from forebay.msgstore.index import Address, FileUsage, IndexEntry, Location
 
 SHARDS = 1024
-"""Tables; each grows on its own, so that growing never stops anyone for more than about a millisecond."""
+"""Number of hash tables. Each is resized separately, so a resize pauses for about a millisecond at most."""
 
 _SHARD_BITS = SHARDS.bit_length() - 1
 _SHARD_MASK = SHARDS - 1
@@ -17,15 +20,15 @@ _FIRST_TABLE = 8
 _ID = 16
 _ID_SLOT = Struct(f"{_ID}s")
 _PAGE = 1024
-"""Slots."""
+"""Slots per page returned by `pages`."""
 _REMOVED = 1
-"""Slot of a removed entry. It holds an id that no message has, so that every search goes on past it."""
+"""The tombstone slot. It holds an ID that no message has, so probing continues past it."""
 
 
 class _Shard:
-    """A table of slot numbers, at most two thirds full; 0 means empty.
+    """A hash table of slot numbers, at most two thirds full. 0 means empty.
 
-    The hash is Python's own for octets: keyed by a secret of the process, so nobody can choose ids that collide.
+    It uses Python's hash for bytes, which has a secret per-process key, so clients cannot choose colliding IDs.
     """
 
     __slots__ = ("filled", "mask", "max_filled", "table")
@@ -34,52 +37,51 @@ class _Shard:
         self.table = array("I", bytes(4 * size))
         self.mask = size - 1
         self.max_filled = 2 * self.mask // 3
-        """Places that may be filled."""
         self.filled = 0
-        """Places that are not empty, those of removed entries included."""
+        """Non-empty buckets, including tombstones."""
 
     @property
     def slots(self) -> list[int]:
-        """Slots of the entries."""
+        """The slots of the live entries."""
         return [slot for slot in self.table if slot > _REMOVED]
 
 
 class SlabIndex:
-    """A `MessageIndex` in memory. The fields of the entries are in parallel slabs, at the entry's slot.
+    """An in-memory `MessageIndex`. An entry's fields are stored at the same slot in parallel arrays.
 
-    What was stored together is mostly asked for together, and lies in one run of slots: `find` and `release` look for
-    the ids as such a run first, of which all is done at once. Else they, and `count`, each have the search of `_seek`
-    in their loop: a call an id would double their time.
+    Messages that were stored together occupy consecutive slots and are usually requested together, so `find` and
+    `release` first try to handle the IDs as one run. Otherwise they, like `count`, inline the probe loop of `_seek`,
+    because a call per ID would double their run time.
     """
 
     def __init__(self) -> None:
         self._shards = [_Shard(_FIRST_TABLE) for _ in range(SHARDS)]
         self._no_id = os.urandom(_ID)
-        """Stands in the slots of removed entries."""
+        """The ID stored in the slots of removed entries."""
         self._ids = bytearray(_ID) + self._no_id
         self._addresses = array("Q", [0, 0])
         self._sizes = array("I", [0, 0])
         self._refs = array("I", [0, 0])
         self._free = 0
-        """First of the slots to be used again; `_addresses` leads to the next."""
+        """Head of the free list, which is linked through `_addresses`."""
         self._used = 0
 
     def __len__(self) -> int:
         return self._used
 
     def begin(self, mark: bytes | None) -> dict[int, FileUsage] | None:
-        """Nothing is kept in memory."""
+        """Return None, because this index is never persisted."""
         return None
 
     def keep(self, mark: bytes, files: dict[int, FileUsage]) -> bool:
-        """Nothing is kept in memory."""
+        """Return False, because this index cannot be persisted."""
         return False
 
     def close(self) -> None:
-        """Nothing is held."""
+        """Do nothing."""
 
     def find(self, ids: Sequence[bytes]) -> list[Location | None]:
-        """Place of each id, None for one that is not there."""
+        """Return the location of each ID, or None for an unknown ID."""
         if run := self._run(ids):
             return list(self._locations(run))
         shards, known, addresses, sizes = self._shards, self._ids, self._addresses, self._sizes
@@ -99,7 +101,7 @@ class SlabIndex:
         return found
 
     def insert(self, entries: Iterable[IndexEntry]) -> None:
-        """Add entries whose ids are not there yet."""
+        """Add entries. Their IDs must not be in the index."""
         columns = list(zip(*entries, strict=True))
         if not columns:
             return
@@ -119,7 +121,7 @@ class SlabIndex:
                 self._rebuild(hashed & _SHARD_MASK)
 
     def count(self, counts: Sequence[tuple[bytes, int]]) -> list[bool]:
-        """Add references to each id; False for one that is not there."""
+        """Add references to each ID, and return whether each was found."""
         shards, known, counted = self._shards, self._ids, self._refs
         found: list[bool] = []
         for id, refs in counts:
@@ -135,7 +137,7 @@ class SlabIndex:
         return found
 
     def release(self, ids: Sequence[bytes]) -> list[Location]:
-        """Take one reference from each, and delete what had its last one."""
+        """Remove one reference from each ID, and delete entries that have none left."""
         if run := self._run(ids):
             counts = self._refs[run]
             if min(counts) > 1:
@@ -164,7 +166,7 @@ class SlabIndex:
         return deleted
 
     def move(self, moves: Sequence[tuple[bytes, Address, Address]]) -> list[bool]:
-        """Change the place of each, only if it still is the old one."""
+        """Change each ID's address if it still has the old one."""
         return [self._move(id, old, new) for id, old, new in moves]
 
     def _move(self, id: bytes, old: Address, new: Address) -> bool:
@@ -175,7 +177,7 @@ class SlabIndex:
         return True
 
     def delete_object(self, id: bytes, old: Address) -> int | None:
-        """Delete, only if the place still is `old`."""
+        """Delete an entry if its address is still `old`."""
         table, at, slot = self._seek(id)
         if not slot or self._addresses[slot] != old:
             return None
@@ -189,14 +191,14 @@ class SlabIndex:
         self._refs = array("I", bytes(4 * len(self._refs)))
 
     def unowned(self) -> Iterator[list[bytes]]:
-        """Ids of all entries without references, a shard a page."""
+        """Yield the IDs of all unreferenced entries, one shard per page."""
         return (
             [_ID_SLOT.unpack_from(self._ids, slot * _ID)[0] for slot in shard.slots if not self._refs[slot]]
             for shard in self._shards
         )
 
     def pages(self) -> Iterator[list[IndexEntry]]:
-        """All entries in the order of their slots, so that they lie in runs where they are read again."""
+        """Yield all entries in slot order, so that runs are preserved when a snapshot is loaded."""
         first = _REMOVED + 1
         while first < len(self._refs):
             page = slice(first, first + _PAGE)
@@ -206,7 +208,7 @@ class SlabIndex:
             first = page.stop
 
     def _seek(self, id: bytes) -> tuple["array[int]", int, int]:
-        """Table, place in it and slot of an id; slot 0 when it is not there."""
+        """Return an ID's table, bucket and slot. The slot is 0 if the ID is unknown."""
         hashed = hash(id)
         shard = self._shards[hashed & _SHARD_MASK]
         table, mask = shard.table, shard.mask
@@ -216,7 +218,7 @@ class SlabIndex:
         return table, at, slot
 
     def _run(self, ids: Sequence[bytes]) -> slice | None:
-        """The slots of the ids if these are two or more and lie there one after the other."""
+        """Return the slots of the IDs if there are at least two and they are consecutive."""
         if len(ids) < 2:
             return None
         _, _, first = self._seek(ids[0])
@@ -238,7 +240,7 @@ class SlabIndex:
                 at = at + 1 & mask
             table[at] = _REMOVED
         deleted = list(self._locations(run))
-        # The slots are used again in their order, so that what comes next lies in a run too.
+        # Reuse the slots in order, so that the next batch forms a run too.
         self._addresses[run] = array("Q", [*range(run.start + 1, run.stop), self._free])
         self._free = run.start
         self._ids[run.start * _ID : run.stop * _ID] = self._no_id * len(ids)
@@ -246,14 +248,14 @@ class SlabIndex:
         return deleted
 
     def _vacate(self, slot: int) -> None:
-        """The slot can be used again; without the id, that a run does not go on into it."""
+        """Add a slot to the free list, and erase its ID so that no run matches it."""
         self._ids[slot * _ID : slot * _ID + _ID] = self._no_id
         self._addresses[slot], self._free = self._free, slot
 
     def _store(
         self, ids: Sequence[bytes], addresses: Sequence[Address], sizes: Sequence[int], refs: Sequence[int]
     ) -> list[int]:
-        """Write entries into free slots, and into new ones at the end; their slots."""
+        """Write entries into free slots, then into new ones, and return the slots."""
         slots: list[int] = []
         while self._free and len(slots) < len(ids):
             at, slot = len(slots), self._free
@@ -271,7 +273,7 @@ class SlabIndex:
         return slots
 
     def _rebuild(self, number: int) -> None:
-        """Forget where entries were removed, and grow if more than half of the table is really needed."""
+        """Rehash a shard to drop its tombstones, doubling its size if it is more than half full."""
         old = self._shards[number]
         slots, size = old.slots, len(old.table)
         shard = self._shards[number] = _Shard(2 * size if 2 * len(slots) > size else size)

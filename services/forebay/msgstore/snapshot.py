@@ -1,10 +1,10 @@
-"""The index as a clean stop leaves it, so that the next start need not read every message file.
+"""The index snapshot written on a clean shutdown, which saves the next start from scanning every message file.
 
-Format version 1; integers are big-endian, checksums CRC-32C.
+Format version 1. Integers are big-endian, and checksums are CRC-32C.
 
-    head     magic 8 | version 2 | zero 2 | marker 8 | next stamp 8 | files 4 | chunks 4 | checksum of all before 4
-    files    for each: number 8 | size 8; then the checksum of all of them 4
-    chunk    entries 4 | checksum of them 4 | for each entry: id 16 | place 8 | size 4 | references 4
+    head     magic 8 | version 2 | zero 2 | marker 8 | next stamp 8 | files 4 | chunks 4 | checksum 4
+    files    for each: number 8 | size 8; then the checksum of the list 4
+    chunk    entry count 4 | checksum of the entries 4 | for each: ID 16 | address 8 | size 4 | references 4
 """
 
 import logging
@@ -22,7 +22,7 @@ from forebay.msgstore.index import IndexEntry
 VERSION = 1
 MAGIC = b"FOREBAYX"
 CHUNK = 4096
-"""Entries a chunk."""
+"""Entries per chunk."""
 
 _HEAD = Struct(">8sHH8sQIII")
 _FILE = Struct(">QQ")
@@ -34,7 +34,7 @@ log = logging.getLogger(__name__)
 
 
 class Snapshot(NamedTuple):
-    """A snapshot, its checksums verified."""
+    """A loaded snapshot with verified checksums."""
 
     marker: bytes
     stamp: int
@@ -44,35 +44,35 @@ class Snapshot(NamedTuple):
 
     @property
     def mark(self) -> bytes:
-        """What names this stop among all of this store."""
+        """The identifier of the shutdown that wrote this snapshot."""
         return shutdown_mark(self.marker, self.stamp)
 
     def chunks(self) -> Iterator[list[IndexEntry]]:
-        """All entries of the index, some thousands at a time."""
+        """Yield the index entries, one chunk at a time."""
         return map(_entries, self.packed)
 
 
 class Head(NamedTuple):
-    """What a snapshot begins with, its checksums verified."""
+    """A snapshot's header and file list, with verified checksums."""
 
     marker: bytes
     stamp: int
     files: dict[int, int]
     chunks: int
-    """How many there are."""
+    """The number of chunks."""
     start: int
-    """Where the first of them is; all but the last have the same size."""
+    """Offset of the first chunk. All chunks but the last have the same size."""
 
 
 def shutdown_mark(marker: bytes, stamp: int) -> bytes:
-    """What names a stop of a store: its marker, and the stamp that its next record would get."""
+    """Return the identifier of a shutdown: the store's marker followed by the next record's stamp."""
     return marker + stamp.to_bytes(8, "big")
 
 
 def save(
     disk: Disk, name: str, marker: bytes, stamp: int, files: dict[int, int], pages: Iterable[Iterable[IndexEntry]]
 ) -> None:
-    """Write a snapshot and make it durable; an `OSError` leaves none."""
+    """Write a snapshot durably. If `OSError` is raised while writing, none is left."""
     fresh = f"{name}.new"
     chunks = list(_pack(chain.from_iterable(pages)))
     file = disk.create(fresh)
@@ -91,7 +91,7 @@ def save(
 
 
 def take(disk: Disk, name: str) -> Snapshot | None:
-    """Read the snapshot and delete it, for it is true only until the first change; None when none is usable."""
+    """Load the snapshot and delete it, because the first change invalidates it. Return None if none is usable."""
     if disk.exists(f"{name}.new"):
         disk.unlink(f"{name}.new")
     if not disk.exists(name):
@@ -99,7 +99,7 @@ def take(disk: Disk, name: str) -> Snapshot | None:
     try:
         return _load(disk, name)
     except (SnapshotError, OSError) as error:
-        log.warning("index snapshot %s is not used: %s", name, error)
+        log.warning("ignoring index snapshot %s: %s", name, error)
         return None
     finally:
         disk.unlink(name)
@@ -107,31 +107,30 @@ def take(disk: Disk, name: str) -> Snapshot | None:
 
 
 def read_head(file: Readable) -> Head:
-    """Read what comes before the chunks. Raises `SnapshotError`."""
+    """Read the header and the file list. Raises `SnapshotError`."""
     head = _read_checksummed(file, 0, _HEAD.size)
     magic, version, _, marker, stamp, file_count, chunk_count, _ = _HEAD.unpack(head)
     if magic != MAGIC or version != VERSION:
-        raise SnapshotError(f"its format version is {version}, this release reads {VERSION}")
+        raise SnapshotError(f"the snapshot has format version {version}, but this release reads {VERSION}")
     files = _read_checksummed(file, _HEAD.size, file_count * _FILE.size + _CRC.size)
     start = _HEAD.size + len(files)
     return Head(marker, stamp, dict(_FILE.iter_unpack(files[: -_CRC.size])), chunk_count, start)
 
 
 def read_chunk(file: Readable, head: Head, number: int) -> bytes:
-    """Read the entries of one chunk, packed. Raises `SnapshotError`."""
+    """Read the packed entries of one chunk. Raises `SnapshotError`."""
     at = head.start + number * (_CHUNK.size + CHUNK * _ENTRY.size)
     data = file.pread(_CHUNK.size + CHUNK * _ENTRY.size, at)
     if len(data) < _CHUNK.size:
-        raise SnapshotError(f"it ends at octet {file.size()}")
+        raise SnapshotError(f"the snapshot is truncated at offset {file.size()}")
     count, crc = _CHUNK.unpack_from(data)
     chunk = data[_CHUNK.size : _CHUNK.size + count * _ENTRY.size]
     if len(chunk) < count * _ENTRY.size or value(chunk) != crc:
-        raise SnapshotError(f"it is damaged near octet {at}")
+        raise SnapshotError(f"the snapshot is damaged near offset {at}")
     return chunk
 
 
 def _entries(chunk: bytes) -> list[IndexEntry]:
-    """The entries of a chunk."""
     return [IndexEntry._make(fields) for fields in _ENTRY.iter_unpack(chunk)]
 
 
@@ -146,10 +145,10 @@ def _load(disk: Disk, name: str) -> Snapshot:
 
 
 def _read_checksummed(file: Readable, at: int, size: int) -> bytes:
-    """Octets that end in their own checksum."""
+    """Read bytes that end with their own checksum, and verify it."""
     part = file.pread(size, at)
     if len(part) < size or value(part[: -_CRC.size]) != _CRC.unpack(part[-_CRC.size :])[0]:
-        raise SnapshotError(f"it is damaged near octet {at}")
+        raise SnapshotError(f"the snapshot is damaged near offset {at}")
     return part
 
 

@@ -1,22 +1,22 @@
-"""Figures of a message store, and of the index of a queue."""
+"""Statistics of a message store and of a queue index."""
 
 from dataclasses import dataclass, field, replace
 
 
 @dataclass(slots=True)
 class StoreStats:
-    """What a store holds and what it has done since it was opened; sizes in octets."""
+    """A message store's current size, and its counters since it was opened. Sizes are in bytes."""
 
     messages: int = 0
     flying: int = 0
-    """Octets of bodies submitted and not yet committed."""
+    """Bytes submitted but not yet committed."""
     files: int = 0
     live_bytes: int = 0
     garbage_bytes: int = 0
     reads: int = 0
     """Messages read."""
     read_calls: int = 0
-    """Reads of a file; neighbours share one."""
+    """Read system calls. Adjacent messages share one."""
     read_bytes: int = 0
     cold_reads: int = 0
     """Messages that were not in the page cache."""
@@ -28,26 +28,26 @@ class StoreStats:
     syncs: int = 0
     sync_seconds: float = 0.0
     disk_full: int = 0
-    """Batches refused for want of space."""
+    """Batches rejected because the disk was full."""
     gc_runs: int = 0
     gc_bytes: int = 0
-    """Live octets copied."""
+    """Live bytes copied by garbage collection."""
     gc_deleted_files: int = 0
     damaged: int = 0
-    """Records set aside."""
+    """Damaged records that were discarded."""
     missing: int = 0
-    """Messages an owner counts on that no file holds."""
+    """Referenced messages that are not in any file."""
     holds: frozenset[str] = field(default=frozenset())
-    """Why no file may be deleted now."""
+    """The reasons why garbage collection is suspended."""
 
     def copy(self) -> "StoreStats":
-        """The figures of this moment."""
+        """Return a copy."""
         return replace(self)
 
 
 @dataclass(slots=True)
 class QueueIndexStats:
-    """What an index has done since it was opened."""
+    """A queue index's counters since it was opened."""
 
     journal_writes: int = 0
     """Records written to the journal."""
@@ -58,4 +58,4 @@ class QueueIndexStats:
     syncs: int = 0
     sync_seconds: float = 0.0
     damaged: int = 0
-    """Entries set aside after the start, which has its own report."""
+    """Damaged entries discarded after recovery. `RecoveryReport` counts those found during recovery."""

@@ -1,4 +1,4 @@
-"""The message store: one stored body for many owners, durable once `put` returns."""
+"""The message store: one copy of each body, shared by reference count and durable once `put` returns."""
 
 import logging
 from collections.abc import Callable, Iterable, Sequence
@@ -23,15 +23,15 @@ from forebay.msgstore.writer import MessageFileFactory, Writer, WriteThrottle
 PERSISTENT = "persistent"
 TRANSIENT = "transient"
 UNCOUNTED = "references not counted yet"
-"""Reason of the hold after a dirty stop: `recount` ends it."""
+"""The reason for the garbage collection hold after an unclean shutdown. `recount` removes it."""
 
 log = logging.getLogger(__name__)
 
 
 class MessageStore:
-    """A reference-counting store of messages by id. Make it with `open`.
+    """A reference-counted store of message bodies by ID. Create it with `open`.
 
-    `put` and `fetch` belong to one event loop; the rest may be called in any thread.
+    `put` and `fetch` must be called on one event loop. The other methods may be called on any thread.
     """
 
     def __init__(self, disk: Disk, settings: StoreSettings, index: MessageIndex, *, transient: bool) -> None:
@@ -46,7 +46,7 @@ class MessageStore:
             self._catalogue.close()
             raise
         self.report = recovery.report
-        """What the start has found."""
+        """The result of recovery."""
         self._codec = recovered.codec
         factory = MessageFileFactory(disk, self._directory, recovered.codec, self._catalogue)
         sync = not transient
@@ -71,12 +71,18 @@ class MessageStore:
         transient: bool = False,
         index: Callable[[], MessageIndex] = SlabIndex,
     ) -> "MessageStore":
-        """Open the store on a disk and recover it; blocks, up to seconds after a dirty stop.
+        """Open and recover a store. Blocks, possibly for seconds after an unclean shutdown.
 
-        transient: a second store beside the persistent one, emptied here, whose messages are never synced.
-        index: where the places of messages are, in memory by default; `DiskIndex` has them on disk.
-        After a dirty stop the references are unknown: no file is deleted until `recount` was called.
-        Raises `FormatError` for files of a newer release.
+        After an unclean shutdown the reference counts are unknown, and no file is deleted until `recount` is called.
+
+        Args:
+            disk: The directory tree of the store.
+            settings: Size limits, or None for the defaults.
+            transient: Open the separate transient store, which is emptied on open and never synced.
+            index: Factory for the message index. The default is in memory; `DiskIndex` is on disk.
+
+        Raises:
+            FormatError: A file is in a newer format.
         """
         directory = TRANSIENT if transient else PERSISTENT
         disk.make_folder(directory)
@@ -86,12 +92,17 @@ class MessageStore:
         return cls(disk, settings or StoreSettings(), index(), transient=transient)
 
     async def put(self, puts: Sequence[Put]) -> None:
-        """Store messages; durable on return. A stored id is not written again but gets its references added.
+        """Store messages durably, all or none. For an ID that is already stored, only the references are added.
 
-        All or nothing. Waits while too much is pending. A caller that is cancelled can't know whether its messages
-        were stored. References may be removed before `put` returns.
-        Raises `DiskFullError` (try again later), `StoreFailedError` (fatal), `StoreClosedError`,
-        `MessageTooLargeError` for a body of 4 GiB, and `ValueError` for an id or a count that is none.
+        Waits while too much data is pending. If the caller is cancelled, the messages may or may not be stored.
+        References may be removed before this returns.
+
+        Raises:
+            DiskFullError: There is not enough space. Retry later.
+            StoreFailedError: The disk failed. This is fatal.
+            StoreClosedError: The store is closed.
+            MessageTooLargeError: A body is 4 GiB or larger.
+            ValueError: An ID or reference count is invalid.
         """
         writes = [FlyingWrite(put) for put in puts]
         _check(writes)
@@ -103,54 +114,55 @@ class MessageStore:
         await done
 
     def remove(self, ids: Sequence[bytes]) -> None:
-        """Take one reference from each; a message without any is gone, and its room comes back in time.
+        """Remove one reference from each ID. Unknown IDs are ignored.
 
-        A message that was not written yet never will be. Ids that are not stored are passed over.
+        A message without references is deleted, and garbage collection reclaims its space later. If it has not been
+        written yet, the write is cancelled.
         """
         self._catalogue.release(ids)
 
     def read(self, ids: Sequence[bytes]) -> list[Body]:
-        """Bodies in the order of the ids, without waiting for the disk.
+        """Return the bodies in the order of the IDs, without waiting for the disk.
 
-        None for a message that is not there, or is damaged: then it is set aside, counted and logged by name. COLD
-        for one that the page cache does not hold: `fetch` it. Ids in the order in which they were put read fastest.
-        Raises `OSError` when a file can't be opened for want of descriptors.
+        The result is None for a message that is missing or damaged; a damaged one is discarded, counted and logged. It
+        is `COLD` for one that is not in the page cache; use `fetch` for those. Reads are fastest in the order of `put`.
+        Raises `OSError` if a file cannot be opened, for example at the file descriptor limit.
         """
         return self._reader.read(ids, wait=False)
 
     async def fetch(self, ids: Sequence[bytes]) -> list[bytes | None]:
-        """As `read`, but waits for the disk in a thread where it must."""
+        """Like `read`, but read bodies that are not in the page cache on a thread."""
         return await self._reader.fetch(ids)
 
     def recount(self, refs: Iterable[tuple[bytes, int]]) -> list[bytes]:
-        """Replace all reference counts by what the owners say; messages without an owner become garbage.
+        """Replace all reference counts, and return the referenced IDs that are not stored. Blocks.
 
-        refs: message ids with references, an id more than once if several owners say so. Blocks; call it after the
-        start, before the first `put` or `remove`. Returns the ids that owners count on but that are not stored.
+        `refs` yields (ID, count), and counts for the same ID add up. Unreferenced messages become garbage. Call this
+        after opening the store and before the first `put` or `remove`.
         """
         missing = self._catalogue.recount(refs)
         if missing:
-            log.error("%d messages that owners count on are not stored", len(missing))
+            log.error("%d referenced messages are missing from the store", len(missing))
         self.allow(UNCOUNTED)
         return missing
 
     def hold(self, reason: str = "owner") -> None:
-        """Forbid that files are deleted, until `allow` with the same reason."""
+        """Prevent files from being deleted until `allow` is called with the same reason."""
         self._catalogue.hold(reason)
 
     def allow(self, reason: str = "owner") -> None:
-        """End the hold of that reason; files are deleted when no other is left."""
+        """Remove a hold. Garbage collection resumes when none is left."""
         self._catalogue.allow(reason)
 
     @property
     def stats(self) -> StoreStats:
-        """The figures of this moment."""
+        """A snapshot of the statistics."""
         stats = self._catalogue.current_stats()
         stats.flying = self._committer.weight
         return stats
 
     def close(self) -> None:
-        """Commit what was put, end the threads, and leave a snapshot for a fast start; blocks."""
+        """Commit pending writes, stop the threads and save an index snapshot for a fast start. Blocks."""
         if self._closed:
             return
         self._closed = True
@@ -170,12 +182,14 @@ class MessageStore:
                 name = snapshot_name(self._directory)
                 snapshot.save(self._disk, name, marker, stamp, catalogue.sizes(), catalogue.pages())
         except (OSError, StoreFailedError) as error:
-            log.warning("no index snapshot, the next start reads every message file: %s", error)
+            log.warning("cannot save the index snapshot, so the next start will scan every message file: %s", error)
 
 
 def _check(writes: Iterable[FlyingWrite]) -> None:
     for write in writes:
         if write.size > MAX_BODY:
-            raise MessageTooLargeError(f"message {write.id.hex()} has {write.size} octets: at most {MAX_BODY}")
+            raise MessageTooLargeError(f"message {write.id.hex()} is {write.size} bytes: the maximum is {MAX_BODY}")
         if len(write.id) != ID_SIZE or write.refs < 1:
-            raise ValueError(f"put of id {write.id.hex()}, refs {write.refs}: 16 octets and at least one are needed")
+            raise ValueError(
+                f"invalid put (id {write.id.hex()}, refs {write.refs}): id must be 16 bytes and refs at least 1"
+            )

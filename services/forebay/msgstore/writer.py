@@ -1,4 +1,4 @@
-"""The one writer of a store: gathered messages to the current file, one sync, then into the index."""
+"""The message store's single writer: append a batch to the current file, sync it, then update the index."""
 
 import errno
 import logging
@@ -19,22 +19,22 @@ from forebay.msgstore.settings import StoreSettings
 NO_SPACE = frozenset({errno.ENOSPC, errno.EDQUOT})
 
 MAX_GC_BACKLOG = 4
-"""Files that wait for garbage collection beyond which it counts as behind."""
+"""Writes are throttled when more files than this await garbage collection."""
 
 THROTTLE_TIMEOUT = 1.0
-"""Seconds that a new file waits at most: rather more disk than no messages."""
+"""Maximum seconds to delay a new file. Using more disk space is better than stalling."""
 
 
 log = logging.getLogger(__name__)
 
 
 def file_name(directory: str, number: int) -> str:
-    """Name of a message file."""
+    """Return the path of a message file."""
     return f"{directory}/{number:010d}.messages"
 
 
 class MessageFileFactory:
-    """Makes the message files of a store."""
+    """Creates and deletes a store's message files."""
 
     def __init__(self, disk: Disk, directory: str, codec: Codec, catalogue: Catalogue) -> None:
         self._disk = disk
@@ -43,7 +43,7 @@ class MessageFileFactory:
         self._catalogue = catalogue
 
     def create(self) -> MessageFile:
-        """A new file with its head, whose name is durable. After an `OSError` there is none."""
+        """Create a file with a header, and sync its directory. If `OSError` is raised, no file is left."""
         number = self._catalogue.new_number()
         file = MessageFile(number, file_name(self._directory, number))
         handle = self._disk.create(file.name)
@@ -58,7 +58,7 @@ class MessageFileFactory:
         return file
 
     def delete(self, file: MessageFile) -> None:
-        """Take back a file that no entry of the index points to."""
+        """Delete a file that no index entry points to."""
         self._catalogue.forget_file(file)
         self._unlink(file)
 
@@ -66,11 +66,11 @@ class MessageFileFactory:
         try:
             self._disk.unlink(file.name)
         except OSError as error:
-            log.error("message file %s can't be deleted: %s", file.name, error)
+            log.error("cannot delete message file %s: %s", file.name, error)
 
 
 class WriteThrottle:
-    """While garbage collection is behind, a new message file takes the place of one that it has given back."""
+    """Bounds disk usage: while garbage collection is behind, each new file waits for one to be deleted."""
 
     def __init__(self, catalogue: Catalogue) -> None:
         self._catalogue = catalogue
@@ -79,21 +79,21 @@ class WriteThrottle:
         self._idle = False
 
     def wait(self) -> None:
-        """Before a new message file is made; blocks the writer."""
+        """Block the writer until it may create a file, or until the timeout."""
         with self._changed:
             if not self._may_proceed():
                 self._changed.wait_for(self._may_proceed, THROTTLE_TIMEOUT)
             self._credit = max(0, self._credit - 1)
 
     def add_credit(self, files: int) -> None:
-        """Garbage collection has done away with so many files."""
+        """Record that garbage collection has deleted files."""
         with self._changed:
-            # What was given long ago does not excuse falling behind now.
+            # Cap the credit, so that old deletions do not excuse falling behind now.
             self._credit = min(self._credit + files, MAX_GC_BACKLOG)
             self._changed.notify_all()
 
     def set_idle(self, *, idle: bool) -> None:
-        """Garbage collection can do nothing now, or goes on: it is no use to wait for it while it can't."""
+        """Record whether garbage collection is unable to proceed, in which case the writer does not wait for it."""
         with self._changed:
             self._idle = idle
             self._changed.notify_all()
@@ -105,11 +105,11 @@ class WriteThrottle:
 class _TouchedFile(NamedTuple):
     file: MessageFile
     size: int | None
-    """Octets it had before; None when it is new."""
+    """The size before the batch, or None for a new file."""
 
 
 class Writer:
-    """Commits batches of flights; one thread calls it."""
+    """Commits batches of flying writes. Used by one thread only."""
 
     def __init__(
         self,
@@ -131,15 +131,15 @@ class Writer:
         self._sync = sync
         self._stats = catalogue.stats
         self.stamp = 1
-        """Stamp of the next record."""
+        """The stamp of the next record."""
         self.current: MessageFile | None = None
         self.failed: StoreFailedError | None = None
 
     def commit(self, batch: list[list[FlyingWrite]]) -> None:
-        """Write what must be written, sync it, and enter it into the index.
+        """Write, sync and index a batch.
 
-        Raises `DiskFullError` when there is no room: nothing of the batch is kept, and the next one tries again.
-        Raises `StoreFailedError` for any other error of the disk, and for each batch after it.
+        Raises `DiskFullError` if it does not fit; nothing of it is kept, and later batches may succeed. Raises
+        `StoreFailedError` for any other disk error, and for every batch after that.
         """
         writes = [write for put in batch for write in put]
         try:
@@ -154,10 +154,10 @@ class Writer:
             raise
 
     def fail(self, error: OSError) -> StoreFailedError:
-        """Note that the disk failed: nothing is written any more, for what is on it is unknown until recovery."""
+        """Record a fatal disk error. Writing stops, because the state of the disk is unknown until recovery."""
         if self.failed is None:
-            log.critical("the message store stops writing: %s", error)
-            self.failed = StoreFailedError(f"the disk failed ({error}): check it, then restart")
+            log.critical("the message store stopped writing after a disk error: %s", error)
+            self.failed = StoreFailedError(f"the disk failed ({error}): check the disk, then restart")
         return self.failed
 
     def _write(self, writes: list[FlyingWrite]) -> tuple[dict[bytes, Location], list[MessageFile]]:
@@ -181,7 +181,7 @@ class Writer:
         needed = sum(write.size + HEAD_SIZE for write in writes)
         free = self._disk.free_bytes() - self._settings.reserve
         if needed > free:
-            raise OSError(errno.ENOSPC, f"{needed} octets to write, {max(free, 0)} free above the reserve")
+            raise OSError(errno.ENOSPC, f"{needed} bytes to write, {max(free, 0)} free above the reserve")
 
     def _append(self, writes: list[FlyingWrite], touched: list[_TouchedFile]) -> dict[bytes, Location]:
         locations: dict[bytes, Location] = {}
@@ -214,7 +214,7 @@ class Writer:
         return file
 
     def _roll_back(self, before: MessageFile | None, touched: list[_TouchedFile], error: OSError) -> MessageStoreError:
-        """Cut back what a failed batch has written."""
+        """Undo the writes of a failed batch, and return the exception to raise."""
         self.current = before
         if error.errno not in NO_SPACE:
             return self.fail(error)
@@ -228,7 +228,7 @@ class Writer:
         except OSError as later:
             return self.fail(later)
         self._stats.disk_full += 1
-        return DiskFullError(f"no room for a batch of messages ({error}): free space or enlarge the volume")
+        return DiskFullError(f"disk full while writing messages ({error}): free space or enlarge the volume")
 
     def _sync_files(self, files: list[MessageFile]) -> None:
         if not self._sync:

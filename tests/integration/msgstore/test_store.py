@@ -215,13 +215,13 @@ async def test_fan_out_race_never_loses_the_slower_owner(store, scale):
 
 async def test_body_longer_than_the_format_allows_is_refused(store, monkeypatch):
     monkeypatch.setattr(store_module, "MAX_BODY", 1000)
-    with pytest.raises(MessageTooLargeError, match="1001 octets"):
+    with pytest.raises(MessageTooLargeError, match="1001 bytes"):
         await store.put([put(1, 1001)])
 
 
 @pytest.mark.parametrize("wrong", [Put(b"short", (b"x",)), Put(message_id(1), (b"x",), 0)], ids=["id", "refs"])
 async def test_put_that_makes_no_sense_is_refused(store, wrong):
-    with pytest.raises(ValueError, match="16 octets"):
+    with pytest.raises(ValueError, match="16 bytes"):
         await store.put([wrong])
 
 
