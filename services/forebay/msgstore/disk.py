@@ -280,12 +280,12 @@ class RealDisk:
     def make_folder(self, name: str) -> None:
         """Create a directory and its parents, and sync the parent of each new one."""
         path = self.path / name
-        missing = [folder for folder in (path, *path.parents) if not folder.exists()]
-        for folder in missing:
-            OBSERVERS.before_write(folder)
+        missing = [each for each in (path, *path.parents) if not each.exists()]
+        for directory in missing:
+            OBSERVERS.before_write(directory)
         path.mkdir(parents=True, exist_ok=True)
-        for folder in reversed(missing):
-            _sync(folder.parent)
+        for directory in reversed(missing):
+            _sync(directory.parent)
 
     def remove_folder(self, name: str) -> None:
         """Remove an empty directory."""
@@ -312,8 +312,8 @@ class RealDisk:
         return stat.f_bavail * stat.f_frsize
 
 
-def _sync(folder: Path) -> None:
-    fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+def _sync(directory: Path) -> None:
+    fd = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         os.fsync(fd)
     finally:

@@ -44,11 +44,11 @@ class LmdbEnvironment:
     Every LMDB error is raised as `StoreFailedError`.
     """
 
-    def __init__(self, folder: Path) -> None:
-        size = max([INITIAL_MAP_SIZE, *(path.stat().st_size for path in folder.iterdir())])
+    def __init__(self, directory: Path) -> None:
+        size = max([INITIAL_MAP_SIZE, *(path.stat().st_size for path in directory.iterdir())])
         try:
             self._environment = lmdb.open(
-                str(folder), size, max_dbs=2, lock=False, sync=False, metasync=False, meminit=False, readahead=False
+                str(directory), size, max_dbs=2, lock=False, sync=False, metasync=False, meminit=False, readahead=False
             )
             self.messages = self._environment.open_db(b"messages")
             self.state = self._environment.open_db(b"state")

@@ -20,7 +20,7 @@ PAGE = 4096
 """The granularity at which unreadable data is skipped."""
 
 UNREADABLE = frozenset({errno.EIO, errno.ENOENT, errno.EBADMSG, errno.EUCLEAN})
-"""Read errors that mean the data is gone. Any other error may pass, so it never counts as damage."""
+"""Read errors that mean the data is lost. Any other error may be transient, so it never counts as damage."""
 
 
 class ScannedRecord(NamedTuple):

@@ -184,5 +184,5 @@ def _peaks(waiting: Sequence[BacklogPeak]) -> dict[str, int]:
 
 
 def _shares(counts: dict[str, int]) -> list[tuple[str, float]]:
-    whole = sum(counts.values()) or 1
-    return [(peer, count / whole) for peer, count in counts.items()]
+    combined = sum(counts.values()) or 1
+    return [(peer, count / combined) for peer, count in counts.items()]

@@ -81,5 +81,5 @@ def test_a_damaged_header_is_a_gap_before_the_frames():
 
 
 def test_a_header_of_another_kind_is_refused_with_the_name_of_the_file():
-    with pytest.raises(FormatError, match=r"log/1\.log is of kind b'ELSE'"):
+    with pytest.raises(FormatError, match=r"log/1\.log has kind b'ELSE'"):
         content_start(header(b"ELSE", 7), b"KIND", "log/1.log")

@@ -113,7 +113,7 @@ GROWTH = """
 import sys
 from pathlib import Path
 from forebay.msgstore import DiskIndex
-from forebay.msgstore.index import Entry
+from forebay.msgstore.index import IndexEntry
 
 def anonymous():
     text = Path("/proc/self/status").read_text()
@@ -123,7 +123,7 @@ index = DiskIndex(Path(sys.argv[1]))
 index.begin(None)
 def insert(numbers):
     for first in range(numbers.start, numbers.stop, 256):
-        index.insert([Entry(n.to_bytes(16, "big"), n, 1, 1) for n in range(first, first + 256)])
+        index.insert([IndexEntry(n.to_bytes(16, "big"), n, 1, 1) for n in range(first, first + 256)])
 insert(range(0, 51_200))
 before = anonymous()
 insert(range(51_200, int(sys.argv[2])))
