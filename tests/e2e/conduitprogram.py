@@ -40,7 +40,7 @@ async def main(places: str, count: int) -> None:
         tell("ready", peer=node.peer_id.hex())
         first = 0
         while True:
-            await node.until(lambda: len(directory.reach_uri(OWN).peers) == PEERS)
+            await node.until(lambda: len(directory.targets_for_uri(OWN).peers) == PEERS)
             await publisher.write([str(number).encode() for number in range(first, first + count)])
             await node.drained()
             first += count

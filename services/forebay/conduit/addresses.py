@@ -15,10 +15,10 @@ if TYPE_CHECKING:
 
 def address_text(address: Any) -> str:
     """`udp/host:port`, or `tcp/host:port`; those of IPv4 as such, also where one socket takes both."""
-    return str(locator_of(address))
+    return str(to_locator(address))
 
 
-def locator_of(address: Any) -> Locator:
+def to_locator(address: Any) -> Locator:
     """What a transport knows as an address: a locator of a stream, or where a datagram came from."""
     transport, host, port = address if isinstance(address, Locator) else ("udp", *address[:2])
     found = ip_address(host.partition("%")[0])
@@ -31,4 +31,4 @@ def find_address(text: str, peers: Iterable[Peer]) -> Hashable:
     wanted = parse_locator(text)
     if wanted is None:
         return None
-    return next((peer.address for peer in peers if locator_of(peer.address) == wanted), None)
+    return next((peer.address for peer in peers if to_locator(peer.address) == wanted), None)

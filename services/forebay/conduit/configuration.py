@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from forebay.api import Reading, read_objects
 from forebay.api.v1alpha1 import ConduitNode, Spill
-from forebay.conduit.specs import node_settings, peer_id_of, transport_settings
+from forebay.conduit.specs import derive_peer_id, node_settings, transport_settings
 from forebay.runtime.errors import FieldError, FieldViolation
 from forebay.runtime.readings import result_of
 from forebay.spill.resource import ManagedUrl, is_used, url_of
@@ -25,7 +25,7 @@ Identity = tuple[str, str]
 """Namespace and name."""
 
 
-def alone(_: ConduitNode) -> list[str]:
+def no_other_pods(_: ConduitNode) -> list[str]:
     """No other node runs of the resource."""
     return []
 
@@ -40,14 +40,14 @@ class Surroundings:
     """Where it listens for peers when the ConduitNode names no address."""
     ordinal: int = 0
     """Its number among the pods of the resource."""
-    others: Callable[[ConduitNode], list[str]] = alone
+    others: Callable[[ConduitNode], list[str]] = no_other_pods
     """Places of the other pods of the resource, as `udp/host:port`."""
     aliases: Mapping[str, str] = field(default_factory=dict)
     """Addresses of the services in this process, by the names of their Kubernetes Services."""
 
 
 @dataclass(frozen=True)
-class NodeParts:
+class NodeConfig:
     """What a sound ConduitNode means here."""
 
     settings: NodeSettings
@@ -64,7 +64,7 @@ class Selection:
     """The document is about this node at all."""
     node: ConduitNode | None = None
     """None when it has a fault."""
-    parts: NodeParts | None = None
+    parts: NodeConfig | None = None
     """None when it has a fault, or a key is missing for the moment."""
     durability: Durability | None = None
     """Of its Spill; None where it has none that can be used."""
@@ -73,49 +73,49 @@ class Selection:
     results: list[ResourceResult] = field(default_factory=list)
 
 
-def select(document: ConfigDocument, identity: Identity, surroundings: Surroundings) -> Selection:
+def select(document: ConfigDocument, identity: Identity, environment: Surroundings) -> Selection:
     """What belongs to the node of an identity; every fault is in the result of the resource that has it."""
     readings = read_objects(document.manifests)
     selection = Selection()
     selection.present = any((each.kind, each.namespace, each.name) == ("ConduitNode", *identity) for each in readings)
-    selection.node = next((found for each in readings if (found := _ours(each, identity))), None)
+    selection.node = next((found for each in readings if (found := _own_node(each, identity))), None)
     for reading in readings:
-        faults = [FieldViolation(fault.field, fault.description) for fault in reading.violations]
-        if not faults:
-            faults = _taken(reading, selection, document, surroundings)
-        selection.results.append(result_of(reading, faults))
+        violations = [FieldViolation(violation.field, violation.description) for violation in reading.violations]
+        if not violations:
+            violations = _select_resource(reading, selection, document, environment)
+        selection.results.append(result_of(reading, violations))
     return selection
 
 
-def _ours(reading: Reading, identity: Identity) -> ConduitNode | None:
+def _own_node(reading: Reading, identity: Identity) -> ConduitNode | None:
     resource, is_ours = reading.resource, (reading.namespace, reading.name) == identity
     return resource if isinstance(resource, ConduitNode) and is_ours and not reading.violations else None
 
 
-def _taken(
-    reading: Reading, selection: Selection, document: ConfigDocument, surroundings: Surroundings
+def _select_resource(
+    reading: Reading, selection: Selection, document: ConfigDocument, environment: Surroundings
 ) -> list[FieldViolation]:
     """Take a sound resource into the selection; what of it cannot be used here."""
     resource, node = reading.resource, selection.node
     try:
         if isinstance(resource, Spill) and is_used(resource, node):
             selection.durability = resource.spec.durability
-            selection.url = url_of(resource, document, surroundings.managed_url)
+            selection.url = url_of(resource, document, environment.managed_url)
         if resource is node and node is not None:
-            selection.parts = parts_of(node, document, surroundings)
+            selection.parts = build_config(node, document, environment)
     except FieldError as error:
         return [error.violation]
     return []
 
 
-def parts_of(node: ConduitNode, document: ConfigDocument, surroundings: Surroundings) -> NodeParts:
+def build_config(node: ConduitNode, document: ConfigDocument, environment: Surroundings) -> NodeConfig:
     """What it means here. Raises `FieldError`."""
     spec = node.spec
-    transport = transport_settings(spec, surroundings.address, surroundings.others(node))
-    peers = (each._replace(host=surroundings.aliases.get(each.host, each.host)) for each in transport.peers)
+    transport = transport_settings(spec, environment.address, environment.others(node))
+    peers = (each._replace(host=environment.aliases.get(each.host, each.host)) for each in transport.peers)
     transport = replace(transport, peers=tuple(peers))
     keys = _keys(node, document)
-    return NodeParts(node_settings(spec, peer_id_of(node, surroundings.ordinal), keys), transport, keys)
+    return NodeConfig(node_settings(spec, derive_peer_id(node, environment.ordinal), keys), transport, keys)
 
 
 def _keys(node: ConduitNode, document: ConfigDocument) -> dict[int, bytes]:

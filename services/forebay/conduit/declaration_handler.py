@@ -7,10 +7,10 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from forebay.conduit.clients.attachments import Quota
-from forebay.conduit.clients.declarations import Resource, Simple, Subscriber
+from forebay.conduit.clients.declarations import Resource, SimpleDeclaration, Subscriber
 from forebay.conduit.clients.subscriberqueue import SubscriberQueue
-from forebay.conduit.errors import invalid, told
-from forebay.conduit.request_parsing import mode_of, publisher_of, queue_of, resource_of, told_of
+from forebay.conduit.errors import invalid, translate_errors
+from forebay.conduit.request_parsing import parse_mode, parse_publisher, parse_qos, parse_queue, parse_resource
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.errors import AlreadyExistsError, NotFoundError
 
@@ -22,27 +22,27 @@ if TYPE_CHECKING:
     from forebay.conduit.node import ServiceNode
 
 
-class Declaring:
+class DeclarationHandler:
     """Declares for one client. All of it raises `ServiceError`."""
 
     def __init__(self, node: ServiceNode, client: Attachment) -> None:
         self._node = node
         self._client = client
-        self._participant = node.station.participant
+        self._participant = node.runtime.participant
 
     async def resource(self, request: pb.DeclareResourceRequest) -> pb.DeclareResourceResponse:
         """Define a resource, and wait until all peers have answered."""
-        meaning = told_of(request)
+        qos = parse_qos(request)
 
         def make() -> Resource:
             definition = self._participant.declare_resource(
                 request.uri,
                 time.monotonic(),
                 rid=request.rid if request.HasField("rid") else None,
-                told=meaning,
+                qos=qos,
                 unicast=request.unicast,
             )
-            return Resource(self._node.station, definition)
+            return Resource(self._node.runtime, definition)
 
         number = self._declare(Quota.RESOURCES, self._node.limits.resources, make, "uri")
         resource = self._node.attachments.get(self._client, number, Resource)
@@ -59,33 +59,36 @@ class Declaring:
         """Bind a number to a pattern."""
         participant = self._participant
 
-        def make() -> Simple:
+        def make() -> SimpleDeclaration:
             sid = participant.declare_selection(request.pattern, time.monotonic(), globally=request.globally)
-            return Simple(self._node.station, sid, participant.forget_selection)
+            return SimpleDeclaration(self._node.runtime, sid, participant.forget_selection)
 
         number = self._declare(Quota.RESOURCES, self._node.limits.resources, make, "pattern")
-        rid = self._node.attachments.get(self._client, number, Simple).number
+        rid = self._node.attachments.get(self._client, number, SimpleDeclaration).number
         return pb.DeclareSelectionResponse(declaration=number, rid=rid)
 
     def publisher(self, request: pb.DeclarePublisherRequest) -> pb.DeclarePublisherResponse:
         """Declare a publisher."""
         node = self._node
-        wish, conduits = publisher_of(request, node.limits), len(node.station.core.settings.multicast)
-        if wish.conduit >= conduits:
-            raise invalid("conduit", f"is {wish.conduit}: the node has {conduits}, from 0 on")
+        options, conduits = parse_publisher(request, node.limits), len(node.runtime.core.settings.multicast)
+        if options.conduit >= conduits:
+            raise invalid("conduit", f"is {options.conduit}: the node has {conduits}, from 0 on")
         number = self._declare(
-            Quota.PUBLISHERS, node.limits.publishers, lambda: node.publisher(wish), request.WhichOneof("resource") or ""
+            Quota.PUBLISHERS,
+            node.limits.publishers,
+            lambda: node.publisher(options),
+            request.WhichOneof("resource") or "",
         )
         return pb.DeclarePublisherResponse(declaration=number)
 
     def subscriber(self, request: pb.DeclareSubscriberRequest) -> pb.DeclareSubscriberResponse:
         """Declare a subscriber."""
         node = self._node
-        resource, (mode, period) = resource_of(request), mode_of(request)
-        limit, slow = queue_of(request, node.limits.queued_samples)
+        resource, (mode, period) = parse_resource(request), parse_mode(request)
+        limit, slow = parse_queue(request, node.limits.queued_samples)
 
         def make() -> Subscriber:
-            subscriber = Subscriber(node.station, SubscriberQueue(limit, slow))
+            subscriber = Subscriber(node.runtime, SubscriberQueue(limit, slow))
             subscriber.number = self._participant.declare_subscriber(
                 resource,
                 subscriber.queue.put,
@@ -102,9 +105,9 @@ class Declaring:
     def token(self, request: pb.DeclareTokenRequest) -> pb.DeclareTokenResponse:
         """Declare that something is alive."""
 
-        def make() -> Simple:
+        def make() -> SimpleDeclaration:
             token = self._participant.declare_token(request.uri, time.monotonic())
-            return Simple(self._node.station, token, self._participant.forget_token)
+            return SimpleDeclaration(self._node.runtime, token, self._participant.forget_token)
 
         number = self._declare(Quota.RESOURCES, self._node.limits.resources, make, "uri")
         return pb.DeclareTokenResponse(declaration=number)
@@ -114,9 +117,9 @@ class Declaring:
         return self._declare(stream.quota, self._node.limits.resources, lambda: stream.open(uri), "uri")
 
     def _declare(self, quota: Quota, limit: int, make: Callable[[], Declared], field: str) -> int:
-        with told(field):
+        with translate_errors(field):
             number = self._node.attachments.declare(self._client, quota, limit, make)
-        self._node.station.advance()
+        self._node.runtime.advance()
         return number
 
 

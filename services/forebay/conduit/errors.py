@@ -40,7 +40,7 @@ class NodeEndedError(ConduitError):
 
 
 @contextmanager
-def told(field: str) -> Iterator[None]:
+def translate_errors(field: str) -> Iterator[None]:
     """Turns what a node raises into what a caller is told; `field` of the request is where a fault lies."""
     try:
         yield

@@ -13,23 +13,23 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class Watch(Generic[T]):
+class EventQueue(Generic[T]):
     """What one watcher has not seen yet."""
 
-    def __init__(self, most: int) -> None:
-        self.news = asyncio.Event()
+    def __init__(self, limit: int) -> None:
+        self.changed = asyncio.Event()
         self.overrun = False
         """Whether more has come than may wait."""
-        self._most = most
+        self._capacity = limit
         self._waiting: deque[T] = deque()
 
     def put(self, change: T) -> None:
         """Something has changed."""
-        if len(self._waiting) < self._most:
+        if len(self._waiting) < self._capacity:
             self._waiting.append(change)
         else:
             self.overrun = True
-        self.news.set()
+        self.changed.set()
 
     def take(self) -> list[T]:
         """All changes that were not taken."""
@@ -38,23 +38,23 @@ class Watch(Generic[T]):
         return taken
 
 
-class Board(Generic[T]):
+class EventBroadcaster(Generic[T]):
     """Watchers do not hold up each other, nor whoever tells."""
 
-    def __init__(self, most: int) -> None:
-        """`most`: changes that wait for one watcher."""
-        self._most = most
-        self._watches: set[Watch[T]] = set()
+    def __init__(self, limit: int) -> None:
+        """`limit`: changes that wait for one watcher."""
+        self._capacity = limit
+        self._watches: set[EventQueue[T]] = set()
 
-    def tell(self, change: T) -> None:
+    def broadcast(self, change: T) -> None:
         """Tell all watchers."""
         for watch in self._watches:
             watch.put(change)
 
     @contextmanager
-    def watched(self) -> Iterator[Watch[T]]:
+    def watched(self) -> Iterator[EventQueue[T]]:
         """Watch meanwhile."""
-        watch: Watch[T] = Watch(self._most)
+        watch: EventQueue[T] = EventQueue(self._capacity)
         self._watches.add(watch)
         try:
             yield watch

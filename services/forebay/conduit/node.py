@@ -17,12 +17,12 @@ from forebay.conduit.core.declarations.events import DeclarationChange
 from forebay.conduit.core.errors import ConduitError, UnknownDeclarationError
 from forebay.conduit.core.listener import Listener
 from forebay.conduit.errors import NodeEndedError
-from forebay.conduit.event_broadcaster import Board
-from forebay.conduit.specs import told_of
-from forebay.conduit.spilling.owners import Owner
-from forebay.conduit.spilling.publisher_spill_queue import Outflow
-from forebay.conduit.spilling.spill_manager import Reservoir
-from forebay.conduit.transport.node_runtime import Station
+from forebay.conduit.event_broadcaster import EventBroadcaster
+from forebay.conduit.specs import declared_qos
+from forebay.conduit.spilling.owners import SpoolOwner
+from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle
+from forebay.conduit.spilling.spill_manager import SpillManager
+from forebay.conduit.transport.node_runtime import NodeRuntime
 from forebay.runtime.errors import FailedPreconditionError
 
 if TYPE_CHECKING:
@@ -39,15 +39,15 @@ if TYPE_CHECKING:
     from forebay.runtime.tasks import Supervisor
     from forebay.spill import Spill
 
-MOST_CHANGES = 10_000
+MAX_PEER_EVENTS = 10_000
 """Changes of peers that wait for one watcher."""
-PATIENCE = 5.0
+DRAIN_TIMEOUT = 5.0
 """Seconds that peers have in the end to acknowledge what was published."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
-class PublisherWish(NamedTuple):
+class PublisherOptions(NamedTuple):
     """Which publisher a client wants."""
 
     resource: int | str
@@ -71,12 +71,12 @@ class ServiceNode(Listener):
         tasks: Supervisor,
     ) -> None:
         self.limits = clients
-        self.station = Station(settings, transport, self)
+        self.runtime = NodeRuntime(settings, transport, self)
         self.attachments = Attachments()
-        self.peers: Board[PeerEvent] = Board(MOST_CHANGES)
+        self.peers: EventBroadcaster[PeerEvent] = EventBroadcaster(MAX_PEER_EVENTS)
         """Changes of sessions."""
-        self.tally = Tally()
-        self.reservoir: Reservoir | None = None
+        self.counters = Tally()
+        self.spill_manager: SpillManager | None = None
         """What waits in the Spill; None: it has none."""
         self._resources: dict[DeclaredResource, Definition] = {}
         """Those that the configuration has."""
@@ -89,11 +89,11 @@ class ServiceNode(Listener):
     @property
     def peer_id(self) -> bytes:
         """By what peers know it."""
-        return self.station.core.settings.session.peer_id
+        return self.runtime.core.settings.session.peer_id
 
     async def start(self) -> None:
         """Open the sockets, and begin to seek peers. Raises `OSError`."""
-        await self.station.open()
+        await self.runtime.open()
         self._open = True
 
     async def configure(
@@ -106,27 +106,27 @@ class ServiceNode(Listener):
         """Change what may be changed while it works; no session ends for it. `keys`: the first one seals."""
         self.limits = clients
         seeking = (transport.peers, transport.resolve_interval)
-        if seeking != (self.station.settings.peers, self.station.settings.resolve_interval):
-            await self.station.seek(*seeking)
-        self.station.settings = transport
-        if keys and self.station.core.sealing and list(keys.items()) != list(self._keys.items()):
-            self.station.core.rotate(keys, next(iter(keys)))
+        if seeking != (self.runtime.settings.peers, self.runtime.settings.resolve_interval):
+            await self.runtime.seek(*seeking)
+        self.runtime.settings = transport
+        if keys and self.runtime.core.authenticator and list(keys.items()) != list(self._keys.items()):
+            self.runtime.core.rotate(keys, next(iter(keys)))
         self._keys = keys
         self._declare(resources)
 
     def _declare(self, resources: Sequence[DeclaredResource]) -> None:
         """Declare these resources, and no others of the configuration."""
-        now, participant = time.monotonic(), self.station.participant
-        for gone in set(self._resources).difference(resources):
+        now, participant = time.monotonic(), self.runtime.participant
+        for removed in set(self._resources).difference(resources):
             with suppress(UnknownDeclarationError):
-                participant.forget_resource(self._resources.pop(gone).number, now)
+                participant.forget_resource(self._resources.pop(removed).number, now)
         for each in resources:
             if each not in self._resources:
                 definition = participant.declare_resource(
-                    each.uri, now, rid=each.id, told=told_of(each), unicast=each.unicast
+                    each.uri, now, rid=each.id, qos=declared_qos(each), unicast=each.unicast
                 )
                 self._resources[each] = definition
-        self.station.advance()
+        self.runtime.advance()
 
     def problems(self) -> list[tuple[str, str]]:
         """Resources of the configuration that are not in force, by URI, with the reason."""
@@ -134,74 +134,78 @@ class ServiceNode(Listener):
 
     def spill(self, publisher: int, samples: Sequence[bytes]) -> None:
         """The core lays samples aside."""
-        if self.reservoir and (reserve := self.reservoir.of(publisher)):
-            reserve.put(samples)
+        if self.spill_manager and (spill_queue := self.spill_manager.find_queue(publisher)):
+            spill_queue.put(samples)
 
     def room(self, publisher: int) -> None:
         """The core has room for samples that were laid aside."""
-        if self.reservoir and (reserve := self.reservoir.of(publisher)):
-            reserve.room()
+        if self.spill_manager and (spill_queue := self.spill_manager.find_queue(publisher)):
+            spill_queue.room()
 
     def peer_changed(self, event: PeerEvent) -> None:
         """Tell who watches."""
-        self.peers.tell(event)
-        self._look_at_spill()
+        self.peers.broadcast(event)
+        self._wake_spill_manager()
 
     def declaration_changed(self, event: DeclarationEvent) -> None:
         """Tell clients what was refused, or contradicts something else."""
         if event.change in {DeclarationChange.CONFLICT, DeclarationChange.REFUSED}:
             for client in self.attachments:
-                client.note(event)
-        self._look_at_spill()
+                client.emit(event)
+        self._wake_spill_manager()
 
-    def _look_at_spill(self) -> None:
-        if self.reservoir:
-            self.reservoir.wake()
+    def _wake_spill_manager(self) -> None:
+        if self.spill_manager:
+            self.spill_manager.wake()
 
-    def publisher(self, wish: PublisherWish) -> Publisher:
+    def publisher(self, options: PublisherOptions) -> Publisher:
         """Declare a publisher. Raises `ConduitError`, `FailedPreconditionError`."""
-        reservoir, limit = self.reservoir, self.limits.aside_octets
-        spills = wish.congestion is Congestion.SPILL
-        if spills and reservoir is None:
+        spill_manager, limit = self.spill_manager, self.limits.spill_buffer_bytes
+        spills = options.congestion is Congestion.SPILL
+        if spills and spill_manager is None:
             raise FailedPreconditionError(
                 "the node has no Spill: give the ConduitNode a spillRef, or choose another congestion",
                 reason="NO_SPILL",
             )
-        outflow = self._publish(wish)
-        reserve = None
-        if spills and reservoir:
-            owner = Owner(reservoir.node, wish.resource, wish.conduit, wish.reliable, wish.switching).marked()
-            reserve = reservoir.give(outflow, str(owner), limit)
-        return Publisher(self.station, outflow, self.tally, reserve, wish.deadline)
+        handle = self._publish(options)
+        spill_queue = None
+        if spills and spill_manager:
+            owner = SpoolOwner(
+                spill_manager.node, options.resource, options.conduit, options.reliable, options.switching
+            ).with_nonce()
+            spill_queue = spill_manager.create_queue(handle, str(owner), limit)
+        return Publisher(self.runtime, handle, self.counters, spill_queue, options.deadline)
 
-    def _publish(self, wish: PublisherWish) -> Outflow:
-        number = self.station.participant.declare_publisher(
-            wish.resource,
+    def _publish(self, options: PublisherOptions) -> PublisherHandle:
+        number = self.runtime.participant.declare_publisher(
+            options.resource,
             time.monotonic(),
-            conduit=wish.conduit,
-            switching=wish.switching,
-            reliable=wish.reliable,
-            congestion=wish.congestion,
-            deadline=wish.deadline,
-            history=wish.history,
+            conduit=options.conduit,
+            switching=options.switching,
+            reliable=options.reliable,
+            congestion=options.congestion,
+            deadline=options.deadline,
+            history=options.history,
         )
-        self.station.advance()
-        return Outflow(self.station, number, self.tally)
+        self.runtime.advance()
+        return PublisherHandle(self.runtime, number, self.counters)
 
     def spill_to(self, spill: Spill, name: str) -> None:
         """Have publishers spill there from now on; `name`: the node's, over all its lives."""
-        self.reservoir = Reservoir(spill, name, self._clock)
-        self._spilling = self._tasks.spawn("spill", self.reservoir.run)
+        self.spill_manager = SpillManager(spill, name, self._clock)
+        self._spilling = self._tasks.spawn("spill", self.spill_manager.run)
         self._tasks.spawn("what an earlier life has spilled", self._resume)
 
     async def _resume(self) -> None:
-        assert self.reservoir is not None  # noqa: S101 set before
-        await self.reservoir.resume(self._take_up, self.limits.aside_octets)
+        assert self.spill_manager is not None  # noqa: S101 set before
+        await self.spill_manager.resume(self._recover_publisher, self.limits.spill_buffer_bytes)
 
-    def _take_up(self, owner: Owner) -> Outflow:
+    def _recover_publisher(self, owner: SpoolOwner) -> PublisherHandle:
         """A publisher for what an earlier life has left."""
-        wish = PublisherWish(owner.resource, owner.conduit, owner.reliable, Congestion.SPILL, 0, owner.switching, 0)
-        return self._publish(wish)
+        options = PublisherOptions(
+            owner.resource, owner.conduit, owner.reliable, Congestion.SPILL, 0, owner.switching, 0
+        )
+        return self._publish(options)
 
     async def close(self) -> None:
         """Let peers acknowledge what was published, end the sessions, and close the sockets."""
@@ -212,8 +216,8 @@ class ServiceNode(Listener):
             self._spilling.cancel()
             await asyncio.wait([self._spilling])
         with suppress(TimeoutError, ConduitError):
-            async with asyncio.timeout(PATIENCE):
-                await self.station.engine.drained()
-        if self.reservoir:
-            await self.reservoir.close()
-        await self.station.close(lambda: NodeEndedError("the node has ended while samples waited for room"))
+            async with asyncio.timeout(DRAIN_TIMEOUT):
+                await self.runtime.engine.drained()
+        if self.spill_manager:
+            await self.spill_manager.close()
+        await self.runtime.close(lambda: NodeEndedError("the node has ended while samples waited for room"))

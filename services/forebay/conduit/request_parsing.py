@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 
 from forebay.conduit.clients.subscriberqueue import Slow
 from forebay.conduit.core.conduits.publisher import Congestion
-from forebay.conduit.core.declarations.declared_qos import Told
+from forebay.conduit.core.declarations.declared_qos import DeclaredQos
 from forebay.conduit.core.wire.messages import PERIODIC, Period, SubscriptionMode
 from forebay.conduit.core.wire.properties import Durability
 from forebay.conduit.errors import invalid
-from forebay.conduit.node import PublisherWish
+from forebay.conduit.node import PublisherOptions
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 
 if TYPE_CHECKING:
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from forebay.conduit.settings import ClientSettings
 
-LONGEST_SECONDS = 365 * 86_400
+MAX_SECONDS = 365 * 86_400
 CONGESTIONS = {
     pb.CONGESTION_BLOCK: Congestion.BLOCK,
     pb.CONGESTION_DROP: Congestion.DROP,
@@ -40,7 +40,7 @@ DURABILITIES = {
 }
 
 
-def resource_of(request: pb.DeclarePublisherRequest | pb.DeclareSubscriberRequest) -> int | str:
+def parse_resource(request: pb.DeclarePublisherRequest | pb.DeclareSubscriberRequest) -> int | str:
     """The id, or the URI. Raises `InvalidArgumentError`."""
     match request.WhichOneof("resource"):
         case "uri":
@@ -51,23 +51,23 @@ def resource_of(request: pb.DeclarePublisherRequest | pb.DeclareSubscriberReques
             raise invalid("resource", "is missing: give uri or rid")
 
 
-def told_of(request: pb.DeclareResourceRequest) -> Told:
+def parse_qos(request: pb.DeclareResourceRequest) -> DeclaredQos:
     """What is told of a resource. Raises `InvalidArgumentError`."""
     if request.durability not in DURABILITIES:
         raise invalid("durability", f"is {request.durability}: give one of the enumeration")
-    return Told(request.reliable if request.HasField("reliable") else None, DURABILITIES[request.durability])
+    return DeclaredQos(request.reliable if request.HasField("reliable") else None, DURABILITIES[request.durability])
 
 
-def publisher_of(request: pb.DeclarePublisherRequest, defaults: ClientSettings) -> PublisherWish:
+def parse_publisher(request: pb.DeclarePublisherRequest, defaults: ClientSettings) -> PublisherOptions:
     """Which publisher is wanted. Raises `InvalidArgumentError`."""
     congestion = defaults.congestion
     if request.congestion:
         if request.congestion not in CONGESTIONS:
             raise invalid("congestion", f"is {request.congestion}: give one of the enumeration")
         congestion = CONGESTIONS[request.congestion]
-    deadline = seconds("deadline", request.deadline) or inf if request.HasField("deadline") else defaults.deadline
-    return PublisherWish(
-        resource=resource_of(request),
+    deadline = parse_seconds("deadline", request.deadline) or inf if request.HasField("deadline") else defaults.deadline
+    return PublisherOptions(
+        resource=parse_resource(request),
         conduit=request.conduit,
         reliable=request.reliable if request.HasField("reliable") else None,
         congestion=congestion,
@@ -77,7 +77,7 @@ def publisher_of(request: pb.DeclarePublisherRequest, defaults: ClientSettings) 
     )
 
 
-def mode_of(request: pb.DeclareSubscriberRequest) -> tuple[SubscriptionMode, Period | None]:
+def parse_mode(request: pb.DeclareSubscriberRequest) -> tuple[SubscriptionMode, Period | None]:
     """How a subscriber gets samples, and when. Raises `InvalidArgumentError`."""
     try:
         mode = SubscriptionMode(request.mode or SubscriptionMode.PUSH)
@@ -93,22 +93,22 @@ def mode_of(request: pb.DeclareSubscriberRequest) -> tuple[SubscriptionMode, Per
     return mode, period
 
 
-def queue_of(request: pb.DeclareSubscriberRequest, most: int) -> tuple[int, Slow]:
+def parse_queue(request: pb.DeclareSubscriberRequest, limit: int) -> tuple[int, Slow]:
     """How many samples may wait, and what becomes of more. Raises `InvalidArgumentError`."""
-    if request.queued_samples > most:
-        raise invalid("queued_samples", f"is {request.queued_samples}, above limits.queuedSamples, which is {most}")
+    if request.queued_samples > limit:
+        raise invalid("queued_samples", f"is {request.queued_samples}, above limits.queuedSamples, which is {limit}")
     if request.slow not in SLOW:
         raise invalid("slow", f"is {request.slow}: give one of the enumeration")
-    return request.queued_samples or most, SLOW[request.slow]
+    return request.queued_samples or limit, SLOW[request.slow]
 
 
-def seconds(field: str, duration: Duration) -> float:
+def parse_seconds(field: str, duration: Duration) -> float:
     """A length of time. Raises `InvalidArgumentError`."""
     length = duration.ToNanoseconds() / 1e9
-    if not 0 <= length <= LONGEST_SECONDS:
-        raise invalid(field, f"is {length:g} s: give 0 to {LONGEST_SECONDS} s")
+    if not 0 <= length <= MAX_SECONDS:
+        raise invalid(field, f"is {length:g} s: give 0 to {MAX_SECONDS} s")
     return length
 
 
 def _milliseconds(period: pb.Period, name: str) -> int:
-    return round(seconds(f"period.{name}", getattr(period, name)) * 1000)
+    return round(parse_seconds(f"period.{name}", getattr(period, name)) * 1000)

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from prometheus_client.metrics_core import Metric
 
     from forebay.api.v1alpha1 import AccessRule, ConduitNode
-    from forebay.conduit.configuration import Identity, NodeParts, Selection
+    from forebay.conduit.configuration import Identity, NodeConfig, Selection
     from forebay.runtime.clock import Clock
     from forebay.runtime.document import ConfigDocument
     from forebay.runtime.revisions import ResourceResult
@@ -51,22 +51,20 @@ class ConduitNodeService(ResourceService):
     name = "conduitnode"
     watched = (f"{SERVICE}/GetNode",)
 
-    def __init__(
-        self, identity: Identity, folder: Path, surroundings: Surroundings, clock: Clock | None = None
-    ) -> None:
+    def __init__(self, identity: Identity, folder: Path, environment: Surroundings, clock: Clock | None = None) -> None:
         """`identity` is the namespace and name of the ConduitNode."""
         self._identity = identity
         self.resource = "ConduitNode", *identity
         self.folder = folder
         """Where its lock is, and the name under which it comes back to its Spill."""
-        self._surroundings = surroundings
+        self._environment = environment
         self._clock = clock or SystemClock()
         self._data = DataFolder(folder)
         self._servicer = ConduitServicer()
         self._tasks: Supervisor
         self._resource: ConduitNode | None = None
-        self._parts: NodeParts | None = None
-        self._began: dict[str, object] = {}
+        self._parts: NodeConfig | None = None
+        self._startup_spec: dict[str, object] = {}
         """What of its spec holds for as long as it runs, by field."""
         self._spill = SpillBinding(self.name, folder, "/".join(identity))
         self.node: ServiceNode | None = None
@@ -84,7 +82,7 @@ class ConduitNodeService(ResourceService):
 
     async def apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
         """Make a configuration the one in force; a ConduitNode with a fault stays as it was."""
-        selection = select(document, self._identity, self._surroundings)
+        selection = select(document, self._identity, self._environment)
         if not selection.present:
             log.error("the configuration does not have our ConduitNode", conduitnode="/".join(self._identity))
             return selection.results
@@ -93,36 +91,36 @@ class ConduitNodeService(ResourceService):
         if parts is None or resource is None:
             log.error("the configuration has no sound ConduitNode of ours", conduitnode="/".join(self._identity))
             return selection.results
-        violations = await self._set(resource, parts, selection)
+        violations = await self._apply_selection(resource, parts, selection)
         return [result.but(*violations.get((result.kind, result.name), ())) for result in selection.results]
 
     async def plan(self, document: ConfigDocument) -> Plan:
         """Return the results that `apply` would give."""
-        surroundings = replace(self._surroundings, managed_url=planned_url(self._surroundings.managed_url))
-        return Plan(select(document, self._identity, surroundings).results)
+        environment = replace(self._environment, managed_url=planned_url(self._environment.managed_url))
+        return Plan(select(document, self._identity, environment).results)
 
-    async def _set(self, resource: ConduitNode, parts: NodeParts, selection: Selection) -> Violations:
+    async def _apply_selection(self, resource: ConduitNode, parts: NodeConfig, selection: Selection) -> Violations:
         """Bring everything in line with a configuration."""
         violations: Violations = {}
         ours = violations.setdefault(("ConduitNode", self._identity[1]), [])
-        problem = await self._begin(resource, parts) if self.node is None else None
+        problem = await self._open_node(resource, parts) if self.node is None else None
         if self.node is None or problem:
             return violations | {("ConduitNode", self._identity[1]): [problem] if problem else []}
         self._resource, self._parts = resource, parts
-        ours += self._unchanged(resource)
+        ours += self._restart_violations(resource)
         try:
             await self.node.configure(
                 parts.transport, client_settings(resource.spec), parts.keys, resource.spec.resources
             )
         except ConduitError as error:
             ours.append(FieldViolation("spec", str(error)))
-        on_open = partial(self.node.spill_to, name=str(self._surroundings.ordinal))
-        if trouble := self._spill.apply(selection.url, selection.durability, resource.metadata.uid, on_open):
+        on_open = partial(self.node.spill_to, name=str(self._environment.ordinal))
+        if spill_error := self._spill.apply(selection.url, selection.durability, resource.metadata.uid, on_open):
             spill = resource.spec.spill_ref
-            violations["Spill", spill.name if spill else ""] = [FieldViolation("spec", trouble)]
+            violations["Spill", spill.name if spill else ""] = [FieldViolation("spec", spill_error)]
         return violations
 
-    async def _begin(self, resource: ConduitNode, parts: NodeParts) -> FieldViolation | None:
+    async def _open_node(self, resource: ConduitNode, parts: NodeConfig) -> FieldViolation | None:
         """Open the node; what keeps it from that."""
         clients = client_settings(resource.spec)
         node = ServiceNode(parts.settings, parts.transport, clients, self._clock, self._tasks)
@@ -132,13 +130,13 @@ class ConduitNodeService(ResourceService):
             log.error("cannot listen for peers", problem=str(error))
             return FieldViolation("spec.listeners", f"{error.strerror or error}: give another port, or end who has it")
         self.node = self._servicer.node = node
-        self._began = lasting(resource.spec)
+        self._startup_spec = lasting(resource.spec)
         return None
 
-    def _unchanged(self, resource: ConduitNode) -> Iterable[FieldViolation]:
+    def _restart_violations(self, resource: ConduitNode) -> Iterable[FieldViolation]:
         """What only a restart changes."""
         for name, value in lasting(resource.spec).items():
-            if value != self._began[name]:
+            if value != self._startup_spec[name]:
                 yield FieldViolation(name, "stays as it was until the service is started again: restart it")
 
     def quiesce(self) -> None:
@@ -175,15 +173,15 @@ def degradations(node: ServiceNode, resource: ConduitNode) -> list[Degradation]:
     spill = resource.spec.spill_ref
     if spill is None:
         return found
-    trouble = "where its Redis is cannot be told: see what is wrong with it"
-    if node.reservoir:
-        trouble = node.reservoir.problem
-        found += node.reservoir.losses.degradations("samples stored only there are lost")
-        if detached := node.reservoir.detached:
+    spill_error = "where its Redis is cannot be told: see what is wrong with it"
+    if node.spill_manager:
+        spill_error = node.spill_manager.problem
+        found += node.spill_manager.losses.degradations("samples stored only there are lost")
+        if detached := node.spill_manager.detached:
             owner, reason = next(iter(detached.items()))
             problem = f"{len(detached)} spools stay in Redis because they cannot be published ({owner}: {reason})"
             found.append(Degradation("SpoolDetached", f"{problem}; correct the configuration and restart the node"))
-    if trouble:
-        problem = f"samples cannot be spilled ({trouble}); publishers that spill wait"
+    if spill_error:
+        problem = f"samples cannot be spilled ({spill_error}); publishers that spill wait"
         found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))
     return found

@@ -16,19 +16,19 @@ from forebay.conduit.clients.publisher import Publisher
 from forebay.conduit.clients.publishstream import PublishStream
 from forebay.conduit.clients.querystream import QueryStream
 from forebay.conduit.clients.subscribestream import SubscribeStream
-from forebay.conduit.core.declarations.declaration_registry import Known, inventory
-from forebay.conduit.declaration_handler import Declaring
-from forebay.conduit.errors import RETRY_SECONDS, invalid, stopping, told
+from forebay.conduit.core.declarations.declaration_registry import KnownDeclaration, inventory
+from forebay.conduit.declaration_handler import DeclarationHandler
+from forebay.conduit.errors import RETRY_SECONDS, invalid, stopping, translate_errors
 from forebay.conduit.node import ServiceNode
 from forebay.conduit.statuses import (
     KINDS,
-    connected,
+    connected_event,
     declaration,
     declaration_event,
+    encode_page_token,
     node_status,
-    page_of,
+    paginate,
     peer_event,
-    token_of,
 )
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceServicer as GeneratedServicer
@@ -43,9 +43,9 @@ from forebay.runtime.responsesize import (
 Context = grpc.aio.ServicerContext[Any, Any]
 
 SERVICE = pb.DESCRIPTOR.services_by_name["ConduitService"].full_name
-PAGE = 100
-LONGEST_PAGE = 1000
-ASKED = "a client asked for it"
+DEFAULT_PAGE_SIZE = 100
+MAX_PAGE_SIZE = 1000
+DEFAULT_CLOSE_REASON = "a client asked for it"
 
 
 class Stream(Protocol):
@@ -75,13 +75,13 @@ class ConduitServicer(GeneratedServicer):
 
     async def Attach(self, request: pb.AttachRequest, context: Context) -> AsyncIterator[pb.AttachResponse]:
         """Attach a client; see the proto."""
-        node, news = self._node(), asyncio.Event()
+        node, changed = self._node(), asyncio.Event()
         client = node.attachments.attach(request.program, caller_of(context).names)
-        client.wake = news.set
+        client.wake = changed.set
         try:
-            with self._woken(news):
+            with self._set_on_shutdown(changed):
                 yield pb.AttachResponse(client=client.token, peer_id=node.peer_id)
-                while await self._waited(news):
+                while await self._wait_for_event(changed):
                     events, missed = client.take()
                     shown = [declaration_event(event, node.peer_id) for event in events]
                     for part in split(pb.AttachResponse(events=shown, missed=missed)):
@@ -91,29 +91,29 @@ class ConduitServicer(GeneratedServicer):
 
     async def DeclareResource(self, request: pb.DeclareResourceRequest, context: Context) -> pb.DeclareResourceResponse:
         """Define a resource; see the proto."""
-        return await self._declaring(request.client, context).resource(request)
+        return await self._handler(request.client, context).resource(request)
 
     async def DeclareSelection(
         self, request: pb.DeclareSelectionRequest, context: Context
     ) -> pb.DeclareSelectionResponse:
         """Bind a number to a pattern."""
-        return self._declaring(request.client, context).selection(request)
+        return self._handler(request.client, context).selection(request)
 
     async def DeclarePublisher(
         self, request: pb.DeclarePublisherRequest, context: Context
     ) -> pb.DeclarePublisherResponse:
         """Declare a publisher."""
-        return self._declaring(request.client, context).publisher(request)
+        return self._handler(request.client, context).publisher(request)
 
     async def DeclareSubscriber(
         self, request: pb.DeclareSubscriberRequest, context: Context
     ) -> pb.DeclareSubscriberResponse:
         """Declare a subscriber."""
-        return self._declaring(request.client, context).subscriber(request)
+        return self._handler(request.client, context).subscriber(request)
 
     async def DeclareToken(self, request: pb.DeclareTokenRequest, context: Context) -> pb.DeclareTokenResponse:
         """Declare that something is alive."""
-        return self._declaring(request.client, context).token(request)
+        return self._handler(request.client, context).token(request)
 
     async def Undeclare(self, request: pb.UndeclareRequest, context: Context) -> pb.UndeclareResponse:
         """Forget something."""
@@ -148,7 +148,7 @@ class ConduitServicer(GeneratedServicer):
             raise FailedPreconditionError(f"another stream reads subscriber {request.subscriber}: end it first")
         subscriber.read = True
         try:
-            with self._running(SubscribeStream(subscriber, node.tally, request.max_response_bytes)) as stream:
+            with self._running(SubscribeStream(subscriber, node.counters, request.max_response_bytes)) as stream:
                 async for response in stream.run():
                     yield response
         finally:
@@ -161,15 +161,15 @@ class ConduitServicer(GeneratedServicer):
         """Ask for what peers keep."""
         node, client = self._client(request.client, context)
         subscriber = node.attachments.get(client, request.subscriber, Subscriber)
-        with told("subscriber"):
-            node.station.participant.pull(subscriber.number, time.monotonic(), request.limit or None)
-        node.station.advance()
+        with translate_errors("subscriber"):
+            node.runtime.participant.pull(subscriber.number, time.monotonic(), request.limit or None)
+        node.runtime.advance()
         return pb.PullResponse()
 
     async def Query(self, request: pb.QueryRequest, context: Context) -> AsyncIterator[pb.QueryResponse]:
         """Ask all peers."""
         node = self._node()
-        with self._running(QueryStream(node.station)) as stream, told("uri"):
+        with self._running(QueryStream(node.runtime)) as stream, translate_errors("uri"):
             async for response in stream.run(request):
                 yield response
 
@@ -180,8 +180,8 @@ class ConduitServicer(GeneratedServicer):
         opening = await opening_of(request_iterator, self._ending, stopping)
         if opening is None:
             return
-        with self._running(AnswerStream(self._node().station)) as stream:
-            number = self._declaring(opening.client, context).answering(opening.uri, stream)
+        with self._running(AnswerStream(self._node().runtime)) as stream:
+            number = self._handler(opening.client, context).answering(opening.uri, stream)
             node, client = self._client(opening.client, context)
             try:
                 async for response in stream.run(request_iterator):
@@ -193,9 +193,9 @@ class ConduitServicer(GeneratedServicer):
     async def WatchPeers(self, request: pb.WatchPeersRequest, context: Context) -> AsyncIterator[pb.WatchPeersResponse]:
         """Tell of peers as they come and go."""
         node = self._node()
-        with node.peers.watched() as watch, self._woken(watch.news):
-            yield pb.WatchPeersResponse(events=map(connected, node.station.peers))
-            while await self._waited(watch.news):
+        with node.peers.watched() as watch, self._set_on_shutdown(watch.changed):
+            yield pb.WatchPeersResponse(events=map(connected_event, node.runtime.peers))
+            while await self._wait_for_event(watch.changed):
                 if watch.overrun:
                     raise UnavailableError("peers change faster than they are read: watch again")
                 for part in split(pb.WatchPeersResponse(events=map(peer_event, watch.take()))):
@@ -206,21 +206,23 @@ class ConduitServicer(GeneratedServicer):
     ) -> pb.ListDeclarationsResponse:
         """List declarations by pages."""
         node = self._node()
-        if request.page_size > LONGEST_PAGE:
-            raise invalid("page_size", f"{request.page_size} is above {LONGEST_PAGE}: ask several times")
+        if request.page_size > MAX_PAGE_SIZE:
+            raise invalid("page_size", f"{request.page_size} is above {MAX_PAGE_SIZE}: ask several times")
         try:
-            page, place = page_of(self._declarations(node, request), request.page_token, request.page_size or PAGE)
+            page, next_token = paginate(
+                self._declarations(node, request), request.page_token, request.page_size or DEFAULT_PAGE_SIZE
+            )
         except ValueError:
             raise invalid("page_token", "is none of ours: give the next_page_token of the page before") from None
         fitting = next(batches(declaration(known, node.peer_id) for known in page))
         if len(fitting) < len(page):
-            place = token_of(page[len(fitting) - 1])
-        return pb.ListDeclarationsResponse(declarations=fitting, next_page_token=place)
+            next_token = encode_page_token(page[len(fitting) - 1])
+        return pb.ListDeclarationsResponse(declarations=fitting, next_page_token=next_token)
 
-    def _declarations(self, node: ServiceNode, request: pb.ListDeclarationsRequest) -> Iterator[Known]:
-        whose = b"" if request.peer_id == node.peer_id else request.peer_id
-        for known in inventory(node.station.core.declarations):
-            if request.peer_id and known.peer_id != whose:
+    def _declarations(self, node: ServiceNode, request: pb.ListDeclarationsRequest) -> Iterator[KnownDeclaration]:
+        owner = b"" if request.peer_id == node.peer_id else request.peer_id
+        for known in inventory(node.runtime.core.declarations):
+            if request.peer_id and known.peer_id != owner:
                 continue
             wanted = request.kind in {pb.DECLARATION_KIND_UNSPECIFIED, KINDS[known.kind]}
             if wanted and known.uri.startswith(request.prefix):
@@ -229,7 +231,7 @@ class ConduitServicer(GeneratedServicer):
     async def CloseSession(self, request: pb.CloseSessionRequest, context: Context) -> pb.CloseSessionResponse:
         """End a session."""
         node = self._node()
-        peers, reason = node.station.peers, request.reason or ASKED
+        peers, reason = node.runtime.peers, request.reason or DEFAULT_CLOSE_REASON
         match request.WhichOneof("peer"):
             case "peer_id":
                 found = next((peer for peer in peers if peer.peer_id == request.peer_id), None)
@@ -242,8 +244,8 @@ class ConduitServicer(GeneratedServicer):
             who = request.address or f"the id {request.peer_id.hex()}"
             raise NotFoundError(f"there is no session with a peer of {who}: see WatchPeers for those that there are")
         peer_id = found.peer_id
-        with told("peer"):
-            node.station.close_session(reason, address=found.address)
+        with translate_errors("peer"):
+            node.runtime.close_session(reason, address=found.address)
         return pb.CloseSessionResponse(peer_id=peer_id)
 
     async def GetNode(self, request: pb.GetNodeRequest, context: Context) -> pb.GetNodeResponse:
@@ -260,21 +262,21 @@ class ConduitServicer(GeneratedServicer):
             self._streams.discard(stream)
 
     @contextmanager
-    def _woken(self, news: asyncio.Event) -> Iterator[None]:
+    def _set_on_shutdown(self, changed: asyncio.Event) -> Iterator[None]:
         """Sets the event, too, when the service ends."""
-        with self._running(_Bell(news)):
+        with self._running(_ShutdownNotifier(changed)):
             yield
 
-    async def _waited(self, news: asyncio.Event) -> bool:
+    async def _wait_for_event(self, changed: asyncio.Event) -> bool:
         """Wait for news. Raises `UnavailableError` when it is the end of the service."""
-        await news.wait()
-        news.clear()
+        await changed.wait()
+        changed.clear()
         if self._ending.is_set():
             raise stopping()
         return True
 
-    def _declaring(self, token: bytes, context: Context) -> Declaring:
-        return Declaring(*self._client(token, context))
+    def _handler(self, token: bytes, context: Context) -> DeclarationHandler:
+        return DeclarationHandler(*self._client(token, context))
 
     def _client(self, token: bytes, context: Context) -> tuple[ServiceNode, Attachment]:
         """The node, and who calls. Raises `NotFoundError`."""
@@ -287,9 +289,9 @@ class ConduitServicer(GeneratedServicer):
         return self.node
 
 
-class _Bell:
-    def __init__(self, news: asyncio.Event) -> None:
-        self._news = news
+class _ShutdownNotifier:
+    def __init__(self, changed: asyncio.Event) -> None:
+        self._changed = changed
 
     def end(self) -> None:
-        self._news.set()
+        self._changed.set()

@@ -24,5 +24,5 @@ class ClientSettings:
     """Subscribers that clients have together."""
     queued_samples: int = 16_384
     """Samples that wait for one subscriber to be read."""
-    aside_octets: int = 16 << 20
+    spill_buffer_bytes: int = 16 << 20
     """Octets of samples of one publisher that are on their way to the Spill, or back."""

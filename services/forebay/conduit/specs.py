@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from forebay.api.v1alpha1.conduits import NumberLength
 from forebay.conduit.core.conduits.publisher import Congestion
 from forebay.conduit.core.conduits.settings import ConduitSettings
-from forebay.conduit.core.declarations.declared_qos import Told
+from forebay.conduit.core.declarations.declared_qos import DeclaredQos
 from forebay.conduit.core.declarations.settings import DeclarationSettings
 from forebay.conduit.core.errors import SettingError
 from forebay.conduit.core.sealing import Authentication
@@ -19,8 +19,8 @@ from forebay.conduit.core.settings import NodeSettings
 from forebay.conduit.core.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.conduit.core.wire.properties import DEFAULT_NUMBER_BITS, Durability
 from forebay.conduit.settings import ClientSettings
-from forebay.conduit.transport.endpoints import Place, parse_place
-from forebay.conduit.transport.incarnation_counter import LIVES
+from forebay.conduit.transport.endpoints import Endpoint, parse_endpoint
+from forebay.conduit.transport.incarnation_counter import INCARNATIONS
 from forebay.conduit.transport.settings import TransportSettings
 from forebay.runtime.errors import FieldError
 
@@ -32,18 +32,18 @@ if TYPE_CHECKING:
     from forebay.api.v1alpha1.conduits import Conduit
     from forebay.api.v1alpha1.conduits import Extras as ExtrasSpec
 
-OWN_ID_OCTETS = 15
+DERIVED_ID_BYTES = 15
 """Of an id that is made of a uid; one more octet tells pods of a resource apart."""
 ANY = "::"
 """The address that stands for all, of IPv4 too."""
 
 
-def peer_id_of(node: ConduitNode, ordinal: int) -> bytes:
+def derive_peer_id(node: ConduitNode, ordinal: int) -> bytes:
     """By what peers know the pod of that number: the same after a restart."""
     spec = node.spec
     if spec.peer_id:
         return bytes.fromhex(spec.peer_id) + (bytes([ordinal]) if ordinal else b"")
-    return blake2b(node.metadata.uid.encode(), digest_size=OWN_ID_OCTETS).digest() + bytes([ordinal])
+    return blake2b(node.metadata.uid.encode(), digest_size=DERIVED_ID_BYTES).digest() + bytes([ordinal])
 
 
 def node_settings(spec: ConduitNodeSpec, peer_id: bytes, keys: Mapping[int, bytes]) -> NodeSettings:
@@ -61,7 +61,7 @@ def node_settings(spec: ConduitNodeSpec, peer_id: bytes, keys: Mapping[int, byte
                 for at, each in enumerate(spec.unicast_by_peer)
             },
             authentication=_authentication(spec, keys),
-            reassembly_octets=spec.extras.fragments.buffer,
+            reassembly_bytes=spec.extras.fragments.buffer,
             reassembly_seconds=spec.extras.fragments.timeout.total_seconds(),
             conduits_in=spec.limits.conduits,
             group=(multicast.group, multicast.port) if multicast else None,
@@ -92,7 +92,7 @@ def conduit_settings(conduit: Conduit, number_bits: int, field: str) -> ConduitS
         raise FieldError(field, str(error)) from error
 
 
-def extras_of(spec: ExtrasSpec) -> Extras:
+def build_extras(spec: ExtrasSpec) -> Extras:
     """What is offered to nodes of our own kind."""
     chosen = {
         Extra.FRAGMENTS: spec.fragments.enabled,
@@ -115,13 +115,13 @@ def transport_settings(spec: ConduitNodeSpec, address: str, others: Sequence[str
             raise FieldError("spec.listeners.udp.address", f"is {host}: groups are of IPv4, give an address of IPv4")
         host = "0.0.0.0"  # noqa: S104 the same of IPv4
     return TransportSettings(
-        listen=Place("udp", host, udp.port),
-        group=Place("udp", group.group, group.port) if group else None,
+        listen=Endpoint("udp", host, udp.port),
+        group=Endpoint("udp", group.group, group.port) if group else None,
         interface=(group and group.interface) or "0.0.0.0",  # noqa: S104 the system's own choice
-        streams=Place("tcp", tcp.address or address, tcp.port) if tcp else None,
-        most_streams=spec.limits.peers,
+        streams=Endpoint("tcp", tcp.address or address, tcp.port) if tcp else None,
+        max_streams=spec.limits.peers,
         socket_octets=spec.limits.socket_buffer,
-        peers=tuple(parse_place(each, "spec.peers") for each in dict.fromkeys([*others, *spec.peers])),
+        peers=tuple(parse_endpoint(each, "spec.peers") for each in dict.fromkeys([*others, *spec.peers])),
         resolve_interval=spec.scouting.resolve_interval.total_seconds(),
     )
 
@@ -136,13 +136,13 @@ def client_settings(spec: ConduitNodeSpec) -> ClientSettings:
         publishers=limits.publishers,
         subscribers=limits.subscribers,
         queued_samples=limits.queued_samples,
-        aside_octets=limits.aside,
+        spill_buffer_bytes=limits.aside,
     )
 
 
-def told_of(resource: DeclaredResource) -> Told:
+def declared_qos(resource: DeclaredResource) -> DeclaredQos:
     """What is told of a resource that the node declares as it starts."""
-    return Told(resource.reliable, Durability[resource.durability.name] if resource.durability else None)
+    return DeclaredQos(resource.reliable, Durability[resource.durability.name] if resource.durability else None)
 
 
 def lasting(spec: ConduitNodeSpec) -> dict[str, Any]:
@@ -171,14 +171,14 @@ def lasting(spec: ConduitNodeSpec) -> dict[str, Any]:
 def _session_settings(spec: ConduitNodeSpec, peer_id: bytes) -> SessionSettings:
     return SessionSettings(
         peer_id,
-        life=LIVES.begin(),
+        incarnation=INCARNATIONS.begin(),
         lease=spec.lease.total_seconds(),
         scout_interval=spec.scouting.interval.total_seconds() if spec.scouting.enabled else inf,
         scout_count=spec.scouting.count,
         open_interval=spec.opening.interval.total_seconds(),
         open_tries=spec.opening.tries,
         max_peers=spec.limits.peers,
-        extras=extras_of(spec.extras),
+        extras=build_extras(spec.extras),
     )
 
 
@@ -186,11 +186,11 @@ def _declaration_settings(spec: ConduitNodeSpec) -> DeclarationSettings:
     limits = spec.limits
     return DeclarationSettings(
         max_uri=limits.uri_length,
-        most_declarations=limits.declarations,
-        most_pending=limits.pending_declarations,
+        max_declarations=limits.declarations,
+        max_pending=limits.pending_declarations,
         kept_samples=limits.pulled_samples,
-        history_octets=limits.history,
-        most_queries=limits.queries,
+        history_bytes=limits.history,
+        max_queries=limits.queries,
     )
 
 

@@ -17,7 +17,7 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from forebay.conduit.core.declarations.declaration_registry import Known
+    from forebay.conduit.core.declarations.declaration_registry import KnownDeclaration
     from forebay.conduit.core.declarations.events import DeclarationEvent
     from forebay.conduit.core.session.events import PeerEvent
     from forebay.conduit.core.session.peer import Peer
@@ -43,40 +43,40 @@ KINDS = {
 
 def node_status(node: ServiceNode) -> pb.GetNodeResponse:
     """How a node is."""
-    station, tally, clients = node.station, node.tally, node.attachments
-    streams, sealing = station.engine.stream_address, station.core.sealing
-    group = station.settings.group_address
+    runtime, counters, clients = node.runtime, node.counters, node.attachments
+    streams, authenticator = runtime.engine.stream_address, runtime.core.authenticator
+    group = runtime.settings.group_address
     return pb.GetNodeResponse(
         peer_id=node.peer_id,
-        peers=[peer_status(node, peer) for peer in station.peers],
+        peers=[peer_status(node, peer) for peer in runtime.peers],
         resources=resources(node),
-        undelivered=tally.undelivered,
-        address=address_text(station.address),
+        undelivered=counters.undelivered,
+        address=address_text(runtime.address),
         stream_address=address_text(Locator("tcp", *streams)) if streams else "",
         group=address_text(group) if group else "",
         clients=len(clients),
-        publishers=clients.counted(Quota.PUBLISHERS),
-        subscribers=clients.counted(Quota.SUBSCRIBERS),
-        published=tally.accepted,
-        delivered=tally.delivered,
-        spilled=node.reservoir.waiting if node.reservoir else 0,
-        refused_datagrams=sealing.refused.total() if sealing else 0,
+        publishers=clients.usage(Quota.PUBLISHERS),
+        subscribers=clients.usage(Quota.SUBSCRIBERS),
+        published=counters.accepted,
+        delivered=counters.delivered,
+        spilled=node.spill_manager.waiting if node.spill_manager else 0,
+        refused_datagrams=authenticator.refused.total() if authenticator else 0,
     )
 
 
 def resources(node: ServiceNode) -> int:
     """How many resources are known."""
-    return len(node.station.core.declarations.directory.names.resources)
+    return len(node.runtime.core.declarations.routing.names.resources)
 
 
 def peer_status(node: ServiceNode, peer: Peer) -> pb.PeerStatus:
     """How a peer is."""
-    outlet = node.station.core.transmission.find(-peer.index - 1)
+    writer = node.runtime.core.transmission.find(-peer.index - 1)
     status = pb.PeerStatus(
         peer_id=peer.peer_id,
         address=address_text(peer.address),
         extras=[extra.name.lower() for extra in peer.extras.offered if extra.name],
-        unacknowledged=outlet.conduit.window.unacknowledged if outlet else 0,
+        unacknowledged=writer.conduit.window.unacknowledged if writer else 0,
     )
     if not isinf(peer.lease):
         status.lease.FromMilliseconds(round(peer.lease * 1000))
@@ -85,7 +85,7 @@ def peer_status(node: ServiceNode, peer: Peer) -> pb.PeerStatus:
     return status
 
 
-def connected(peer: Peer) -> pb.PeerEvent:
+def connected_event(peer: Peer) -> pb.PeerEvent:
     """A peer that was there before anybody watched."""
     event = pb.PeerEvent(change=pb.PEER_CHANGE_CONNECTED, peer_id=peer.peer_id, address=address_text(peer.address))
     since = time.time() - (time.monotonic() - peer.established_at)
@@ -95,15 +95,15 @@ def connected(peer: Peer) -> pb.PeerEvent:
 
 def peer_event(event: PeerEvent) -> pb.PeerEvent:
     """A change of a session, which has just happened."""
-    told = pb.PeerEvent(
+    message = pb.PeerEvent(
         change=PEER_CHANGES[event.change],
         peer_id=event.peer_id,
         address=address_text(event.address),
         previous=event.previous or b"",
         reason=event.reason,
     )
-    told.time.GetCurrentTime()
-    return told
+    message.time.GetCurrentTime()
+    return message
 
 
 def declaration_event(event: DeclarationEvent, own: bytes) -> pb.DeclarationEvent:
@@ -112,7 +112,7 @@ def declaration_event(event: DeclarationEvent, own: bytes) -> pb.DeclarationEven
     return pb.DeclarationEvent(change=CHANGES[event.change], declaration=declaration, reason=event.reason)
 
 
-def declaration(known: Known, own: bytes) -> pb.Declaration:
+def declaration(known: KnownDeclaration, own: bytes) -> pb.Declaration:
     """A declaration; `own`: the node's id."""
     mode = cast("pb.SubscriptionMode", known.mode)
     return pb.Declaration(peer_id=known.peer_id or own, kind=KINDS[known.kind], rid=known.rid, uri=known.uri, mode=mode)
@@ -122,30 +122,30 @@ Key = tuple[str, str, int, bytes]
 """By what declarations are in order: URI, kind, number and peer."""
 
 
-def key_of(known: Known) -> Key:
+def sort_key(known: KnownDeclaration) -> Key:
     """Where a declaration is among all."""
     return known.uri, known.kind.value, known.rid, known.peer_id
 
 
-def page_of(found: Iterable[Known], after: str, count: int) -> tuple[list[Known], str]:
+def paginate(found: Iterable[KnownDeclaration], after: str, count: int) -> tuple[list[KnownDeclaration], str]:
     """The first `count` behind the place `after`, and the place of the last one if there are more.
 
     Raises `ValueError` when `after` is no place.
     """
     if after:
-        place = place_of(after)
-        found = (each for each in found if key_of(each) > place)
-    page = nsmallest(count + 1, found, key_of)
-    return page[:count], (token_of(page[count - 1]) if len(page) > count else "")
+        cursor = decode_page_token(after)
+        found = (each for each in found if sort_key(each) > cursor)
+    page = nsmallest(count + 1, found, sort_key)
+    return page[:count], (encode_page_token(page[count - 1]) if len(page) > count else "")
 
 
-def token_of(known: Known) -> str:
+def encode_page_token(known: KnownDeclaration) -> str:
     """The place of a declaration, as text."""
-    uri, kind, rid, peer_id = key_of(known)
+    uri, kind, rid, peer_id = sort_key(known)
     return f"{uri} {kind} {rid} {peer_id.hex()}"
 
 
-def place_of(token: str) -> Key:
+def decode_page_token(token: str) -> Key:
     """The place that a token tells. Raises `ValueError`."""
     uri, kind, rid, peer_id = token.split(" ")
     return uri, kind, int(rid), bytes.fromhex(peer_id)

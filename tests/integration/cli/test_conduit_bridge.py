@@ -29,7 +29,7 @@ async def test_samples_go_over_until_a_signal_ends_it(tmp_path):
         async with started("conduit", "bridge", *arguments) as bridge:
             await bridge.logged("there is a session of zenoh")
             directory = device.participant.node.declarations.directory
-            await device.until(lambda: directory.reach_uri("/plant/oven").peers)
+            await device.until(lambda: directory.targets_for_uri("/plant/oven").peers)
             await device.publisher("/plant/oven").write([b"warm"])
             async with asyncio.timeout(20):
                 assert await other.received.get() == ("site/plant/oven", b"warm")

@@ -48,11 +48,11 @@ async def test_nodes_with_a_key_exchange_samples_and_let_nobody_else_in(stack):
     ]
     subscription = reader.subscribe("/sealed")
     register = writer.participant.node.declarations
-    await writer.until(lambda: register.directory.reach_uri("/sealed").peers)
+    await writer.until(lambda: register.directory.targets_for_uri("/sealed").peers)
     sample = bytes(1 << 20)
     assert await writer.publisher("/sealed").write([sample]) == 1
     assert (await anext(subscription)).payloads == [sample]
-    refused = reader.participant.node.sealing.refused
+    refused = reader.participant.node.authenticator.refused
     await eventually(lambda: refused.total() >= 3 * len(others))
     assert set(reader.peers) == {writer.peer_id}
     assert [each.peers for each in others] == [{}, {}, {}]

@@ -49,7 +49,7 @@ async def collect(subscription, count):
 async def matched(publisher_node, count=1):
     """Wait until so many peers have declared a subscriber."""
     register = publisher_node.participant.node.declarations
-    await publisher_node.until(lambda: len(register.directory.reach_uri(URI).peers) >= count)
+    await publisher_node.until(lambda: len(register.directory.targets_for_uri(URI).peers) >= count)
 
 
 @pytest.fixture
@@ -123,7 +123,7 @@ async def test_short_input_of_a_stream_ends_that_session_only(stack):
     other = await stack.enter_async_context(Node(settings(place(reader))))
     await reader.until(lambda: len(reader.peers) == 2)
     address = reader.peers[writer.peer_id]
-    (stream,) = writer._station.engine._streams._open.values()
+    (stream,) = writer._runtime.engine._streams._open.values()
     stream.write(b"\x10abc")
     stream.close()
     await reader.until(lambda: writer.peer_id not in reader.peers)
@@ -159,7 +159,7 @@ async def test_peer_that_restarts_at_its_address_reconnects(stack):
     await first.__aenter__()
     await reader.until(lambda: bool(reader.peers))
     # It dies without a word.
-    await first._station.engine._close()
+    await first._runtime.engine._close()
     second = Node(settings(place(reader), listen=f"udp/127.0.0.1:{port}"))
     await stack.enter_async_context(second)
     await reader.until(lambda: second.peer_id in reader.peers)
@@ -196,7 +196,7 @@ async def test_writer_waits_for_room_and_goes_on(stalled):
 async def test_writer_gives_up_at_its_deadline(stalled):
     publisher = stalled.writer.publisher(URI, deadline=1.0)
     # The deadline also runs while the resource has no number yet.
-    await eventually(lambda: stalled.writer.participant.node.publisher(publisher.number).way.named)
+    await eventually(lambda: stalled.writer.participant.node.publisher(publisher.number).route.named)
     with pytest.raises(ExpiredError) as raised:
         await publisher.write(numbered(100))
     assert 0 < raised.value.written < 100
@@ -231,7 +231,7 @@ async def test_blocked_writer_does_not_keep_the_node_from_receiving(stalled):
     blocked = asyncio.ensure_future(stalled.writer.publisher(URI).write(numbered(100)))
     back = stalled.writer.subscribe("/field/answers")
     register = stalled.reader.participant.node.declarations
-    await stalled.reader.until(lambda: bool(register.directory.reach_uri("/field/answers").peers))
+    await stalled.reader.until(lambda: bool(register.directory.targets_for_uri("/field/answers").peers))
     await stalled.reader.publisher("/field/answers").write([b"still here"])
     assert await collect(back, 1) == [b"still here"]
     assert not blocked.done()

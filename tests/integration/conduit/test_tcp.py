@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from forebay.conduit.core.wire.locators import Locator
-from forebay.conduit.transport.endpoints import Place
+from forebay.conduit.transport.endpoints import Endpoint
 from forebay.conduit.transport.tcp import TcpStreams
 from support.common.eventually import eventually
 
@@ -16,7 +16,7 @@ from support.common.eventually import eventually
 async def connected():
     """Streams with more buffered than the kernel takes, and the socket of the peer, which has read nothing."""
     streams = TcpStreams(Mock(), 4)
-    await streams.listen(Place("tcp", "127.0.0.1", 0))
+    await streams.listen(Endpoint("tcp", "127.0.0.1", 0))
     with socket.create_connection(streams.address) as peer:
         peer.setblocking(False)
         await eventually(lambda: streams._open)

@@ -11,7 +11,7 @@ from typing import Any
 from forebay.conduit.core.conduits.publisher import Congestion, PublisherSettings
 from forebay.conduit.core.conduits.reassembly import SampleLoss
 from forebay.conduit.core.conduits.settings import ConduitSettings
-from forebay.conduit.core.datagram_dispatcher import Sent
+from forebay.conduit.core.datagram_dispatcher import AddressedDatagram
 from forebay.conduit.core.declarations.events import DeclarationEvent
 from forebay.conduit.core.listener import Listener
 from forebay.conduit.core.node import Node
@@ -82,7 +82,7 @@ class SimNode:
         """Payloads by resource, in the order of their delivery."""
         self.by_peer: defaultdict[bytes, list[bytes]] = defaultdict(list)
         """Payloads by the peer in whose session they came."""
-        self.sent: list[Sent] = []
+        self.sent: list[AddressedDatagram] = []
         """All datagrams that it has sent, if the net keeps them."""
         self.scheduled = float("inf")
 
@@ -212,7 +212,7 @@ class SimNet:
         if node.alive:
             self.pump(node)
 
-    def _carry(self, node: SimNode, sent: Iterable[Sent]) -> None:
+    def _carry(self, node: SimNode, sent: Iterable[AddressedDatagram]) -> None:
         for each in sent:
             if self.keeps:
                 node.sent.append(each)

@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.conduit.core import errors as core
-from forebay.conduit.errors import NodeEndedError, told
+from forebay.conduit.errors import NodeEndedError, translate_errors
 from forebay.runtime import errors as runtime
 
 
@@ -25,12 +25,12 @@ from forebay.runtime import errors as runtime
     ],
 )
 def test_each_becomes_the_one_that_fits(error, kind, reason):
-    with pytest.raises(kind) as raised, told("field"):
+    with pytest.raises(kind) as raised, translate_errors("field"):
         raise error
     assert raised.value.reason == reason
     assert {violation.field for violation in raised.value.violations} <= {"field"}
 
 
 def test_others_pass():
-    with pytest.raises(KeyError), told("field"):
+    with pytest.raises(KeyError), translate_errors("field"):
         raise KeyError

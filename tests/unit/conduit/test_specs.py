@@ -7,8 +7,8 @@ import pytest
 from forebay.api.v1alpha1 import ConduitNode, ConduitNodeSpec
 from forebay.conduit.core.conduits.publisher import Congestion
 from forebay.conduit.core.wire.extras import Extra
-from forebay.conduit.specs import client_settings, lasting, node_settings, peer_id_of, transport_settings
-from forebay.conduit.transport.endpoints import Place
+from forebay.conduit.specs import client_settings, derive_peer_id, lasting, node_settings, transport_settings
+from forebay.conduit.transport.endpoints import Endpoint
 from forebay.runtime.errors import FieldError
 
 
@@ -53,7 +53,7 @@ def test_what_is_given():
     assert (settings.session.extras.number_bits, settings.session.extras.largest_sample) == (14, 0)
     assert (settings.session.lease, settings.session.max_peers) == (9, 3)
     assert settings.group == ("239.255.0.1", 7447)
-    assert (settings.declarations.most_declarations, settings.declarations.most_queries) == (50, 5)
+    assert (settings.declarations.max_declarations, settings.declarations.max_queries) == (50, 5)
     assert settings_of(scouting={"enabled": False}).session.scout_interval == inf
     assert settings_of(numbers="long").number_bits == 28
 
@@ -75,12 +75,12 @@ def test_a_window_that_is_too_large_is_named(given, field):
 
 
 def test_ids_last_and_differ_between_pods():
-    assert peer_id_of(resource(), 0) == peer_id_of(resource(), 0)
-    made = {peer_id_of(resource(uid), pod) for uid in ("0f", "1f") for pod in range(3)}
+    assert derive_peer_id(resource(), 0) == derive_peer_id(resource(), 0)
+    made = {derive_peer_id(resource(uid), pod) for uid in ("0f", "1f") for pod in range(3)}
     assert len(made) == 6
     assert {len(each) for each in made} == {16}
-    assert peer_id_of(resource(peerId="0a1b"), 0) == b"\x0a\x1b"
-    assert peer_id_of(resource(peerId="0a1b"), 2) == b"\x0a\x1b\x02"
+    assert derive_peer_id(resource(peerId="0a1b"), 0) == b"\x0a\x1b"
+    assert derive_peer_id(resource(peerId="0a1b"), 2) == b"\x0a\x1b\x02"
 
 
 @pytest.mark.parametrize(
@@ -93,7 +93,7 @@ def test_ids_last_and_differ_between_pods():
     ],
 )
 def test_where_it_listens(given, around, host):
-    assert transport_settings(spec_of(listeners=given), around, []).listen == Place("udp", host, 7448)
+    assert transport_settings(spec_of(listeners=given), around, []).listen == Endpoint("udp", host, 7448)
 
 
 def test_a_group_needs_an_address_of_ipv4():
@@ -113,7 +113,7 @@ def test_what_clients_may_have():
         spec_of(congestion={"policy": "drop", "deadline": "2s"}, limits={"publishers": 3, "aside": "1MiB"})
     )
     assert (settings.congestion, settings.deadline) == (Congestion.DROP, 2)
-    assert (settings.publishers, settings.aside_octets) == (3, 1 << 20)
+    assert (settings.publishers, settings.spill_buffer_bytes) == (3, 1 << 20)
 
 
 @pytest.mark.parametrize(

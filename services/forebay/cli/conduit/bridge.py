@@ -24,7 +24,7 @@ T = TypeVar("T")
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Ways(NamedTuple):
+class BridgeOptions(NamedTuple):
     """What the command line tells of a bridge."""
 
     network: str
@@ -43,11 +43,11 @@ class Ways(NamedTuple):
     """Each ID=FILE."""
 
 
-async def run_bridge(ways: Ways) -> None:
+async def run_bridge(options: BridgeOptions) -> None:
     """Bring samples over until a signal ends it. Raises `InputError`, `BridgeSettingError`."""
     if find_spec("zenoh") is None:
         raise InputError("zenoh is not installed", install_hint("zenoh"))
-    bridge = bridge_of(ways)
+    bridge = build_bridge(options)
     task, loop = asyncio.ensure_future(bridge.run()), asyncio.get_running_loop()
     for number in (signal.SIGINT, signal.SIGTERM):
         loop.add_signal_handler(number, task.cancel)
@@ -56,21 +56,23 @@ async def run_bridge(ways: Ways) -> None:
             await task
     except OSError as error:
         raise InputError(f"the node cannot listen: {error.strerror or error}", "Give another --listen.") from error
-    log.info("the bridge has ended", **asdict(bridge.tally))
+    log.info("the bridge has ended", **asdict(bridge.counters))
 
 
-def bridge_of(ways: Ways) -> "Bridge":
+def build_bridge(options: BridgeOptions) -> "Bridge":
     """The bridge. Raises `InputError`, `BridgeSettingError`."""
     from forebay.client.bridge import Bridge, BridgeSettings, ZenohSettings
 
-    settings = BridgeSettings(ways.network, tuple(ways.outward), tuple(ways.inward), ways.prefix)
-    session = ZenohSettings(ways.file, ways.mode, tuple(ways.connect), tuple(ways.zenoh_listen))
-    keys, peers = dict(map(key_of, ways.keys)), tuple(ways.peers)
-    node = usable(lambda: ConduitNodeSettings(ways.listen, ways.group or None, ways.interface, peers=peers, keys=keys))
-    return usable(lambda: Bridge(settings, node, session))
+    settings = BridgeSettings(options.network, tuple(options.outward), tuple(options.inward), options.prefix)
+    session = ZenohSettings(options.file, options.mode, tuple(options.connect), tuple(options.zenoh_listen))
+    keys, peers = dict(map(parse_key, options.keys)), tuple(options.peers)
+    node = as_input_error(
+        lambda: ConduitNodeSettings(options.listen, options.group or None, options.interface, peers=peers, keys=keys)
+    )
+    return as_input_error(lambda: Bridge(settings, node, session))
 
 
-def key_of(text: str) -> tuple[int, bytes]:
+def parse_key(text: str) -> tuple[int, bytes]:
     """A key by its id, from ID=FILE. Raises `InputError`, `OSError`."""
     number, separator, file = text.partition("=")
     if not (separator and number.isascii() and number.isdecimal()):
@@ -78,7 +80,7 @@ def key_of(text: str) -> tuple[int, bytes]:
     return int(number), Path(file).read_bytes()
 
 
-def usable(make: Callable[[], T]) -> T:
+def as_input_error(make: Callable[[], T]) -> T:
     """What is made. Raises `InputError` when a setting of the node is wrong."""
     try:
         return make()

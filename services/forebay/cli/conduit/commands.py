@@ -140,12 +140,12 @@ def bridge(
     """
     import uvloop
 
-    from forebay.cli.conduit.bridge import Ways, run_bridge
+    from forebay.cli.conduit.bridge import BridgeOptions, run_bridge
     from forebay.runtime import configure_logs
 
     configure_logs("info")
     everything = ["/**"]
-    ways = Ways(
+    options = BridgeOptions(
         network=network,
         outward=to_zenoh or everything,
         inward=from_zenoh or everything,
@@ -160,7 +160,7 @@ def bridge(
         zenoh_listen=zenoh_listen or [],
         keys=key or [],
     )
-    uvloop.run(run_bridge(ways))
+    uvloop.run(run_bridge(options))
 
 
 @group.command(epilog="Example: `forebay conduit pub /plant/oven-1/temp 181.5 182.0`")
@@ -213,14 +213,14 @@ def pub(
     What nobody subscribes to goes nowhere, and counts as accepted.
     """
     from forebay.cli.conduit.edge import edge_settings
-    from forebay.cli.conduit.publish import Publication, publish_at_edge, publish_by_service
+    from forebay.cli.conduit.publish import PublishOptions, publish_by_service, publish_embedded
 
-    publication = Publication(uri, False if unreliable else None, conduit, congestion, deadline, switching, history)
-    source = publication.source(samples or [], file or [], lines=lines)
+    options = PublishOptions(uri, False if unreliable else None, conduit, congestion, deadline, switching, history)
+    source = options.source(samples or [], file or [], lines=lines)
     if join:
-        _run(publish_at_edge(publication, source, edge_settings(listen, join, key or []), wait, output))
+        _run(publish_embedded(options, source, edge_settings(listen, join, key or []), wait, output))
     else:
-        _run(publish_by_service(publication, source, address, tls, output))
+        _run(publish_by_service(options, source, address, tls, output))
 
 
 @group.command(epilog="Example: `forebay conduit sub '/plant/**' --limit 10`")
@@ -254,11 +254,11 @@ def sub(
 ) -> None:
     """Print samples as they come, each with its URI and the id of the peer that published it."""
     from forebay.cli.conduit.edge import edge_settings
-    from forebay.cli.conduit.subscribe import Wanted, subscribe_at_edge, subscribe_by_service
+    from forebay.cli.conduit.subscribe import SubscribeOptions, subscribe_by_service, subscribe_embedded
 
-    wanted = Wanted(pattern, limit, history, mode, slow)
+    wanted = SubscribeOptions(pattern, limit, history, mode, slow)
     if join:
-        _run(subscribe_at_edge(wanted, edge_settings(listen, join, key or []), output))
+        _run(subscribe_embedded(wanted, edge_settings(listen, join, key or []), output))
     else:
         _run(subscribe_by_service(wanted, address, tls, output))
 
@@ -305,9 +305,9 @@ def query(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Ask all peers, and print their answers as they come. Exit status 1 when a peer did not answer."""
-    from forebay.cli.conduit.views import ask
+    from forebay.cli.conduit.views import run_query
 
-    _run(ask(pattern, payload, deadline, address, tls, output))
+    _run(run_query(pattern, payload, deadline, address, tls, output))
 
 
 @group.command(epilog="Example: `forebay conduit close udp/192.0.2.7:7448`")

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from ipaddress import IPv4Address
 
-from forebay.cli.conduit.bridge import key_of, usable
+from forebay.cli.conduit.bridge import as_input_error, parse_key
 from forebay.cli.errors import InputError
 from forebay.client.conduit import ConduitNodeSettings
 from forebay.conduit.core.errors import ConduitError
@@ -15,17 +15,17 @@ def edge_settings(listen: str, join: Sequence[str], keys: Sequence[str]) -> Cond
 
     Raises `InputError`, `OSError`.
     """
-    groups = [place for place in join if _is_group(place)]
+    groups = [endpoint for endpoint in join if _is_group(endpoint)]
     if len(groups) > 1:
         raise InputError("--join names several groups", "A node is in one group at most.")
-    peers = tuple(place for place in join if place not in groups)
-    group, known = groups[0] if groups else None, dict(map(key_of, keys))
-    return usable(lambda: ConduitNodeSettings(f"udp/{listen}", group, peers=peers, keys=known))
+    peers = tuple(endpoint for endpoint in join if endpoint not in groups)
+    group, known = groups[0] if groups else None, dict(map(parse_key, keys))
+    return as_input_error(lambda: ConduitNodeSettings(f"udp/{listen}", group, peers=peers, keys=known))
 
 
-def _is_group(place: str) -> bool:
+def _is_group(endpoint: str) -> bool:
     try:
-        return IPv4Address(place.removeprefix("udp/").partition(":")[0]).is_multicast
+        return IPv4Address(endpoint.removeprefix("udp/").partition(":")[0]).is_multicast
     except ValueError:
         return False
 

@@ -13,7 +13,7 @@ from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.store.publish import bodies_of
 from forebay.client.conduit import ConduitNodeSettings, Congestion, ExpiredError, Node, Publisher
-from forebay.client.conduitservice import ConduitClient, Published
+from forebay.client.conduitservice import ConduitClient, PublishResult
 from forebay.conduit.core.errors import WindowFullError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 
@@ -28,7 +28,7 @@ DRAIN_SECONDS = 30.0
 
 
 @dataclass(frozen=True)
-class Publication:
+class PublishOptions:
     """What is published, and how."""
 
     uri: str
@@ -47,7 +47,7 @@ class Publication:
 
 
 @dataclass
-class Counts:
+class PublishCounts:
     """Samples, by what became of them."""
 
     accepted: int = 0
@@ -57,7 +57,7 @@ class Counts:
     refused: int = 0
     problem: str = ""
 
-    def add(self, published: Published) -> None:
+    def add(self, published: PublishResult) -> None:
         """A batch is settled."""
         self.accepted += published.accepted
         self.spilled += published.spilled
@@ -68,81 +68,81 @@ class Counts:
 
     def show(self, output: Output) -> None:
         """Print them. Raises `UndoneError` when some were not accepted."""
-        figures = {name: value for name, value in vars(self).items() if name != "problem"}
+        counts = {name: value for name, value in vars(self).items() if name != "problem"}
         if output is Output.JSON:
             print_json(vars(self))
         else:
-            print_table("", [f">{name}" for name in figures], [tuple(figures.values())])
+            print_table("", [f">{name}" for name in counts], [tuple(counts.values())])
         if lost := self.dropped + self.expired + self.refused:
             raise UndoneError(f"{lost} samples were not accepted{f': {self.problem}' if self.problem else ''}")
 
 
 async def publish_by_service(
-    publication: Publication, source: AsyncIterator[bytes], address: str, tls: Path | None, output: Output
+    options: PublishOptions, source: AsyncIterator[bytes], address: str, tls: Path | None, output: Output
 ) -> None:
     """Publish by a node that runs as a service. Raises `ServiceError`, `UndoneError`."""
-    counts = Counts()
-    congestion = CONGESTIONS[publication.congestion] if publication.congestion else None
+    counts = PublishCounts()
+    congestion = CONGESTIONS[options.congestion] if options.congestion else None
     async with (
         ConduitClient.connect(address, tls) as client,
         client.attach("forebay conduit pub", patience=0) as attachment,
     ):
         publisher = await attachment.publisher(
-            publication.uri,
-            reliable=publication.reliable,
+            options.uri,
+            reliable=options.reliable,
             congestion=congestion,
-            deadline=publication.deadline,
-            conduit=publication.conduit,
-            switching=publication.switching,
-            history=publication.history,
+            deadline=options.deadline,
+            conduit=options.conduit,
+            switching=options.switching,
+            history=options.history,
         )
         async for sample in source:
             counts.add(await publisher.publish([sample]))
     counts.show(output)
 
 
-async def publish_at_edge(
-    publication: Publication,
+async def publish_embedded(
+    options: PublishOptions,
     source: AsyncIterator[bytes],
     settings: ConduitNodeSettings,
-    patience: float,
+    wait_seconds: float,
     output: Output,
 ) -> None:
     """Publish as a node. Raises `InputError`, `UndoneError`."""
-    if publication.congestion is CongestionChoice.SPILL:
+    if options.congestion is CongestionChoice.SPILL:
         raise InputError("--congestion spill needs a service", "Leave out --join, or choose another congestion.")
-    counts = Counts()
+    counts = PublishCounts()
     with edge_errors():
         async with Node(settings) as node:
             publisher = node.publisher(
-                publication.uri,
-                reliable=publication.reliable,
-                congestion=Congestion(publication.congestion or Congestion.BLOCK.value),
-                deadline=publication.deadline or inf,
-                conduit=publication.conduit,
-                switching=publication.switching,
-                history=publication.history,
+                options.uri,
+                reliable=options.reliable,
+                congestion=Congestion(options.congestion or Congestion.BLOCK.value),
+                deadline=options.deadline or inf,
+                conduit=options.conduit,
+                switching=options.switching,
+                history=options.history,
             )
-            await _heard(node, publication.uri, patience)
+            await _wait_for_subscriber(node, options.uri, wait_seconds)
             async for sample in source:
-                counts.add(await _written(publisher, sample))
+                counts.add(await _write_sample(publisher, sample))
             async with asyncio.timeout(DRAIN_SECONDS):
                 await node.drained()
     counts.show(output)
 
 
-async def _written(publisher: Publisher, sample: bytes) -> Published:
+async def _write_sample(publisher: Publisher, sample: bytes) -> PublishResult:
     """What became of a sample."""
     try:
         accepted = await publisher.write([sample])
     except ExpiredError:
-        return Published(0, expired=1)
+        return PublishResult(0, expired=1)
     except WindowFullError as error:
-        return Published(0, refused=1, reason="WINDOW_FULL", problem=str(error))
-    return Published(accepted, dropped=1 - accepted)
+        return PublishResult(0, refused=1, reason="WINDOW_FULL", problem=str(error))
+    return PublishResult(accepted, dropped=1 - accepted)
 
 
-async def _heard(node: Node, uri: str, patience: float) -> None:
+async def _wait_for_subscriber(node: Node, uri: str, wait_seconds: float) -> None:
     """Wait until somebody subscribes. Raises `InputError` when nobody does."""
     participant = node.participant
 
@@ -151,8 +151,8 @@ async def _heard(node: Node, uri: str, patience: float) -> None:
         return rid is not None and bool(participant.node.declarations.subscribers(rid))
 
     try:
-        async with asyncio.timeout(patience):
+        async with asyncio.timeout(wait_seconds):
             await node.until(subscribed)
     except TimeoutError:
         found = f"of {len(node.peers)} peers nobody subscribes to {uri}" if node.peers else "no peer was found"
-        raise InputError(f"{found} within {patience:g} s", "See whether --join is right, or wait longer.") from None
+        raise InputError(f"{found} within {wait_seconds:g} s", "See whether --join is right, or wait longer.") from None

@@ -16,12 +16,12 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 
 MODES = {ModeChoice.PUSH: pb.SUBSCRIPTION_MODE_PUSH, ModeChoice.PULL: pb.SUBSCRIPTION_MODE_PULL}
 SLOW = {SlowChoice.DROP: pb.SLOW_DROP, SlowChoice.HOLD: pb.SLOW_HOLD, SlowChoice.END: pb.SLOW_END}
-SHOWN_ID = 8
+SHORT_ID_BYTES = 8
 """Octets of a peer's id that a line has room for."""
 
 
 @dataclass(frozen=True)
-class Wanted:
+class SubscribeOptions:
     """What is subscribed to."""
 
     pattern: str
@@ -31,11 +31,11 @@ class Wanted:
     slow: SlowChoice
 
 
-class Printer:
+class SamplePrinter:
     """Prints samples, until there are as many as are wanted."""
 
-    def __init__(self, wanted: Wanted, output: Output) -> None:
-        self._left = wanted.limit
+    def __init__(self, options: SubscribeOptions, output: Output) -> None:
+        self._left = options.limit
         self._output = output
         self._missed = 0
 
@@ -49,7 +49,7 @@ class Printer:
                     return True
         return False
 
-    def miss(self, missed: int) -> None:
+    def report_missed(self, missed: int) -> None:
         """So many were left out until now."""
         if missed > self._missed and self._output is Output.TABLE:
             print(f"({missed - self._missed} are not shown: they come faster than they are read)", flush=True)
@@ -57,13 +57,13 @@ class Printer:
 
     def _print(self, uri: str, peer_id: bytes, sample: bytes) -> None:
         if self._output is Output.JSON:
-            print_json_line({"uri": uri, "peer": peer_id.hex(), **readable(sample)})
+            print_json_line({"uri": uri, "peer": peer_id.hex(), **sample_to_json(sample)})
         else:
             text = sample.decode(errors="backslashreplace")
-            print(f"{uri} {peer_id[:SHOWN_ID].hex()} {text}", flush=True)
+            print(f"{uri} {peer_id[:SHORT_ID_BYTES].hex()} {text}", flush=True)
 
 
-def readable(sample: bytes) -> dict[str, str]:
+def sample_to_json(sample: bytes) -> dict[str, str]:
     """A sample as JSON holds it: its text, or base64 where it is none."""
     try:
         return {"text": sample.decode()}
@@ -71,34 +71,34 @@ def readable(sample: bytes) -> dict[str, str]:
         return {"base64": b64encode(sample).decode()}
 
 
-async def subscribe_by_service(wanted: Wanted, address: str, tls: Path | None, output: Output) -> None:
+async def subscribe_by_service(options: SubscribeOptions, address: str, tls: Path | None, output: Output) -> None:
     """Subscribe by a node that runs as a service. Raises `ServiceError`."""
-    printer = Printer(wanted, output)
+    printer = SamplePrinter(options, output)
     async with (
         ConduitClient.connect(address, tls) as client,
         client.attach("forebay conduit sub", patience=0) as attachment,
     ):
         subscription = await attachment.subscribe(
-            wanted.pattern,
-            mode=MODES[wanted.mode],
-            history=wanted.history,
-            slow=SLOW[wanted.slow],
+            options.pattern,
+            mode=MODES[options.mode],
+            history=options.history,
+            slow=SLOW[options.slow],
         )
-        if wanted.mode is ModeChoice.PULL:
+        if options.mode is ModeChoice.PULL:
             await subscription.pull()
         async for delivery in subscription:
-            printer.miss(subscription.missed)
+            printer.report_missed(subscription.missed)
             if printer.show(delivery.uri, delivery.rid, delivery.peer_id, delivery.samples):
                 return
 
 
-async def subscribe_at_edge(wanted: Wanted, settings: ConduitNodeSettings, output: Output) -> None:
+async def subscribe_embedded(options: SubscribeOptions, settings: ConduitNodeSettings, output: Output) -> None:
     """Subscribe as a node: what it does not read stays with the senders. Raises `InputError`."""
-    if wanted.mode is ModeChoice.PULL:
+    if options.mode is ModeChoice.PULL:
         raise InputError("--mode pull needs a service", "Leave out --join, or the mode.")
-    printer = Printer(wanted, output)
+    printer = SamplePrinter(options, output)
     with edge_errors():
         async with Node(settings) as node:
-            async for delivery in node.subscribe(wanted.pattern, history=wanted.history):
+            async for delivery in node.subscribe(options.pattern, history=options.history):
                 if printer.show(delivery.uri, delivery.rid, delivery.peer_id, delivery.payloads):
                     return

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from forebay.cli.conduit.choices import KindChoice
-from forebay.cli.conduit.subscribe import SHOWN_ID, readable
+from forebay.cli.conduit.subscribe import SHORT_ID_BYTES, sample_to_json
 from forebay.cli.errors import InputError, UndoneError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_json_line, print_table
@@ -31,7 +31,7 @@ async def show_peers(address: str, tls: Path | None, output: Output) -> None:
     async with ConduitClient.connect(address, tls) as client:
         node = await client.node()
     if output is Output.JSON:
-        print_json(legible(plain(node)))
+        print_json(hex_ids(plain(node)))
         return
     print_table(f"Node {node.peer_id.hex()}", ("", ">"), node_rows(node))
     print()
@@ -40,9 +40,9 @@ async def show_peers(address: str, tls: Path | None, output: Output) -> None:
 
 def node_rows(node: pb.GetNodeResponse) -> list[tuple[str, object]]:
     """Its places and figures by name."""
-    places = [("datagrams", node.address), ("streams", node.stream_address), ("group", node.group)]
+    endpoints = [("datagrams", node.address), ("streams", node.stream_address), ("group", node.group)]
     return [
-        *((name, place) for name, place in places if place),
+        *((name, endpoint) for name, endpoint in endpoints if endpoint),
         ("resources", node.resources),
         ("clients", node.clients),
         ("publishers", node.publishers),
@@ -67,7 +67,7 @@ async def watch_peers(address: str, tls: Path | None, output: Output) -> None:
         async for events in client.watch_peers():
             for event in events:
                 if output is Output.JSON:
-                    print_json_line(legible(plain(event)))
+                    print_json_line(hex_ids(plain(event)))
                 else:
                     print(peer_line(event), flush=True)
 
@@ -85,13 +85,13 @@ async def show_declarations(
     prefix: str, kind: KindChoice | None, peer: str, address: str, tls: Path | None, output: Output
 ) -> None:
     """Print declarations by URI."""
-    peer_id = octets("--peer", peer)
+    peer_id = parse_peer_id("--peer", peer)
     wanted = KINDS[kind] if kind else None
     async with ConduitClient.connect(address, tls) as client:
         own = (await client.node()).peer_id
         found = [each async for each in client.declarations(prefix, peer_id=peer_id, kind=wanted)]
     if output is Output.JSON:
-        print_json([legible(plain(each)) for each in found])
+        print_json([hex_ids(plain(each)) for each in found])
     else:
         print_table("", ("uri", "kind", ">number", "peer", "mode"), (declaration_row(each, own) for each in found))
 
@@ -103,7 +103,9 @@ def declaration_row(each: pb.Declaration, own: bytes) -> tuple[object, ...]:
     return (each.uri, short_name(_KIND, each.kind), each.rid, who, mode)
 
 
-async def ask(pattern: str, payload: str, deadline: float, address: str, tls: Path | None, output: Output) -> None:
+async def run_query(
+    pattern: str, payload: str, deadline: float, address: str, tls: Path | None, output: Output
+) -> None:
     """Print answers as they come. Raises `UndoneError` when a peer did not answer."""
     silent: list[str] = []
     async with ConduitClient.connect(address, tls) as client:
@@ -118,10 +120,10 @@ async def ask(pattern: str, payload: str, deadline: float, address: str, tls: Pa
 def print_reply(reply: pb.Reply, output: Output) -> None:
     """Print one answer, on a line of its own."""
     if output is Output.JSON:
-        print_json_line({"uri": reply.uri, "peer": reply.peer_id.hex(), **readable(reply.payload)})
+        print_json_line({"uri": reply.uri, "peer": reply.peer_id.hex(), **sample_to_json(reply.payload)})
     else:
         text = reply.payload.decode(errors="backslashreplace")
-        print(f"{reply.uri} {reply.peer_id[:SHOWN_ID].hex()} {text}", flush=True)
+        print(f"{reply.uri} {reply.peer_id[:SHORT_ID_BYTES].hex()} {text}", flush=True)
 
 
 async def close_session(peer: str, reason: str, address: str, tls: Path | None) -> None:
@@ -130,11 +132,11 @@ async def close_session(peer: str, reason: str, address: str, tls: Path | None) 
         if "/" in peer:
             peer_id = await client.close_session(address=peer, reason=reason)
         else:
-            peer_id = await client.close_session(peer_id=octets("PEER", peer), reason=reason)
+            peer_id = await client.close_session(peer_id=parse_peer_id("PEER", peer), reason=reason)
     print(f"The session with {peer_id.hex()} has ended.", file=sys.stderr)
 
 
-def octets(where: str, text: str) -> bytes:
+def parse_peer_id(where: str, text: str) -> bytes:
     """An id of hexadecimal digits. Raises `InputError`."""
     try:
         return bytes.fromhex(text)
@@ -142,10 +144,10 @@ def octets(where: str, text: str) -> bytes:
         raise InputError(f"{where} {text!r} is no id", "Give it as `forebay conduit peers` shows it.") from None
 
 
-def legible(value: Any) -> Any:
+def hex_ids(value: Any) -> Any:
     """Octets, which are ids, as hexadecimal digits."""
     if isinstance(value, dict):
-        return {name: legible(each) for name, each in value.items()}
+        return {name: hex_ids(each) for name, each in value.items()}
     if isinstance(value, list):
-        return [legible(each) for each in value]
+        return [hex_ids(each) for each in value]
     return value.hex() if isinstance(value, bytes) else value

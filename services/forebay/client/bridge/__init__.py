@@ -6,5 +6,6 @@ It needs the extra `zenoh`. It is a node among the others, and a session of zeno
 from forebay.client.bridge.bridge import Bridge
 from forebay.client.bridge.errors import BridgeError, BridgeSettingError
 from forebay.client.bridge.settings import BridgeSettings, ZenohSettings
+from forebay.conduit.core.errors import SettingError
 
-__all__ = ["Bridge", "BridgeError", "BridgeSettingError", "BridgeSettings", "ZenohSettings"]
+__all__ = ["Bridge", "BridgeError", "BridgeSettingError", "BridgeSettings", "SettingError", "ZenohSettings"]

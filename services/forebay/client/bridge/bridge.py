@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 import structlog
 import zenoh
 
-from forebay.client.bridge.key_mapper import Naming
-from forebay.client.bridge.zenoh_session import ZenohSide
+from forebay.client.bridge.key_mapper import KeyMapper
+from forebay.client.bridge.zenoh_session import ZenohSession
 from forebay.client.conduit import Node
 from forebay.conduit.core.errors import SampleTooLargeError, WindowFullError
 from forebay.conduit.core.uri.pattern import Pattern
@@ -26,21 +26,21 @@ if TYPE_CHECKING:
     from forebay.client.bridge.settings import BridgeSettings, ZenohSettings
     from forebay.client.conduit import ConduitNodeSettings, Delivery
 
-    UriOf = Callable[[str], str | None]
+    KeyConverter = Callable[[str], str | None]
 
-MARK_OCTETS = 8
-OWN_OCTETS = 8
-KEPT_NAMES = 4096
+NETWORK_TAG_BYTES = 8
+RANDOM_ID_BYTES = 8
+KEY_CACHE_SIZE = 4096
 """Names whose URIs are remembered, for each pattern."""
-PAUSE = 0.01
+RETRY_DELAY = 0.01
 """Seconds until samples are tried again for which the node's own subscribers had no room."""
-TOLD_EVERY = 60.0
+LOG_INTERVAL = 60.0
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 @dataclass
-class Tally:
+class BridgeCounters:
     """Samples, counted."""
 
     outward: int = 0
@@ -66,20 +66,23 @@ class Bridge:
 
     def __init__(self, settings: BridgeSettings, node: ConduitNodeSettings, session: ZenohSettings) -> None:
         """Raises `BridgeSettingError`, `SettingError`."""
-        self.tally = Tally()
+        self.counters = BridgeCounters()
         self._settings = settings
-        self._naming = Naming(settings.prefix)
-        self._mark = blake2b(f"forebay bridge {settings.network}".encode(), digest_size=MARK_OCTETS).digest()
-        self.node = Node(replace(node, peer_id=self._mark + os.urandom(OWN_OCTETS)))
-        takers = [(self._naming.selector_of(each), partial(self._take, self._uri_of(each))) for each in settings.inward]
-        self.zenoh = ZenohSide(session, self._mark, takers, settings.waiting_samples)
+        self._mapper = KeyMapper(settings.prefix)
+        self._tag = blake2b(f"forebay bridge {settings.network}".encode(), digest_size=NETWORK_TAG_BYTES).digest()
+        self.node = Node(replace(node, peer_id=self._tag + os.urandom(RANDOM_ID_BYTES)))
+        handlers = [
+            (self._mapper.to_key_expression(each), partial(self._forward_to_conduit, self._key_converter(each)))
+            for each in settings.inward
+        ]
+        self.zenoh = ZenohSession(session, self._tag, handlers, settings.waiting_samples)
 
     async def run(self) -> None:
         """Bring samples over until this is cancelled. Raises `OSError` when the node cannot listen."""
         async with self.node:
             for pattern in self._settings.outward:
-                self.node.subscribe(pattern, self._give)
-            tasks = [asyncio.create_task(each) for each in (self.zenoh.keep(), self._tell())]
+                self.node.subscribe(pattern, self._forward_to_zenoh)
+            tasks = [asyncio.create_task(each) for each in (self.zenoh.run(), self._log_drops())]
             try:
                 await asyncio.gather(*tasks)
             finally:
@@ -87,26 +90,26 @@ class Bridge:
                     task.cancel()
                 await asyncio.gather(*tasks, return_exceptions=True)
 
-    async def _give(self, delivery: Delivery) -> None:
+    async def _forward_to_zenoh(self, delivery: Delivery) -> None:
         """Samples for zenoh. While there is no session they are left out: conduit is not held up."""
-        if delivery.peer_id.startswith(self._mark):
+        if delivery.peer_id.startswith(self._tag):
             return
-        key, count = self._naming.key_of(delivery.uri) if delivery.uri else None, len(delivery.payloads)
+        key, count = self._mapper.to_key(delivery.uri) if delivery.uri else None, len(delivery.payloads)
         if key is None:
-            self.tally.unnamed += count
+            self.counters.unnamed += count
             return
-        went = await asyncio.to_thread(self.zenoh.put, key, delivery.payloads) if self.zenoh.is_open else 0
-        self.tally.outward += went
-        self.tally.away += count - went
+        sent = await asyncio.to_thread(self.zenoh.put, key, delivery.payloads) if self.zenoh.is_open else 0
+        self.counters.outward += sent
+        self.counters.away += count - sent
 
-    async def _take(self, uri_of: UriOf, samples: Sequence[zenoh.Sample]) -> None:
+    async def _forward_to_conduit(self, to_uri: KeyConverter, samples: Sequence[zenoh.Sample]) -> None:
         """Samples of zenoh; it is held up while the window has no room for them."""
         for key, run in groupby(samples, lambda sample: str(sample.key_expr)):
-            uri, found = uri_of(key), list(run)
+            uri, found = to_uri(key), list(run)
             payloads = [each.payload.to_bytes() for each in found if each.kind == zenoh.SampleKind.PUT]
-            self.tally.deleted += len(found) - len(payloads)
+            self.counters.deleted += len(found) - len(payloads)
             if uri is None:
-                self.tally.unnamed += len(payloads)
+                self.counters.unnamed += len(payloads)
             elif uri and payloads:
                 await self._write(uri, payloads)
 
@@ -117,44 +120,44 @@ class Bridge:
                 write = node.participant.write_uri(uri, payloads, time.monotonic(), conduit=self._settings.conduit)
                 break
             except WindowFullError:
-                await asyncio.sleep(PAUSE)
+                await asyncio.sleep(RETRY_DELAY)
             except SampleTooLargeError:
-                await self._write_apart(uri, payloads)
+                await self._write_individually(uri, payloads)
                 return
         node.advance()
         if write.pending:
             await node.written(write)
-        self.tally.refused += write.failed
-        self.tally.inward += len(payloads) - write.failed
+        self.counters.refused += write.failed
+        self.counters.inward += len(payloads) - write.failed
 
-    async def _write_apart(self, uri: str, payloads: Sequence[bytes]) -> None:
+    async def _write_individually(self, uri: str, payloads: Sequence[bytes]) -> None:
         """One of them is too large: the others go."""
         if len(payloads) == 1:
-            self.tally.refused += 1
+            self.counters.refused += 1
             return
         for payload in payloads:
             await self._write(uri, [payload])
 
-    def _uri_of(self, pattern: str) -> UriOf:
+    def _key_converter(self, pattern: str) -> KeyConverter:
         """Which URI a key has, None where it has none. It is empty where it does not match the pattern: key expressions
         are wider than those.
         """
-        matcher, naming = Pattern(pattern), self._naming
+        matcher, mapper = Pattern(pattern), self._mapper
 
-        @lru_cache(KEPT_NAMES)
-        def uri_of(key: str) -> str | None:
-            uri = naming.uri_of(key)
+        @lru_cache(KEY_CACHE_SIZE)
+        def to_uri(key: str) -> str | None:
+            uri = mapper.to_uri(key)
             return uri if uri is None or matcher.matches(uri) else ""
 
-        return uri_of
+        return to_uri
 
-    async def _tell(self) -> None:
+    async def _log_drops(self) -> None:
         """Log now and then what was left out."""
-        told = replace(self.tally)
+        reported = replace(self.counters)
         while True:
-            await asyncio.sleep(TOLD_EVERY)
-            now = replace(self.tally)
-            left_out = (now.unnamed, now.away, now.refused, now.deleted)
-            if left_out != (told.unnamed, told.away, told.refused, told.deleted):
+            await asyncio.sleep(LOG_INTERVAL)
+            now = replace(self.counters)
+            dropped = (now.unnamed, now.away, now.refused, now.deleted)
+            if dropped != (reported.unnamed, reported.away, reported.refused, reported.deleted):
                 log.warning("samples were left out", **vars(now))
-            told = now
+            reported = now

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from forebay.client.bridge.errors import BridgeSettingError
 from forebay.conduit.core.uri.pattern import Pattern
-from forebay.conduit.core.uri.syntax import fault_of
+from forebay.conduit.core.uri.syntax import uri_error
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -42,9 +42,9 @@ class BridgeSettings:
         _check_patterns("inward", self.inward)
         if self.prefix and not _PREFIX.fullmatch(self.prefix):
             raise BridgeSettingError(f"prefix is {self.prefix!r}: take a key as plant/conduit, without wildcards")
-        for name, least in (("conduit", 0), ("waiting_samples", 1)):
-            if getattr(self, name) < least:
-                raise BridgeSettingError(f"{name} is {getattr(self, name)}: take {least} or more")
+        for name, minimum in (("conduit", 0), ("waiting_samples", 1)):
+            if getattr(self, name) < minimum:
+                raise BridgeSettingError(f"{name} is {getattr(self, name)}: take {minimum} or more")
 
 
 @dataclass(frozen=True)
@@ -63,9 +63,10 @@ class ZenohSettings:
 
 def _check_patterns(setting: str, patterns: Sequence[str]) -> None:
     for pattern in patterns:
-        if fault := fault_of(pattern):
-            raise BridgeSettingError(f"{setting} has {pattern!r}: {fault}")
+        if problem := uri_error(pattern):
+            raise BridgeSettingError(f"{setting} has {pattern!r}: {problem}")
     for one, other in combinations(patterns, 2):
         if Pattern(one).intersects(Pattern(other)):
-            problem = "match the same URIs, whose samples would go over twice: leave one out"
-            raise BridgeSettingError(f"{setting}: {one!r} and {other!r} {problem}")
+            raise BridgeSettingError(
+                f"{setting}: {one!r} and {other!r} overlap, so samples would be forwarded twice; remove one"
+            )

@@ -21,28 +21,30 @@ if TYPE_CHECKING:
 
     from forebay.client.bridge.settings import ZenohSettings
 
-    Take = Callable[[Sequence[zenoh.Sample]], Awaitable[None]]
+    SampleHandler = Callable[[Sequence[zenoh.Sample]], Awaitable[None]]
     """Takes samples, in order; it waits as long as there is no room for them."""
 
-AT_ONCE = 256
+MAX_BATCH = 256
 """Samples that are handed over at once, at most."""
-LOOK_SECONDS = 5.0
+POLL_INTERVAL = 5.0
 RETRY = BackoffSettings(first=0.5, longest=15.0)
 
 log = structlog.stdlib.get_logger(__name__)
 
 
-class ZenohSide:
+class ZenohSession:
     """One session of zenoh. Zenoh itself connects again when a connection is lost."""
 
-    def __init__(self, settings: ZenohSettings, mark: bytes, takers: Sequence[tuple[str, Take]], waiting: int) -> None:
-        """`mark` goes with each sample, and what has it is not brought back; `takers`, each of a key expression;
+    def __init__(
+        self, settings: ZenohSettings, tag: bytes, handlers: Sequence[tuple[str, SampleHandler]], waiting: int
+    ) -> None:
+        """`tag` goes with each sample, and what has it is not brought back; `handlers`, each of a key expression;
         `waiting`: samples that wait for each of them. Raises `BridgeSettingError`.
         """
         configuration(settings)
         self._settings = settings
-        self._mark = mark
-        self._takers = takers
+        self._tag = tag
+        self._handlers = handlers
         self._waiting = waiting
         self._backoff = Backoff(RETRY, SystemClock(), Random())  # noqa: S311 what it spreads guards nothing
         self._session: zenoh.Session | None = None
@@ -52,7 +54,7 @@ class ZenohSide:
         """Whether there is a session."""
         return self._session is not None
 
-    async def keep(self) -> None:
+    async def run(self) -> None:
         """Have a session, until this is cancelled."""
         while True:
             try:
@@ -71,18 +73,18 @@ class ZenohSide:
         For any thread but the loop's.
         """
         session, block, remote = self._session, zenoh.CongestionControl.BLOCK, zenoh.Locality.REMOTE
-        went = 0
+        sent = 0
         with suppress(zenoh.ZError):
             for payload in payloads if session else ():
                 # What is left over from a session that has just been closed raises.
                 assert session is not None  # noqa: S101
-                session.put(key, payload, congestion_control=block, attachment=self._mark, allowed_destination=remote)
-                went += 1
-        return went
+                session.put(key, payload, congestion_control=block, attachment=self._tag, allowed_destination=remote)
+                sent += 1
+        return sent
 
     async def _serve(self, session: zenoh.Session) -> None:
         """Read until the session is closed, by itself or since this is cancelled."""
-        tasks = [asyncio.create_task(self._read(session, key, take)) for key, take in self._takers]
+        tasks = [asyncio.create_task(self._read(session, key, handle)) for key, handle in self._handlers]
         tasks.append(asyncio.create_task(_closed(session)))
         self._session = session
         log.info("there is a session of zenoh", zid=str(session.zid()))
@@ -99,7 +101,7 @@ class ZenohSide:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
 
-    async def _read(self, session: zenoh.Session, key: str, take: Take) -> None:
+    async def _read(self, session: zenoh.Session, key: str, handle: SampleHandler) -> None:
         # Bounded, and who fills it waits: zenoh is held up, and nothing is lost here.
         channel: FifoChannel[zenoh.Sample] = FifoChannel(self._waiting)
         selector = zenoh.KeyExpr.autocanonize(key)
@@ -109,18 +111,18 @@ class ZenohSide:
             if not batch:
                 return
             if foreign := [sample for sample in batch if self._is_foreign(sample)]:
-                await take(foreign)
+                await handle(foreign)
 
     def _is_foreign(self, sample: zenoh.Sample) -> bool:
         """Whether it comes from elsewhere than a bridge of the same network."""
         attachment = sample.attachment
-        return attachment is None or attachment.to_bytes() != self._mark
+        return attachment is None or attachment.to_bytes() != self._tag
 
 
 async def _closed(session: zenoh.Session) -> None:
     """Wait until a session has been closed, where nobody reads it."""
     while True:
-        await asyncio.sleep(LOOK_SECONDS)
+        await asyncio.sleep(POLL_INTERVAL)
         if session.is_closed():
             return
 
@@ -144,6 +146,6 @@ def _received(subscriber: zenoh.Subscriber[zenoh.handlers.Handler[zenoh.Sample]]
     batch: list[zenoh.Sample] = []
     with suppress(zenoh.ZError):
         batch.append(subscriber.recv())
-        while len(batch) < AT_ONCE and (sample := subscriber.try_recv()) is not None:
+        while len(batch) < MAX_BATCH and (sample := subscriber.try_recv()) is not None:
             batch.append(sample)
     return batch

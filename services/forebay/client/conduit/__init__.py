@@ -6,16 +6,40 @@ from forebay.client.conduit.publisher import Publisher
 from forebay.client.conduit.settings import ConduitNodeSettings
 from forebay.client.conduit.subscription import Subscription
 from forebay.conduit.core.conduits.publisher import Congestion
+from forebay.conduit.core.conduits.settings import ConduitSettings
+from forebay.conduit.core.errors import (
+    ConduitError,
+    InvalidUriError,
+    NotAgreedError,
+    SampleTooLargeError,
+    SettingError,
+    TooManyQueriesError,
+    UnknownDeclarationError,
+    UnknownPeerError,
+    UnknownPublisherError,
+    WindowFullError,
+)
 from forebay.conduit.core.subscribers import Delivery
 
 __all__ = [
+    "ConduitError",
     "ConduitNodeSettings",
+    "ConduitSettings",
     "Congestion",
     "Delivery",
     "ExpiredError",
+    "InvalidUriError",
     "Node",
     "NodeClosedError",
+    "NotAgreedError",
     "Publisher",
+    "SampleTooLargeError",
+    "SettingError",
     "SpillFullError",
     "Subscription",
+    "TooManyQueriesError",
+    "UnknownDeclarationError",
+    "UnknownPeerError",
+    "UnknownPublisherError",
+    "WindowFullError",
 ]

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Self
 
 from forebay.client.conduit.errors import NodeClosedError
 from forebay.client.conduit.publisher import Publisher
-from forebay.client.conduit.subscription import Subscription, call
+from forebay.client.conduit.subscription import Subscription, run_callback
 from forebay.conduit.core.conduits.publisher import Congestion
 from forebay.conduit.core.listener import Listener
 from forebay.conduit.core.sealing import Authentication
@@ -18,9 +18,9 @@ from forebay.conduit.core.session.settings import SessionSettings
 from forebay.conduit.core.settings import NodeSettings
 from forebay.conduit.core.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.conduit.core.wire.properties import DEFAULT_NUMBER_BITS
-from forebay.conduit.transport.incarnation_counter import LIVES
-from forebay.conduit.transport.node_runtime import Station
-from forebay.conduit.transport.notifier import Wakening
+from forebay.conduit.transport.incarnation_counter import INCARNATIONS
+from forebay.conduit.transport.node_runtime import NodeRuntime
+from forebay.conduit.transport.notifier import Notifier
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Sequence
@@ -33,12 +33,12 @@ if TYPE_CHECKING:
     from forebay.conduit.core.participant import Participant
     from forebay.conduit.core.session.events import PeerEvent
 
-PEER_ID_OCTETS = 16
-REASSEMBLY_OCTETS = 8 << 20
+PEER_ID_BYTES = 16
+REASSEMBLY_BYTES = 8 << 20
 """Of samples of one peer that are being put together, at least."""
 
 
-class _Ears(Listener):
+class _NodeListener(Listener):
     """Hears the core for the node."""
 
     def __init__(
@@ -47,7 +47,7 @@ class _Ears(Listener):
         on_peer: Callable[[PeerEvent], None] | None,
         on_declaration: Callable[[DeclarationEvent], None] | None,
     ) -> None:
-        self.changes = Wakening()
+        self.changes = Notifier()
         self._publishers = publishers
         self._on_peer = on_peer
         self._on_declaration = on_declaration
@@ -84,18 +84,18 @@ class Node:
         on_declaration: Callable[[DeclarationEvent], None] | None = None,
     ) -> None:
         self.settings = settings
-        self.peer_id = settings.peer_id or os.urandom(PEER_ID_OCTETS)
+        self.peer_id = settings.peer_id or os.urandom(PEER_ID_BYTES)
         """What peers know it by."""
         self._publishers: dict[int, Publisher] = {}
-        self._ears = _Ears(self._publishers, on_peer, on_declaration)
-        self._station = Station(core_settings(settings, self.peer_id), settings.transport, self._ears)
+        self._listener = _NodeListener(self._publishers, on_peer, on_declaration)
+        self._runtime = NodeRuntime(core_settings(settings, self.peer_id), settings.transport, self._listener)
         self._subscriptions: set[Subscription] = set()
         self._tasks: set[asyncio.Task[None]] = set()
         self._open = False
 
     async def __aenter__(self) -> Self:
         """Open the sockets, and begin to seek peers. Raises `OSError`."""
-        await self._station.open()
+        await self._runtime.open()
         self._open = True
         return self
 
@@ -109,51 +109,51 @@ class Node:
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
-        await self._station.close(lambda: NodeClosedError("the node has ended while samples waited for room"))
+        await self._runtime.close(lambda: NodeClosedError("the node has ended while samples waited for room"))
 
     @property
     def address(self) -> tuple[str, int]:
         """Where its datagrams come in."""
-        return self._station.address
+        return self._runtime.address
 
     @property
     def stream_address(self) -> tuple[str, int] | None:
         """Where it takes streams."""
-        return self._station.engine.stream_address
+        return self._runtime.engine.stream_address
 
     @property
     def participant(self) -> Participant:
         """The core's node for programs: call `advance` after anything that is done with it."""
-        return self._station.participant
+        return self._runtime.participant
 
     @property
     def peers(self) -> dict[bytes, Any]:
         """Addresses of the peers with a session, by their ids."""
-        return {peer.peer_id: peer.address for peer in self._station.peers}
+        return {peer.peer_id: peer.address for peer in self._runtime.peers}
 
     @property
     def lost(self) -> int:
         """Datagrams that could not be sent: what is reliable comes again."""
-        return self._station.engine.lost
+        return self._runtime.engine.lost
 
     @property
     def broken(self) -> int:
         """Samples of which not all pieces have come: nothing of them was handed over."""
-        return self._station.core.reception.pieces.broken
+        return self._runtime.core.reception.reassembly.broken
 
     def advance(self) -> None:
         """Send what there is to send."""
-        self._station.advance()
+        self._runtime.advance()
 
     async def until(self, condition: Callable[[], bool]) -> None:
         """Wait for something that comes with a change of peers or declarations."""
         while not condition():
-            await self._ears.changes.wait()
+            await self._listener.changes.wait()
 
     async def drained(self) -> None:
         """Wait until all peers have acknowledged all that was written to them."""
         self._check_open()
-        await self._station.engine.drained()
+        await self._runtime.engine.drained()
 
     def publisher(
         self,
@@ -168,7 +168,7 @@ class Node:
     ) -> Publisher:
         """Declare a publisher: see `Participant.declare_publisher`."""
         self._check_open()
-        number = self._station.participant.declare_publisher(
+        number = self._runtime.participant.declare_publisher(
             resource,
             time.monotonic(),
             conduit=conduit,
@@ -198,48 +198,48 @@ class Node:
         self._check_open()
         subscription = Subscription(self.settings.queue_samples, self._forget)
         now = time.monotonic()
-        subscription.number = self._station.participant.declare_subscriber(
+        subscription.number = self._runtime.participant.declare_subscriber(
             resource, subscription.take, now, history=history
         )
         self._subscriptions.add(subscription)
         if callback:
-            self._spawn(call(callback, subscription), f"conduit: subscriber {subscription.number}")
+            self._spawn(run_callback(callback, subscription), f"conduit: subscriber {subscription.number}")
         self.advance()
         return subscription
 
     def close_session(self, reason: str, *, peer_id: bytes | None = None, address: Any = None) -> None:
         """End the session with the peer of that id, or at that address. Raises `UnknownPeerError`."""
         self._check_open()
-        self._station.close_session(reason, peer_id=peer_id, address=address)
+        self._runtime.close_session(reason, peer_id=peer_id, address=address)
 
     def write(self, number: int, samples: Sequence[bytes]) -> Write:
         """For publishers."""
         self._check_open()
-        return self._station.write(number, samples)
+        return self._runtime.write(number, samples)
 
     async def written(self, write: Write) -> None:
         """For publishers."""
-        await self._station.written(write)
+        await self._runtime.written(write)
 
     def unspill(self, number: int, samples: Sequence[bytes]) -> int:
         """For publishers."""
-        return self._station.core.unspill(number, samples, time.monotonic())
+        return self._runtime.core.unspill(number, samples, time.monotonic())
 
     def spill_ended(self, number: int) -> None:
         """For publishers."""
-        self._station.core.spill_ended(number)
+        self._runtime.core.spill_ended(number)
 
     def forget_publisher(self, number: int) -> None:
         """For publishers."""
         self._check_open()
-        self._station.participant.forget_publisher(number, time.monotonic())
+        self._runtime.participant.forget_publisher(number, time.monotonic())
         del self._publishers[number]
         self.advance()
 
     def _forget(self, subscription: Subscription) -> None:
         self._subscriptions.discard(subscription)
         if self._open:
-            self._station.participant.forget_subscriber(subscription.number, time.monotonic())
+            self._runtime.participant.forget_subscriber(subscription.number, time.monotonic())
             self.advance()
 
     def _check_open(self) -> None:
@@ -260,7 +260,7 @@ def core_settings(settings: ConduitNodeSettings, peer_id: bytes) -> NodeSettings
     bits = LONG_NUMBER_BITS if settings.long_numbers else DEFAULT_NUMBER_BITS
     session = SessionSettings(
         peer_id,
-        life=LIVES.begin() if settings.peer_id else 0,
+        incarnation=INCARNATIONS.begin() if settings.peer_id else 0,
         lease=settings.lease,
         scout_interval=settings.scout_interval,
         max_peers=settings.max_peers,
@@ -272,6 +272,6 @@ def core_settings(settings: ConduitNodeSettings, peer_id: bytes) -> NodeSettings
         settings.conduits,
         settings.unicast,
         authentication=Authentication(keys, next(iter(keys)), time.time) if keys else None,
-        reassembly_octets=max(REASSEMBLY_OCTETS, settings.largest_sample),
+        reassembly_bytes=max(REASSEMBLY_BYTES, settings.largest_sample),
         group=settings.transport.group_address,
     )

@@ -14,9 +14,9 @@ if TYPE_CHECKING:
 
     from forebay.conduit.core.conduits.publisher import Write
 
-WRITES_A_TURN = 64
+WRITES_PER_YIELD = 64
 """Writes after which the loop has its turn, though the window has room: else nothing would be received."""
-UNSPILL_AT_ONCE = 256
+UNSPILL_BATCH = 256
 """Samples that go back to the window in one go."""
 
 
@@ -49,27 +49,27 @@ class Publisher:
         self._writer = writer
         self._spills = congestion is Congestion.SPILL
         self._limit = spill_octets
-        self._aside: deque[bytes] = deque()
-        self._aside_octets = 0
+        self._spilled: deque[bytes] = deque()
+        self._spilled_bytes = 0
         self._writes = 0
 
     @property
     def aside(self) -> int:
         """Samples that are laid aside."""
-        return len(self._aside)
+        return len(self._spilled)
 
     async def write(self, samples: Sequence[bytes]) -> int:
         """Write samples, in order; returns how many were sent, or laid aside. What nobody subscribes to goes nowhere.
 
         Raises `ExpiredError`, `WindowFullError`, `SpillFullError`, `SampleTooLargeError`, `UnknownPublisherError`.
         """
-        if self._spills and self._aside_octets >= self._limit:
-            raise SpillFullError(self._aside_octets, self._limit)
+        if self._spills and self._spilled_bytes >= self._limit:
+            raise SpillFullError(self._spilled_bytes, self._limit)
         write = self._writer.write(self.number, samples)
         self._writes += 1
         if write.pending:
             await self._writer.written(write)
-        elif write.dropped or write.spilled or self._writes % WRITES_A_TURN == 0:
+        elif write.dropped or write.spilled or self._writes % WRITES_PER_YIELD == 0:
             await asyncio.sleep(0)
         if write.expired:
             raise ExpiredError(write.written, write.expired)
@@ -80,22 +80,22 @@ class Publisher:
 
     def close(self) -> None:
         """Forget it; what is laid aside is dropped."""
-        self._aside.clear()
+        self._spilled.clear()
         self._writer.forget_publisher(self.number)
 
     def spill(self, samples: Sequence[bytes]) -> None:
         """The node lays samples aside."""
-        self._aside += samples
-        self._aside_octets += sum(map(len, samples))
+        self._spilled += samples
+        self._spilled_bytes += sum(map(len, samples))
 
     def room(self) -> None:
         """There is room for samples that were laid aside."""
-        aside = self._aside
+        aside = self._spilled
         while aside:
-            batch = [aside[place] for place in range(min(len(aside), UNSPILL_AT_ONCE))]
+            batch = [aside[position] for position in range(min(len(aside), UNSPILL_BATCH))]
             written = self._writer.unspill(self.number, batch)
             for _ in range(written):
-                self._aside_octets -= len(aside.popleft())
+                self._spilled_bytes -= len(aside.popleft())
             if written < len(batch):
                 return
         self._writer.spill_ended(self.number)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.errors import SettingError
-from forebay.conduit.transport.endpoints import parse_place
+from forebay.conduit.transport.endpoints import parse_endpoint
 from forebay.conduit.transport.settings import TransportSettings
 
 if TYPE_CHECKING:
@@ -60,11 +60,11 @@ class ConduitNodeSettings:
     def __post_init__(self) -> None:
         for setting, text in (("listen", self.listen), ("group", self.group), ("streams", self.streams)):
             if text is not None:
-                transport = parse_place(text, setting).transport
+                transport = parse_endpoint(text, setting).transport
                 if (transport == "tcp") != (setting == "streams"):
                     raise SettingError(f"{setting} is {text!r}: take {'tcp' if setting == 'streams' else 'udp'}/…")
         for peer in self.peers:
-            parse_place(peer, "peers")
+            parse_endpoint(peer, "peers")
         self._check_group()
         if self.largest_sample < 0:
             raise SettingError(f"largest_sample is {self.largest_sample}: take 0, or more")
@@ -76,13 +76,13 @@ class ConduitNodeSettings:
     def transport(self) -> TransportSettings:
         """The part of the sockets."""
         return TransportSettings(
-            listen=parse_place(self.listen, "listen"),
-            group=parse_place(self.group, "group") if self.group else None,
+            listen=parse_endpoint(self.listen, "listen"),
+            group=parse_endpoint(self.group, "group") if self.group else None,
             interface=self.interface,
-            streams=parse_place(self.streams, "streams") if self.streams else None,
-            most_streams=self.max_peers,
+            streams=parse_endpoint(self.streams, "streams") if self.streams else None,
+            max_streams=self.max_peers,
             socket_octets=self.socket_octets,
-            peers=tuple(parse_place(peer, "peers") for peer in self.peers),
+            peers=tuple(parse_endpoint(peer, "peers") for peer in self.peers),
             resolve_interval=self.resolve_interval,
         )
 
@@ -90,7 +90,7 @@ class ConduitNodeSettings:
         if self.group is None:
             return
         try:
-            multicast = IPv4Address(parse_place(self.group, "group").host).is_multicast
+            multicast = IPv4Address(parse_endpoint(self.group, "group").host).is_multicast
             IPv4Address(self.interface)
         except ValueError as error:
             raise SettingError(f"group and interface take IPv4 addresses: {error}") from None

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Self
 
 import structlog
 
-from forebay.conduit.transport.notifier import Wakening
+from forebay.conduit.transport.notifier import Notifier
 
 if TYPE_CHECKING:
     from forebay.conduit.core.subscribers import Delivery
@@ -36,7 +36,7 @@ class Subscription:
         self._forget = forget
         self._waiting: deque[Delivery] = deque()
         self._samples = 0
-        self._wakening = Wakening()
+        self._notifier = Notifier()
         self._closed = False
 
     def take(self, delivery: Delivery) -> int:
@@ -49,7 +49,7 @@ class Subscription:
         if payloads:
             self._samples += len(payloads)
             self._waiting.append(delivery)
-            self._wakening.wake()
+            self._notifier.wake()
         return len(payloads)
 
     def close(self) -> None:
@@ -57,7 +57,7 @@ class Subscription:
         if not self._closed:
             self._closed = True
             self._forget(self)
-            self._wakening.wake()
+            self._notifier.wake()
 
     def __aiter__(self) -> Self:
         return self
@@ -67,13 +67,13 @@ class Subscription:
         while not self._waiting:
             if self._closed:
                 raise StopAsyncIteration
-            await self._wakening.wait()
+            await self._notifier.wait()
         delivery = self._waiting.popleft()
         self._samples -= len(delivery.payloads)
         return delivery
 
 
-async def call(callback: Callback, subscription: Subscription) -> None:
+async def run_callback(callback: Callback, subscription: Subscription) -> None:
     """Call it for each delivery. Its errors are logged: the deliveries after it still come."""
     waits = iscoroutinefunction(callback)
     async for delivery in subscription:

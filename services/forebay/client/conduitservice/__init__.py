@@ -2,9 +2,10 @@
 
 from forebay.client.conduitservice.attachment import Attachment
 from forebay.client.conduitservice.client import ConduitClient
-from forebay.client.conduitservice.publisher import Published, Publisher
-from forebay.client.conduitservice.query_responder import Answering
+from forebay.client.conduitservice.publisher import Publisher, PublishResult
+from forebay.client.conduitservice.query_responder import QueryResponder
 from forebay.client.conduitservice.subscription import Subscription
+from forebay.client.errors import ClosedError, ProtocolError
 from forebay.pb.conduit.v1.conduit_pb2 import (
     Congestion,
     Declaration,
@@ -16,21 +17,34 @@ from forebay.pb.conduit.v1.conduit_pb2 import (
     Slow,
     SubscriptionMode,
 )
+from forebay.runtime import NotFoundError, ServiceError, UnavailableError
+
+Answering = QueryResponder
+"""Former name of `QueryResponder`."""
+Published = PublishResult
+"""Former name of `PublishResult`."""
 
 __all__ = [
     "Answering",
     "Attachment",
+    "ClosedError",
     "ConduitClient",
     "Congestion",
     "Declaration",
     "DeclarationEvent",
     "Delivery",
+    "NotFoundError",
     "PeerEvent",
     "PeerQuery",
+    "ProtocolError",
+    "PublishResult",
     "Published",
     "Publisher",
+    "QueryResponder",
     "Reply",
+    "ServiceError",
     "Slow",
     "Subscription",
     "SubscriptionMode",
+    "UnavailableError",
 ]

@@ -13,9 +13,15 @@ from google.protobuf.duration_pb2 import Duration
 from grpc.aio import AioRpcError
 
 from forebay.client.channels import service_errors
-from forebay.client.conduitservice.attachment_stream import TIMEOUT, Attaching, Declared, Kept, is_lost
+from forebay.client.conduitservice.attachment_stream import (
+    TIMEOUT,
+    AttachmentStream,
+    Redeclarable,
+    UnaryDeclaration,
+    is_lost,
+)
 from forebay.client.conduitservice.publisher import Publisher
-from forebay.client.conduitservice.query_responder import Answer, Answering
+from forebay.client.conduitservice.query_responder import Answer, QueryResponder
 from forebay.client.conduitservice.subscription import Subscription
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
@@ -32,36 +38,36 @@ class Attachment:
     def __init__(self, stub: ConduitServiceStub, program: str, patience: float = math.inf) -> None:
         """`patience`: seconds for which it tries to attach again, once the service was lost."""
         self._stub = stub
-        self._attaching = Attaching(stub, program, patience)
+        self._stream = AttachmentStream(stub, program, patience)
         self._handles = count(1)
         self._rids: dict[int, int] = {}
         """Ids of selections as the program was told, and as they are now."""
 
     async def __aenter__(self) -> Self:
-        await self._attaching.begin()
+        await self._stream.begin()
         return self
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        for each in list(self._attaching.kept.values()):
-            if isinstance(each, Publisher | Subscription | Answering):
+        for each in list(self._stream.declarations.values()):
+            if isinstance(each, Publisher | Subscription | QueryResponder):
                 await each.close()
-        await self._attaching.close()
+        await self._stream.close()
 
     @property
     def peer_id(self) -> bytes:
         """Id of the node."""
-        return self._attaching.peer_id
+        return self._stream.peer_id
 
     @property
     def attachments(self) -> int:
         """How often it was attached: more than once after the service was lost."""
-        return self._attaching.attachments
+        return self._stream.attachments
 
     def events(self) -> AsyncIterator[pb.DeclarationEvent]:
         """What was refused, or contradicts something else: what nobody has read yet, and then each as it comes."""
-        return self._attaching.events()
+        return self._stream.events()
 
     async def resource(
         self,
@@ -81,7 +87,7 @@ class Attachment:
             request.rid = answer.rid
             return answer
 
-        declared = Declared(f"resource {uri}", declare)
+        declared = UnaryDeclaration(f"resource {uri}", declare)
         handle = await self._declare(declared)
         return pb.DeclareResourceResponse(declaration=handle, rid=declared.answer.rid)
 
@@ -96,7 +102,7 @@ class Attachment:
             self._rids[first[0]] = answer.rid
             return answer
 
-        handle = await self._declare(Declared(f"selection {pattern}", declare))
+        handle = await self._declare(UnaryDeclaration(f"selection {pattern}", declare))
         return pb.DeclareSelectionResponse(declaration=handle, rid=first[0])
 
     async def token(self, uri: str) -> int:
@@ -105,7 +111,7 @@ class Attachment:
         async def declare(stub: ConduitServiceStub, client: bytes) -> pb.DeclareTokenResponse:
             return await stub.DeclareToken(pb.DeclareTokenRequest(client=client, uri=uri), timeout=TIMEOUT)
 
-        return await self._declare(Declared(f"token {uri}", declare))
+        return await self._declare(UnaryDeclaration(f"token {uri}", declare))
 
     async def publisher(
         self,
@@ -134,7 +140,7 @@ class Attachment:
                 **self._resource(resource),
             )
 
-        publisher = Publisher(request, self._forget, self._attaching.cut)
+        publisher = Publisher(request, self._forget, self._stream.cut)
         await self._declare(publisher)
         return publisher
 
@@ -160,43 +166,43 @@ class Attachment:
                 **self._resource(resource),
             )
 
-        subscription = Subscription(request, self._forget, self._attaching.cut)
+        subscription = Subscription(request, self._forget, self._stream.cut)
         await self._declare(subscription)
         return subscription
 
-    async def answer(self, uri: str, answer: Answer) -> Answering:
+    async def answer(self, uri: str, answer: Answer) -> QueryResponder:
         """Answer queries of peers for a URI or pattern, one after the other; errors of `answer` are logged."""
 
-        def forget(answering: Answering) -> None:
-            for handle in [handle for handle, other in self._attaching.kept.items() if other is answering]:
-                del self._attaching.kept[handle]
+        def forget(answering: QueryResponder) -> None:
+            for handle in [handle for handle, other in self._stream.declarations.items() if other is answering]:
+                del self._stream.declarations[handle]
 
-        answering = Answering(uri, answer, forget, self._attaching.cut)
+        answering = QueryResponder(uri, answer, forget, self._stream.cut)
         await self._declare(answering)
         return answering
 
     async def undeclare(self, number: int) -> None:
         """Forget a resource, a selection or a token; publishers and subscriptions are closed."""
-        kept = self._attaching.kept
-        if number not in kept:
+        declarations = self._stream.declarations
+        if number not in declarations:
             raise NotFoundError(f"the client has no declaration {number}: declare one", reason="NOT_DECLARED")
-        await self._undeclare(kept.pop(number))
+        await self._undeclare(declarations.pop(number))
 
-    async def _declare(self, what: Kept) -> int:
+    async def _declare(self, declared: Redeclarable) -> int:
         """Declare something for as long as the attachment lasts; returns the number that the program knows it by."""
-        attaching, client = self._attaching, b""
+        stream, client = self._stream, b""
         with service_errors():
-            while not client or client != attaching.client:
-                client = await attaching.attached()
-                await what.declare(self._stub, client)
+            while not client or client != stream.client:
+                client = await stream.attached()
+                await declared.declare(self._stub, client)
         handle = next(self._handles)
-        attaching.kept[handle] = what
+        stream.declarations[handle] = declared
         return handle
 
-    async def _undeclare(self, what: Kept) -> None:
-        if what.client != self._attaching.client:
+    async def _undeclare(self, declared: Redeclarable) -> None:
+        if declared.client != self._stream.client:
             return
-        request = pb.UndeclareRequest(client=what.client, declaration=what.number)
+        request = pb.UndeclareRequest(client=declared.client, declaration=declared.number)
         with service_errors():
             try:
                 await self._stub.Undeclare(request, timeout=TIMEOUT)
@@ -206,9 +212,9 @@ class Attachment:
                     raise
 
     async def _forget(self, each: Publisher | Subscription) -> None:
-        kept = self._attaching.kept
-        for handle in [handle for handle, other in kept.items() if other is each]:
-            del kept[handle]
+        declarations = self._stream.declarations
+        for handle in [handle for handle, other in declarations.items() if other is each]:
+            del declarations[handle]
             with suppress(ServiceError, asyncio.CancelledError):
                 await self._undeclare(each)
 

@@ -19,14 +19,16 @@ from forebay.runtime import BackoffSettings, ServiceError, SystemClock, from_rpc
 from forebay.runtime.cancellation import cancellable, cut_off, failed
 
 BACKOFF = BackoffSettings(0.2, 2.0)
-MOST_EVENTS = 1000
+MAX_EVENTS = 1000
 """Events that wait to be read; of more the oldest are let go."""
-AWAY = frozenset({grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.CANCELLED, grpc.StatusCode.DEADLINE_EXCEEDED})
-FORGOTTEN = frozenset({"NOT_ATTACHED", "NOT_DECLARED"})
+UNAVAILABLE_CODES = frozenset(
+    {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.CANCELLED, grpc.StatusCode.DEADLINE_EXCEEDED}
+)
+DETACHED_REASONS = frozenset({"NOT_ATTACHED", "NOT_DECLARED"})
 """Reasons by which a service tells that it has lost the attachment, or is another one."""
 
-Cut = Callable[[bytes, AioRpcError], None]
-"""Tells that a stream of a client was lost, and why: see `Attaching.cut`."""
+StreamLostCallback = Callable[[bytes, AioRpcError], None]
+"""Tells that a stream of a client was lost, and why: see `AttachmentStream.cut`."""
 
 
 TIMEOUT = 60.0
@@ -35,7 +37,7 @@ TIMEOUT = 60.0
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Kept(Protocol):
+class Redeclarable(Protocol):
     """Something that is declared, and declared again after the service was lost."""
 
     writes: bool
@@ -60,12 +62,12 @@ class Kept(Protocol):
         """It cannot be."""
 
 
-class Attaching:
+class AttachmentStream:
     """Keeps one program attached to a node."""
 
     def __init__(self, stub: ConduitServiceStub, program: str, patience: float = math.inf) -> None:
         """`patience`: seconds for which it tries to attach again, once the service was lost."""
-        self.kept: dict[int, Kept] = {}
+        self.declarations: dict[int, Redeclarable] = {}
         """By the numbers that the program knows; in the order in which they were declared."""
         self.client = b""
         """Who the program is for the service of now."""
@@ -79,8 +81,8 @@ class Attaching:
         self._cause: AioRpcError | None = None
         """Why the call was cut."""
         self._attached = asyncio.Event()
-        self._events: deque[pb.DeclarationEvent] = deque(maxlen=MOST_EVENTS)
-        self._news = asyncio.Event()
+        self._events: deque[pb.DeclarationEvent] = deque(maxlen=MAX_EVENTS)
+        self._changed = asyncio.Event()
         self._error: Exception | None = None
         self._running: asyncio.Task[None] | None = None
 
@@ -125,8 +127,8 @@ class Attaching:
                 yield self._events.popleft()
             if self._error:
                 raise self._error
-            self._news.clear()
-            await self._news.wait()
+            self._changed.clear()
+            await self._changed.wait()
 
     async def _run(self) -> None:
         try:
@@ -135,9 +137,9 @@ class Attaching:
                     await self._follow()
                 except AioRpcError as error:
                     self._attached.clear()
-                    for each in self.kept.values():
+                    for each in self.declarations.values():
                         each.lost()
-                    await self._again(error)
+                    await self._reattach(error)
         except ServiceError as error:
             self._fail(error)
 
@@ -159,9 +161,9 @@ class Attaching:
         """Take what is told, until the service is lost."""
         while True:
             self._events.extend((await self._read()).events)
-            self._news.set()
+            self._changed.set()
 
-    async def _again(self, error: AioRpcError) -> None:
+    async def _reattach(self, error: AioRpcError) -> None:
         """Attach again. Raises `ServiceError` when that is of no use any more."""
         while not self._attached.is_set():
             await self._retrying.wait_after(
@@ -175,12 +177,12 @@ class Attaching:
             else:
                 self._retrying.heard()
                 self._attached.set()
-                log.info("attached again", program=self._program, declarations=len(self.kept))
+                log.info("attached again", program=self._program, declarations=len(self.declarations))
 
     async def _declare_again(self) -> None:
-        self.kept = {handle: each for handle, each in self.kept.items() if not each.over}
-        for handle, each in sorted(self.kept.items(), key=lambda item: item[1].writes):
-            if handle not in self.kept:
+        self.declarations = {handle: each for handle, each in self.declarations.items() if not each.over}
+        for handle, each in sorted(self.declarations.items(), key=lambda item: item[1].writes):
+            if handle not in self.declarations:
                 continue
             try:
                 with cancellable():
@@ -188,46 +190,46 @@ class Attaching:
             except AioRpcError as error:
                 if is_lost(error):
                     raise
-                self.kept.pop(handle, None)
+                self.declarations.pop(handle, None)
                 each.fail(from_rpc_error(error))
 
     def _fail(self, error: Exception) -> None:
         self._error = self._error or error
-        for each in self.kept.values():
+        for each in self.declarations.values():
             each.fail(error)
         self._attached.set()
-        self._news.set()
+        self._changed.set()
 
 
 def is_lost(error: AioRpcError) -> bool:
     """Whether a call failed since the service is away, or has lost the attachment: not for what was asked."""
     failure = from_rpc_error(error)
-    return error.code() in AWAY or failure.reason in FORGOTTEN or is_torn(error.code(), failure)
+    return error.code() in UNAVAILABLE_CODES or failure.reason in DETACHED_REASONS or is_torn(error.code(), failure)
 
 
-class Answer(Protocol):
+class DeclareResponse(Protocol):
     """What the service says of a declaration."""
 
     declaration: int
 
 
-A = TypeVar("A", bound=Answer)
+A = TypeVar("A", bound=DeclareResponse)
 
 
-class Declared(Generic[A]):
+class UnaryDeclaration(Generic[A]):
     """Something that a program has declared."""
 
     writes = False
 
-    def __init__(self, what: str, declare: Callable[[ConduitServiceStub, bytes], Awaitable[A]]) -> None:
-        """`what`: for the log; `declare` is called with the client that it is for."""
+    def __init__(self, declared: str, declare: Callable[[ConduitServiceStub, bytes], Awaitable[A]]) -> None:
+        """`declared`: for the log; `declare` is called with the client that it is for."""
         self.number = 0
         """The service's, of now."""
         self.client = b""
         self.over = False
         self.answer: A
         """What the service of now has said."""
-        self._what = what
+        self._label = declared
         self._declare = declare
 
     async def declare(self, stub: ConduitServiceStub, client: bytes) -> None:
@@ -240,4 +242,4 @@ class Declared(Generic[A]):
 
     def fail(self, error: Exception) -> None:
         """It is declared no more."""
-        log.warning("not declared any more", what=self._what, problem=str(error))
+        log.warning("not declared any more", what=self._label, problem=str(error))

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from grpc.aio import AioRpcError
 
-from forebay.client.conduitservice.attachment_stream import TIMEOUT, Cut, is_lost
+from forebay.client.conduitservice.attachment_stream import TIMEOUT, StreamLostCallback, is_lost
 from forebay.client.errors import ClosedError, ProtocolError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
@@ -15,7 +15,7 @@ from forebay.runtime import from_rpc_error
 from forebay.runtime.cancellation import cut_off, failed
 
 
-class Published(NamedTuple):
+class PublishResult(NamedTuple):
     """What became of a batch: the first samples were accepted, the others were not."""
 
     accepted: int
@@ -35,14 +35,14 @@ class Published(NamedTuple):
     gone out twice."""
 
 
-class _Unsettled:
+class _PendingBatch:
     """A batch whose outcome has not come."""
 
     __slots__ = ("again", "samples", "settled")
 
     def __init__(self, samples: Sequence[bytes]) -> None:
         self.samples = samples
-        self.settled: asyncio.Future[Published] = asyncio.get_running_loop().create_future()
+        self.settled: asyncio.Future[PublishResult] = asyncio.get_running_loop().create_future()
         self.again = False
 
 
@@ -58,7 +58,7 @@ class Publisher:
         self,
         request: Callable[[], pb.DeclarePublisherRequest],
         forget: Callable[["Publisher"], Awaitable[None]],
-        cut: Cut,
+        cut: StreamLostCallback,
     ) -> None:
         """`request` declares it; `cut` is told of the client whose stream was lost, and why."""
         self.number = 0
@@ -67,29 +67,29 @@ class Publisher:
         """Whose it is there."""
         self._request = request
         self._forget = forget
-        self._cut = cut
+        self._on_stream_lost = cut
         self._call: Any = None
         self._ready = asyncio.Event()
-        self._turn = asyncio.Lock()
-        self._writing = asyncio.Lock()
-        self._unsettled: deque[_Unsettled] = deque()
-        self._opening: _Unsettled | None = None
+        self._order_lock = asyncio.Lock()
+        self._write_lock = asyncio.Lock()
+        self._pending: deque[_PendingBatch] = deque()
+        self._opening: _PendingBatch | None = None
         self._error: Exception | None = None
         self._running: asyncio.Task[None] | None = None
 
-    async def publish(self, samples: Sequence[bytes]) -> Published:
+    async def publish(self, samples: Sequence[bytes]) -> PublishResult:
         """Publish a batch, and wait until the node has taken it, or has not. Raises `ServiceError`, `ClosedError`."""
         return await (await self.send(samples))
 
-    async def send(self, samples: Sequence[bytes]) -> asyncio.Future[Published]:
+    async def send(self, samples: Sequence[bytes]) -> asyncio.Future[PublishResult]:
         """Publish a batch, and wait until it is on its way; what becomes of it comes later."""
-        async with self._turn:
+        async with self._order_lock:
             await self._ready.wait()
-            async with self._writing:
+            async with self._write_lock:
                 if self._error:
                     raise self._error
-                batch = _Unsettled(samples)
-                self._unsettled.append(batch)
+                batch = _PendingBatch(samples)
+                self._pending.append(batch)
                 await self._write(self._call, pb.PublishRequest(samples=samples))
         return batch.settled
 
@@ -122,12 +122,12 @@ class Publisher:
     def fail(self, error: Exception) -> None:
         """It takes nothing any more."""
         self._error = self._error or error
-        for batch in self._unsettled:
+        for batch in self._pending:
             if not batch.settled.done():
                 batch.settled.set_exception(error)
                 # Nobody may wait for it.
                 batch.settled.exception()
-        self._unsettled.clear()
+        self._pending.clear()
         self._ready.set()
 
     async def _stop(self) -> None:
@@ -143,7 +143,7 @@ class Publisher:
         except AioRpcError as error:
             if is_lost(error):
                 self.lost()
-                self._cut(client, error)
+                self._on_stream_lost(client, error)
             else:
                 self.fail(from_rpc_error(error))
         finally:
@@ -152,14 +152,14 @@ class Publisher:
 
     async def _begin(self, call: Any, client: bytes) -> None:
         """Name the publisher, send again what has no outcome, and let others write."""
-        async with self._writing:
+        async with self._write_lock:
             self._call = call
-            if self._unsettled and self._unsettled[0] is self._opening:
-                self._unsettled.popleft()
-            batches = list(self._unsettled)
+            if self._pending and self._pending[0] is self._opening:
+                self._pending.popleft()
+            batches = list(self._pending)
             # It has no samples, and an outcome of its own.
-            self._opening = _Unsettled(())
-            self._unsettled.appendleft(self._opening)
+            self._opening = _PendingBatch(())
+            self._pending.appendleft(self._opening)
             ok = await self._write(call, pb.PublishRequest(client=client, publisher=self.number))
             for batch in batches:
                 batch.again = True
@@ -186,18 +186,18 @@ class Publisher:
 
     def _settle(self, result: pb.BatchResult) -> None:
         for _ in range(result.count):
-            if not self._unsettled:
+            if not self._pending:
                 self.fail(ProtocolError("the service tells of batches that were not published"))
                 return
-            batch = self._unsettled.popleft()
+            batch = self._pending.popleft()
             if not batch.settled.done():
-                batch.settled.set_result(_published(batch, result))
+                batch.settled.set_result(_to_result(batch, result))
 
 
-def _published(batch: _Unsettled, result: pb.BatchResult) -> Published:
+def _to_result(batch: _PendingBatch, result: pb.BatchResult) -> PublishResult:
     if result.count > 1:
-        return Published(len(batch.samples), again=batch.again)
-    return Published(
+        return PublishResult(len(batch.samples), again=batch.again)
+    return PublishResult(
         result.accepted,
         result.spilled,
         result.dropped,

@@ -8,7 +8,7 @@ from typing import Any
 import structlog
 from grpc.aio import AioRpcError
 
-from forebay.client.conduitservice.attachment_stream import Cut, is_lost
+from forebay.client.conduitservice.attachment_stream import StreamLostCallback, is_lost
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import from_rpc_error
@@ -20,12 +20,14 @@ Answer = Callable[[pb.PeerQuery], Awaitable[Iterable[tuple[str, bytes]]]]
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Answering:
+class QueryResponder:
     """One query is answered after the other; see `Attachment.answer`."""
 
     writes = False
 
-    def __init__(self, uri: str, answer: Answer, forget: Callable[["Answering"], None], cut: Cut) -> None:
+    def __init__(
+        self, uri: str, answer: Answer, forget: Callable[["QueryResponder"], None], cut: StreamLostCallback
+    ) -> None:
         """`cut` is told of the client whose stream was lost, and why."""
         self.number = 0
         """The service has none for it: it lasts as long as its stream."""
@@ -35,7 +37,7 @@ class Answering:
         self._uri = uri
         self._answer = answer
         self._forget = forget
-        self._cut = cut
+        self._on_stream_lost = cut
         self._running: asyncio.Task[None] | None = None
 
     async def close(self) -> None:
@@ -72,14 +74,14 @@ class Answering:
         try:
             while True:
                 response = await self._read(call)
-                for fault in response.faults:
-                    log.warning("an answer could not be sent", uri=self._uri, problem=fault.problem)
-                answers = [await self._answered(query) for query in response.queries]
+                for problem in response.faults:
+                    log.warning("an answer could not be sent", uri=self._uri, problem=problem.problem)
+                answers = [await self._answer_query(query) for query in response.queries]
                 with suppress(asyncio.InvalidStateError), cut_off(_lost):
                     await call.write(pb.AnswerRequest(answers=answers))
         except AioRpcError as error:
             if is_lost(error):
-                self._cut(client, error)
+                self._on_stream_lost(client, error)
             else:
                 self.fail(from_rpc_error(error))
         finally:
@@ -92,7 +94,7 @@ class Answering:
             raise _lost()
         return response
 
-    async def _answered(self, query: pb.PeerQuery) -> pb.QueryAnswer:
+    async def _answer_query(self, query: pb.PeerQuery) -> pb.QueryAnswer:
         """The answer to one query. Errors are logged: there is nothing to say then."""
         try:
             found = await self._answer(query)

@@ -8,7 +8,7 @@ from typing import Any, Self
 from grpc.aio import AioRpcError
 
 from forebay.client.channels import service_errors
-from forebay.client.conduitservice.attachment_stream import TIMEOUT, Cut, is_lost
+from forebay.client.conduitservice.attachment_stream import TIMEOUT, StreamLostCallback, is_lost
 from forebay.client.errors import ClosedError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
@@ -29,7 +29,7 @@ class Subscription:
         self,
         request: Callable[[], pb.DeclareSubscriberRequest],
         forget: Callable[["Subscription"], Awaitable[None]],
-        cut: Cut,
+        cut: StreamLostCallback,
     ) -> None:
         """`request` declares it; `cut` is told of the client whose stream was lost, and why."""
         self.number = 0
@@ -40,7 +40,7 @@ class Subscription:
         """Samples that were dropped, with SLOW_DROP, since they were not read soon enough."""
         self._request = request
         self._forget = forget
-        self._cut = cut
+        self._on_stream_lost = cut
         self._stub: ConduitServiceStub
         self._call: Any = None
         self._reading: asyncio.Future[Any] | None = None
@@ -119,7 +119,7 @@ class Subscription:
                 self.fail(from_rpc_error(error))
             elif call is self._call:
                 self.lost()
-                self._cut(client, error)
+                self._on_stream_lost(client, error)
             return
         self.missed += response.missed
         self._waiting += response.deliveries
@@ -128,7 +128,7 @@ class Subscription:
         """Whoever waits for it may be cancelled: the stream goes on."""
         if self._reading is None:
             self._reading = asyncio.ensure_future(call.read())
-            self._reading.add_done_callback(_heed)
+            self._reading.add_done_callback(_retrieve_exception)
         reading = self._reading
         await asyncio.wait([reading])
         if self._reading is reading:
@@ -136,7 +136,7 @@ class Subscription:
         return reading.result()
 
 
-def _heed(reading: asyncio.Future[Any]) -> None:
+def _retrieve_exception(reading: asyncio.Future[Any]) -> None:
     """Nobody may wait for it any more."""
     if not reading.cancelled():
         reading.exception()

@@ -21,10 +21,10 @@ from forebay.runtime.responsesize import (
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, AsyncIterator, Iterable
 
-    from forebay.conduit.core.declarations.queries import Asked
-    from forebay.conduit.transport.node_runtime import Station
+    from forebay.conduit.core.declarations.queries import IncomingQuery
+    from forebay.conduit.transport.node_runtime import NodeRuntime
 
-MOST_ASKED = 1024
+MAX_OPEN_QUERIES = 1024
 """Queries that wait for answers; of more the oldest are answered with nothing."""
 
 
@@ -33,37 +33,37 @@ class AnswerStream:
 
     quota = Quota.RESOURCES
 
-    def __init__(self, station: Station) -> None:
-        self._station = station
+    def __init__(self, runtime: NodeRuntime) -> None:
+        self._runtime = runtime
         self._number = -1
         self._numbers = count(1)
-        self._asked: dict[int, Asked] = {}
+        self._open_queries: dict[int, IncomingQuery] = {}
         """Queries without an answer, the oldest first."""
-        self._due = pb.AnswerResponse()
-        self._untold: deque[pb.PeerQuery] = deque(maxlen=MOST_ASKED)
-        self._news = asyncio.Event()
+        self._next_response = pb.AnswerResponse()
+        self._unsent: deque[pb.PeerQuery] = deque(maxlen=MAX_OPEN_QUERIES)
+        self._changed = asyncio.Event()
         self._ended = False
         self._forgotten = False
 
     def open(self, uri: str) -> AnswerStream:
         """Queries come from now on. Raises `InvalidUriError`."""
-        self._number = self._station.participant.declare_queryable(uri, self._ask)
+        self._number = self._runtime.participant.declare_queryable(uri, self._on_query)
         return self
 
     def end(self) -> None:
         """The service stops."""
         self._ended = True
-        self._news.set()
+        self._changed.set()
 
     def forget(self) -> None:
         """Queries come no more, and those that wait are answered with nothing."""
         self._forgotten = True
         with suppress(UnknownDeclarationError):
-            self._station.participant.forget_queryable(self._number)
-        for number in list(self._asked):
+            self._runtime.participant.forget_queryable(self._number)
+        for number in list(self._open_queries):
             self._answer(number, ())
-        self._station.advance()
-        self._news.set()
+        self._runtime.advance()
+        self._changed.set()
 
     async def run(self, requests: AsyncIterator[pb.AnswerRequest]) -> AsyncGenerator[pb.AnswerResponse, None]:
         """Responses, of which the first is empty.
@@ -71,7 +71,7 @@ class AnswerStream:
         Raises `NotFoundError` when the client is gone, and `UnavailableError` after `end`.
         """
         reading = asyncio.ensure_future(self._read(requests))
-        reading.add_done_callback(lambda _: self._news.set())
+        reading.add_done_callback(lambda _: self._changed.set())
         try:
             yield pb.AnswerResponse()
             while not reading.done():
@@ -83,42 +83,42 @@ class AnswerStream:
                 elif self._forgotten:
                     raise NotFoundError("no such client is attached any more", reason="NOT_ATTACHED")
                 else:
-                    await self._news.wait()
-                    self._news.clear()
+                    await self._changed.wait()
+                    self._changed.clear()
             await reading
         finally:
             reading.cancel()
 
-    def _ask(self, asked: Asked) -> None:
+    def _on_query(self, asked: IncomingQuery) -> None:
         """A peer asks: it is answered later."""
-        if len(self._asked) >= MOST_ASKED:
-            self._answer(next(iter(self._asked)), ())
+        if len(self._open_queries) >= MAX_OPEN_QUERIES:
+            self._answer(next(iter(self._open_queries)), ())
         number = next(self._numbers)
-        self._asked[number] = asked
+        self._open_queries[number] = asked
         query = pb.PeerQuery(query=number, peer_id=asked.peer.peer_id, uri=asked.uri, payload=asked.payload)
-        self._untold.append(query)
-        self._news.set()
+        self._unsent.append(query)
+        self._changed.set()
 
     async def _read(self, requests: AsyncIterator[pb.AnswerRequest]) -> None:
         async for request in requests:
             for answer in request.answers:
                 self._answer(answer.query, [(reply.uri, reply.payload) for reply in answer.replies])
-            self._station.advance()
+            self._runtime.advance()
 
     def _answer(self, number: int, answers: Iterable[tuple[str, bytes]]) -> None:
-        asked = self._asked.pop(number, None)
+        asked = self._open_queries.pop(number, None)
         if asked is None:
             return
-        now, participant = time.monotonic(), self._station.participant
+        now, participant = time.monotonic(), self._runtime.participant
         try:
             participant.answer_later(asked, answers, now)
         except SampleTooLargeError as error:
             participant.answer_later(asked, (), now)
-            self._due.faults.append(pb.AnswerFault(query=number, problem=str(error)))
-            self._news.set()
+            self._next_response.faults.append(pb.AnswerFault(query=number, problem=str(error)))
+            self._changed.set()
 
     def _response(self) -> pb.AnswerResponse | None:
-        due, self._due = self._due, pb.AnswerResponse()
-        due.queries.extend(self._untold)
-        self._untold.clear()
+        due, self._next_response = self._next_response, pb.AnswerResponse()
+        due.queries.extend(self._unsent)
+        self._unsent.clear()
         return due if due.queries or due.faults else None

@@ -15,9 +15,9 @@ if TYPE_CHECKING:
 
     from forebay.conduit.core.declarations.events import DeclarationEvent
 
-TOKEN_OCTETS = 16
-MOST_CLIENTS = 10_000
-MOST_EVENTS = 1000
+TOKEN_BYTES = 16
+MAX_CLIENTS = 10_000
+MAX_EVENTS = 1000
 """Events that wait for one client to read them; of more the oldest are not told, but counted."""
 
 
@@ -46,21 +46,21 @@ class Attachment:
 
     def __init__(self, program: str, names: tuple[str, ...]) -> None:
         """`program`: for people; `names`: those of its certificate."""
-        self.token = secrets.token_bytes(TOKEN_OCTETS)
+        self.token = secrets.token_bytes(TOKEN_BYTES)
         """Whoever knows it may declare for the client."""
         self.program = program
         self.names = names
         self.declared: dict[int, Declared] = {}
         """By number."""
-        self.wake: Callable[[], None] = _nobody
+        self.wake: Callable[[], None] = _noop
         """Called when there are events."""
         self.missed = 0
         self._events: deque[DeclarationEvent] = deque()
 
-    def note(self, event: DeclarationEvent) -> None:
+    def emit(self, event: DeclarationEvent) -> None:
         """Something was refused, or contradicts something else."""
         self._events.append(event)
-        if len(self._events) > MOST_EVENTS:
+        if len(self._events) > MAX_EVENTS:
             self._events.popleft()
             self.missed += 1
         self.wake()
@@ -87,14 +87,14 @@ class Attachments:
     def __iter__(self) -> Iterator[Attachment]:
         return iter(self._clients.values())
 
-    def counted(self, quota: Quota) -> int:
+    def usage(self, quota: Quota) -> int:
         """How many of them clients have."""
         return self._counts[quota]
 
     def attach(self, program: str, names: tuple[str, ...]) -> Attachment:
         """A client is there. Raises `ResourceExhaustedError`."""
-        if len(self._clients) >= MOST_CLIENTS:
-            raise ResourceExhaustedError(f"{MOST_CLIENTS} clients are attached: end some", reason="TOO_MANY_CLIENTS")
+        if len(self._clients) >= MAX_CLIENTS:
+            raise ResourceExhaustedError(f"{MAX_CLIENTS} clients are attached: end some", reason="TOO_MANY_CLIENTS")
         client = Attachment(program, names)
         self._clients[client.token] = client
         return client
@@ -146,10 +146,10 @@ class Attachments:
         declared.forget()
 
 
-def missing(number: int, what: str) -> NotFoundError:
+def missing(number: int, kind_name: str) -> NotFoundError:
     """There is no such declaration."""
-    return NotFoundError(f"the client has no {what} {number}: declare one", reason="NOT_DECLARED")
+    return NotFoundError(f"the client has no {kind_name} {number}: declare one", reason="NOT_DECLARED")
 
 
-def _nobody() -> None:
+def _noop() -> None:
     """Nobody reads."""

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from forebay.conduit.clients.subscriberqueue import SubscriberQueue
     from forebay.conduit.core.declarations.resource_definer import Definition
-    from forebay.conduit.transport.node_runtime import Station
+    from forebay.conduit.transport.node_runtime import NodeRuntime
 
 
 class Resource:
@@ -23,9 +23,9 @@ class Resource:
 
     quota = Quota.RESOURCES
 
-    def __init__(self, station: Station, definition: Definition) -> None:
+    def __init__(self, runtime: NodeRuntime, definition: Definition) -> None:
         self.definition = definition
-        self._station = station
+        self._runtime = runtime
         self._done = asyncio.Event()
         # Another client may wait for the same one.
         self._others = definition.done
@@ -43,26 +43,26 @@ class Resource:
     def forget(self) -> None:
         """Forget it."""
         with suppress(UnknownDeclarationError):
-            self._station.participant.forget_resource(self.definition.number, time.monotonic())
-        self._station.advance()
+            self._runtime.participant.forget_resource(self.definition.number, time.monotonic())
+        self._runtime.advance()
 
 
-class Simple:
+class SimpleDeclaration:
     """A selection, or a token: the node has it until it is told to forget its number."""
 
     quota = Quota.RESOURCES
 
-    def __init__(self, station: Station, number: int, forget: Callable[[int, float], None]) -> None:
+    def __init__(self, runtime: NodeRuntime, number: int, forget: Callable[[int, float], None]) -> None:
         self.number = number
         """The node's."""
-        self._station = station
+        self._runtime = runtime
         self._forget = forget
 
     def forget(self) -> None:
         """Forget it."""
         with suppress(UnknownDeclarationError):
             self._forget(self.number, time.monotonic())
-        self._station.advance()
+        self._runtime.advance()
 
 
 class Subscriber:
@@ -70,19 +70,19 @@ class Subscriber:
 
     quota = Quota.SUBSCRIBERS
 
-    def __init__(self, station: Station, queue: SubscriberQueue) -> None:
+    def __init__(self, runtime: NodeRuntime, queue: SubscriberQueue) -> None:
         self.number = -1
         """The node's."""
         self.queue = queue
         self.read = False
         """Whether a stream reads it."""
         self.forgotten = False
-        self._station = station
+        self._runtime = runtime
 
     def forget(self) -> None:
         """Forget it."""
         self.forgotten = True
         with suppress(UnknownDeclarationError):
-            self._station.participant.forget_subscriber(self.number, time.monotonic())
-        self._station.advance()
+            self._runtime.participant.forget_subscriber(self.number, time.monotonic())
+        self._runtime.advance()
         self.queue.wake()

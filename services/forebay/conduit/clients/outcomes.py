@@ -7,7 +7,7 @@ from typing import NamedTuple
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 
 
-class Outcome(NamedTuple):
+class BatchOutcome(NamedTuple):
     """What became of one batch: the first samples were accepted, the others were not."""
 
     accepted: int = 0
@@ -22,36 +22,36 @@ class Outcome(NamedTuple):
     """For people."""
 
     @property
-    def plain(self) -> bool:
+    def all_accepted(self) -> bool:
         """Whether all samples were accepted, and none of them waits in the Spill."""
         return not (self.spilled or self.dropped or self.expired or self.refused)
 
 
-class Outcomes:
+class OutcomeBuffer:
     """Consecutive batches of which there is nothing else to tell than that all was accepted are told as one."""
 
     def __init__(self) -> None:
         self._number = 0
         """Of the next batch."""
-        self._gathered: list[pb.BatchResult] = []
+        self._results: list[pb.BatchResult] = []
         self._open = False
         """Whether the last one may be continued."""
 
     def __len__(self) -> int:
-        return len(self._gathered)
+        return len(self._results)
 
-    def add(self, outcome: Outcome) -> None:
+    def add(self, outcome: BatchOutcome) -> None:
         """The next batch is settled."""
-        if outcome.plain and self._open:
-            last = self._gathered[-1]
+        if outcome.all_accepted and self._open:
+            last = self._results[-1]
             last.count += 1
             last.accepted += outcome.accepted
         else:
-            self._gathered.append(pb.BatchResult(first=self._number, count=1, **outcome._asdict()))
-        self._open = outcome.plain
+            self._results.append(pb.BatchResult(first=self._number, count=1, **outcome._asdict()))
+        self._open = outcome.all_accepted
         self._number += 1
 
     def take(self) -> list[pb.BatchResult]:
         """All that was not told yet, in order."""
-        taken, self._gathered, self._open = self._gathered, [], False
+        taken, self._results, self._open = self._results, [], False
         return taken

@@ -8,17 +8,17 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.conduit.clients.attachments import Quota
-from forebay.conduit.clients.outcomes import Outcome
+from forebay.conduit.clients.outcomes import BatchOutcome
 from forebay.conduit.core.errors import ConduitError, SampleTooLargeError, UnknownPublisherError, WindowFullError
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from forebay.conduit.clients.tally import Tally
-    from forebay.conduit.spilling.publisher_spill_queue import Outflow, Reserve
-    from forebay.conduit.transport.node_runtime import Station
+    from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle, PublisherSpillQueue
+    from forebay.conduit.transport.node_runtime import NodeRuntime
 
-MOST_SAMPLES = 65_536
+MAX_SAMPLES = 65_536
 """Samples of one batch."""
 
 
@@ -28,59 +28,64 @@ class Publisher:
     quota = Quota.PUBLISHERS
 
     def __init__(
-        self, station: Station, outflow: Outflow, tally: Tally, reserve: Reserve | None, deadline: float = inf
+        self,
+        runtime: NodeRuntime,
+        handle: PublisherHandle,
+        counters: Tally,
+        spill_queue: PublisherSpillQueue | None,
+        deadline: float = inf,
     ) -> None:
-        """`reserve`: where samples wait that there is no room for; `deadline`: seconds that a batch waits for it."""
+        """`spill_queue`: where samples wait that there is no room for; `deadline`: seconds that a batch waits for it."""
         self.written = False
         """Whether a stream writes it."""
-        self._station = station
-        self._outflow = outflow
-        self._tally = tally
-        self._reserve = reserve
+        self._runtime = runtime
+        self._handle = handle
+        self._counters = counters
+        self._spill_queue = spill_queue
         self._deadline = deadline
 
-    async def publish(self, samples: Sequence[bytes]) -> Outcome:
+    async def publish(self, samples: Sequence[bytes]) -> BatchOutcome:
         """Publish a batch; it returns once nothing of it waits for room. Raises `UnknownPublisherError`."""
-        if len(samples) > MOST_SAMPLES:
-            problem = f"a batch has {len(samples)} samples, and {MOST_SAMPLES} is the most: send smaller ones"
-            outcome = Outcome(refused=len(samples), reason="TOO_MANY_SAMPLES", problem=problem)
+        if len(samples) > MAX_SAMPLES:
+            problem = f"a batch has {len(samples)} samples, and {MAX_SAMPLES} is the most: send smaller ones"
+            outcome = BatchOutcome(refused=len(samples), reason="TOO_MANY_SAMPLES", problem=problem)
         else:
             outcome = await self._published(samples)
-        self._tally.add(outcome)
+        self._counters.add(outcome)
         return outcome
 
-    async def _published(self, samples: Sequence[bytes]) -> Outcome:
-        if not self._outflow.here:
+    async def _published(self, samples: Sequence[bytes]) -> BatchOutcome:
+        if not self._handle.exists:
             raise UnknownPublisherError("the publisher is gone, for its resource was refused: see the events of Attach")
         try:
-            if self._reserve is None:
+            if self._spill_queue is None:
                 return await self._write(samples)
-            return await self._spill(self._reserve, samples)
+            return await self._spill(self._spill_queue, samples)
         except ConduitError as error:
             return refusal(error, len(samples))
 
-    async def _spill(self, reserve: Reserve, samples: Sequence[bytes]) -> Outcome:
+    async def _spill(self, spill_queue: PublisherSpillQueue, samples: Sequence[bytes]) -> BatchOutcome:
         """Write samples behind those that wait, if any do."""
         with suppress(TimeoutError):
             async with asyncio.timeout(None if self._deadline == inf else self._deadline):
-                await reserve.until_room()
-        if not reserve.has_room:
-            return Outcome(expired=len(samples))
-        if not reserve.busy:
+                await spill_queue.until_room()
+        if not spill_queue.has_room:
+            return BatchOutcome(expired=len(samples))
+        if not spill_queue.busy:
             outcome = await self._write(samples)
         else:
-            self._outflow.check(samples)
-            reserve.put(samples)
-            outcome = Outcome(accepted=len(samples), spilled=len(samples))
+            self._handle.check(samples)
+            spill_queue.put(samples)
+            outcome = BatchOutcome(accepted=len(samples), spilled=len(samples))
         if outcome.spilled:
-            await reserve.until_stored()
+            await spill_queue.until_stored()
         return outcome
 
-    async def _write(self, samples: Sequence[bytes]) -> Outcome:
-        write = self._station.write(self._outflow.number, samples)
-        await self._station.written(write)
+    async def _write(self, samples: Sequence[bytes]) -> BatchOutcome:
+        write = self._runtime.write(self._handle.number, samples)
+        await self._runtime.written(write)
         accepted = write.written + write.spilled
-        outcome = Outcome(accepted, write.spilled, write.dropped, write.expired)
+        outcome = BatchOutcome(accepted, write.spilled, write.dropped, write.expired)
         if write.error:
             refused = refusal(write.error, write.failed)
             return outcome._replace(refused=write.failed, reason=refused.reason, problem=refused.problem)
@@ -88,18 +93,20 @@ class Publisher:
 
     def forget(self) -> None:
         """Forget it, once what waits is sent."""
-        if self._reserve is None:
-            self._outflow.forget()
+        if self._spill_queue is None:
+            self._handle.forget()
         else:
-            self._reserve.retire()
+            self._spill_queue.retire()
 
 
-def refusal(error: ConduitError, samples: int) -> Outcome:
+def refusal(error: ConduitError, samples: int) -> BatchOutcome:
     """What became of a batch of so many samples that an error ended. Raises the error when it is of another kind."""
     match error:
         case WindowFullError():
-            return Outcome(error.accepted, refused=samples - error.accepted, reason="WINDOW_FULL", problem=str(error))
+            return BatchOutcome(
+                error.accepted, refused=samples - error.accepted, reason="WINDOW_FULL", problem=str(error)
+            )
         case SampleTooLargeError():
-            return Outcome(refused=samples, reason="SAMPLE_TOO_LARGE", problem=str(error))
+            return BatchOutcome(refused=samples, reason="SAMPLE_TOO_LARGE", problem=str(error))
         case _:
             raise error

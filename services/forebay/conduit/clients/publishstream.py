@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-from forebay.conduit.clients.outcomes import Outcomes
-from forebay.conduit.errors import stopping, told
+from forebay.conduit.clients.outcomes import OutcomeBuffer
+from forebay.conduit.errors import stopping, translate_errors
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.responsesize import (
     split,
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from forebay.conduit.clients.publisher import Publisher
 
-MOST_UNTOLD = 4096
+MAX_UNSENT_OUTCOMES = 4096
 """Outcomes that were not told, beyond which no more is read."""
 
 
@@ -26,8 +26,8 @@ class PublishStream:
 
     def __init__(self, publisher: Publisher) -> None:
         self._publisher = publisher
-        self._outcomes = Outcomes()
-        self._news = asyncio.Event()
+        self._outcomes = OutcomeBuffer()
+        self._changed = asyncio.Event()
         self._room = asyncio.Event()
         self._ended = False
         self._working: asyncio.Task[None] | None = None
@@ -46,7 +46,7 @@ class PublishStream:
         Raises `NotFoundError` when the publisher is gone, and `UnavailableError` after `end`.
         """
         self._working = working = asyncio.ensure_future(self._work(opening, requests))
-        working.add_done_callback(lambda _: self._news.set())
+        working.add_done_callback(lambda _: self._changed.set())
         try:
             while not working.done() or self._outcomes:
                 if results := self._outcomes.take():
@@ -54,11 +54,11 @@ class PublishStream:
                     for part in split(pb.PublishResponse(results=results)):
                         yield part
                 else:
-                    await self._news.wait()
-                    self._news.clear()
+                    await self._changed.wait()
+                    self._changed.clear()
             if self._ended:
                 raise stopping()
-            with told("publisher"):
+            with translate_errors("publisher"):
                 await working
         finally:
             working.cancel()
@@ -67,7 +67,7 @@ class PublishStream:
         await self._publish(opening)
         async for request in requests:
             await self._publish(request)
-            while len(self._outcomes) >= MOST_UNTOLD:
+            while len(self._outcomes) >= MAX_UNSENT_OUTCOMES:
                 self._room.clear()
                 await self._room.wait()
 
@@ -75,4 +75,4 @@ class PublishStream:
         # The first one may have come to name the publisher alone.
         outcome = await self._publisher.publish(request.samples[:])
         self._outcomes.add(outcome)
-        self._news.set()
+        self._changed.set()

@@ -17,33 +17,33 @@ from forebay.runtime.responsesize import (
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
 
-    from forebay.conduit.core.declarations.queries import Answered
-    from forebay.conduit.transport.node_runtime import Station
+    from forebay.conduit.core.declarations.queries import QueryReply
+    from forebay.conduit.transport.node_runtime import NodeRuntime
 
 DEADLINE = 10.0
 """Seconds, when the caller does not say."""
-LONGEST_DEADLINE = 300.0
-MOST_OCTETS = 16 * 1024 * 1024
+MAX_DEADLINE = 300.0
+MAX_BYTES = 16 * 1024 * 1024
 """Octets of answers that wait to be read, beyond which the query ends."""
-RESPONSE_OCTETS = 1024 * 1024
+RESPONSE_BYTES = 1024 * 1024
 """Octets of one response, about."""
 
 
 class QueryStream:
     """Asks, and gathers the answers."""
 
-    def __init__(self, station: Station) -> None:
-        self._station = station
-        self._news = asyncio.Event()
+    def __init__(self, runtime: NodeRuntime) -> None:
+        self._runtime = runtime
+        self._changed = asyncio.Event()
         self._waiting: deque[pb.Reply] = deque()
-        self._octets = 0
-        self._last: Answered | None = None
+        self._nbytes = 0
+        self._last: QueryReply | None = None
         self._ended = False
 
     def end(self) -> None:
         """The service stops."""
         self._ended = True
-        self._news.set()
+        self._changed.set()
 
     async def run(self, request: pb.QueryRequest) -> AsyncGenerator[pb.QueryResponse, None]:
         """Responses, of which the last has `end`.
@@ -51,41 +51,41 @@ class QueryStream:
         Raises `InvalidArgumentError`, `ConduitError`, `ResourceExhaustedError` and, after `end`, `UnavailableError`.
         """
         deadline = request.deadline.ToNanoseconds() / 1e9 if request.HasField("deadline") else DEADLINE
-        if not 0 < deadline <= LONGEST_DEADLINE:
-            raise invalid("deadline", f"is {deadline:g} s: give more than 0, and at most {LONGEST_DEADLINE:g} s")
+        if not 0 < deadline <= MAX_DEADLINE:
+            raise invalid("deadline", f"is {deadline:g} s: give more than 0, and at most {MAX_DEADLINE:g} s")
         now = time.monotonic()
-        self._station.participant.query(request.uri, request.payload, now, self._answered, deadline=deadline)
-        self._station.advance()
+        self._runtime.participant.query(request.uri, request.payload, now, self._answered, deadline=deadline)
+        self._runtime.advance()
         while True:
-            await self._news.wait()
-            self._news.clear()
+            await self._changed.wait()
+            self._changed.clear()
             while self._waiting:
                 for part in split(self._response()):
                     yield part
             if self._ended:
                 raise stopping()
-            if self._octets > MOST_OCTETS:
+            if self._nbytes > MAX_BYTES:
                 raise ResourceExhaustedError("answers come faster than they are read: ask for less at once")
             if self._last:
                 yield pb.QueryResponse(end=True, unanswered=self._last.unanswered)
                 return
 
-    def _answered(self, answered: Answered) -> None:
+    def _answered(self, answered: QueryReply) -> None:
         if answered.final:
             self._last = answered
-        elif self._octets <= MOST_OCTETS:
+        elif self._nbytes <= MAX_BYTES:
             reply = pb.Reply(peer_id=answered.peer_id, uri=answered.uri, payload=answered.payload)
-            self._octets += len(answered.payload) + len(answered.uri)
-            if self._octets <= MOST_OCTETS:
+            self._nbytes += len(answered.payload) + len(answered.uri)
+            if self._nbytes <= MAX_BYTES:
                 self._waiting.append(reply)
-        self._news.set()
+        self._changed.set()
 
     def _response(self) -> pb.QueryResponse:
         response = pb.QueryResponse()
-        octets = 0
-        while self._waiting and octets < RESPONSE_OCTETS:
+        nbytes = 0
+        while self._waiting and nbytes < RESPONSE_BYTES:
             reply = self._waiting.popleft()
-            octets += len(reply.payload) + len(reply.uri)
+            nbytes += len(reply.payload) + len(reply.uri)
             response.replies.append(reply)
-        self._octets -= octets
+        self._nbytes -= nbytes
         return response

@@ -28,7 +28,7 @@ class SubscriberQueue:
 
     def __init__(self, limit: int, slow: Slow) -> None:
         """`limit`: samples that wait."""
-        self.wake: Callable[[], None] = _nobody
+        self.wake: Callable[[], None] = _noop
         """Called when there is something to read."""
         self.overrun = False
         """With END: more have come than may wait."""
@@ -46,24 +46,24 @@ class SubscriberQueue:
             return len(delivery.payloads)
         over = self.samples + len(delivery.payloads) - self._limit
         if over > 0:
-            return self._overfull(delivery, over)
+            return self._handle_overflow(delivery, over)
         return self._add(delivery)
 
-    def drain(self, samples: int, octets: int) -> list[Delivery]:
+    def drain(self, samples: int, nbytes: int) -> list[Delivery]:
         """Take the oldest deliveries: about so many samples, and octets of them, but at least one sample."""
         taken: list[Delivery] = []
-        while self._waiting and samples > 0 and octets > 0:
-            if taken and len(self._waiting[0].payloads[0]) > octets:
+        while self._waiting and samples > 0 and nbytes > 0:
+            if taken and len(self._waiting[0].payloads[0]) > nbytes:
                 break
             delivery = self._waiting.popleft()
-            part = _fitting(delivery.payloads, samples, octets)
+            part = _fitting(delivery.payloads, samples, nbytes)
             if part < len(delivery.payloads):
                 self._waiting.appendleft(delivery._replace(payloads=delivery.payloads[part:]))
                 delivery = delivery._replace(payloads=delivery.payloads[:part])
             taken.append(delivery)
             self.samples -= part
             samples -= part
-            octets -= sum(map(len, delivery.payloads)) + len(delivery.uri)
+            nbytes -= sum(map(len, delivery.payloads)) + len(delivery.uri)
         return taken
 
     @property
@@ -83,7 +83,7 @@ class SubscriberQueue:
             self.wake()
         return len(delivery.payloads)
 
-    def _overfull(self, delivery: Delivery, over: int) -> int:
+    def _handle_overflow(self, delivery: Delivery, over: int) -> int:
         match self._slow:
             case Slow.HOLD:
                 return self._add(delivery._replace(payloads=delivery.payloads[:-over]))
@@ -110,16 +110,16 @@ class SubscriberQueue:
             count -= len(oldest.payloads)
 
 
-def _fitting(payloads: list[bytes], samples: int, octets: int) -> int:
+def _fitting(payloads: list[bytes], samples: int, nbytes: int) -> int:
     """How many of the first samples go; at least one."""
-    if len(payloads) <= samples and sum(map(len, payloads)) <= octets:
+    if len(payloads) <= samples and sum(map(len, payloads)) <= nbytes:
         return len(payloads)
-    for place, payload in enumerate(payloads[:samples]):
-        octets -= len(payload)
-        if octets < 0:
-            return max(1, place)
+    for position, payload in enumerate(payloads[:samples]):
+        nbytes -= len(payload)
+        if nbytes < 0:
+            return max(1, position)
     return min(samples, len(payloads))
 
 
-def _nobody() -> None:
+def _noop() -> None:
     """Nobody reads."""

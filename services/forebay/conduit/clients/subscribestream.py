@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 BATCH = 4096
 """Samples of one response, about."""
-BATCH_OCTETS = 1024 * 1024
+BATCH_BYTES = 1024 * 1024
 """Octets of them, about; one sample alone may have more."""
 ENVELOPE_BYTES = 128
 """Upper bound on the rest of a response with one sample."""
@@ -31,17 +31,17 @@ ENVELOPE_BYTES = 128
 class SubscribeStream:
     """Reads a subscriber's queue."""
 
-    def __init__(self, subscriber: Subscriber, tally: Tally, max_response_bytes: int = 0) -> None:
+    def __init__(self, subscriber: Subscriber, counters: Tally, max_response_bytes: int = 0) -> None:
         self._receive_limit = receive_limit(max_response_bytes)
         self._subscriber = subscriber
-        self._tally = tally
-        self._news = asyncio.Event()
+        self._counters = counters
+        self._changed = asyncio.Event()
         self._ended = False
 
     def end(self) -> None:
         """The service stops."""
         self._ended = True
-        self._news.set()
+        self._changed.set()
 
     async def run(self) -> AsyncGenerator[pb.SubscribeResponse, None]:
         """Responses, of which the first tells that it has begun.
@@ -50,10 +50,10 @@ class SubscribeStream:
         `FailedPreconditionError` at a sample that the client cannot receive, and `UnavailableError` after `end`.
         """
         queue = self._subscriber.queue
-        queue.wake = self._news.set
+        queue.wake = self._changed.set
         yield pb.SubscribeResponse()
         while True:
-            self._news.clear()
+            self._changed.clear()
             if response := self._due():
                 yield response
             elif self._ended:
@@ -67,20 +67,20 @@ class SubscribeStream:
             elif self._subscriber.forgotten:
                 raise NotFoundError("the subscriber was undeclared", reason="NOT_DECLARED")
             else:
-                await self._news.wait()
+                await self._changed.wait()
 
     def _due(self) -> pb.SubscribeResponse | None:
         queue = self._subscriber.queue
         if (size := queue.next_size + ENVELOPE_BYTES) > self._receive_limit:
             raise exceeds_receive_limit(size, self._receive_limit)
-        taken, missed = queue.drain(BATCH, BATCH_OCTETS), queue.take_missed()
+        taken, missed = queue.drain(BATCH, BATCH_BYTES), queue.take_missed()
         if not (taken or missed):
             return None
-        self._tally.missed += missed
-        self._tally.delivered += sum(len(delivery.payloads) for delivery in taken)
-        return pb.SubscribeResponse(deliveries=map(delivery_of, taken), missed=missed)
+        self._counters.missed += missed
+        self._counters.delivered += sum(len(delivery.payloads) for delivery in taken)
+        return pb.SubscribeResponse(deliveries=map(delivery_to_proto, taken), missed=missed)
 
 
-def delivery_of(delivery: Delivery) -> pb.Delivery:
+def delivery_to_proto(delivery: Delivery) -> pb.Delivery:
     """A delivery as the API tells it."""
     return pb.Delivery(peer_id=delivery.peer_id, rid=delivery.rid, uri=delivery.uri, samples=delivery.payloads)

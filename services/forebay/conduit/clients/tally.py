@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from forebay.conduit.clients.outcomes import Outcome
+    from forebay.conduit.clients.outcomes import BatchOutcome
 
 
 @dataclass
@@ -29,7 +29,7 @@ class Tally:
         """What was published, and went nowhere, though somebody wanted it."""
         return self.dropped + self.expired
 
-    def add(self, outcome: Outcome) -> None:
+    def add(self, outcome: BatchOutcome) -> None:
         """A batch is settled."""
         self.accepted += outcome.accepted
         self.spilled += outcome.spilled

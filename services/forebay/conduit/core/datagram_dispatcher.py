@@ -5,38 +5,38 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.conduit.core.session.peer import Peer, PeerState
-from forebay.conduit.core.session.session_manager import Audience, Posted
+from forebay.conduit.core.session.session_manager import AddressedMessage, Audience
 from forebay.conduit.core.wire.encoder import conduit_marker, encode
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Sequence
 
-    from forebay.conduit.core.conduits.transmit import Outgoing
-    from forebay.conduit.core.sealing import Sealing
+    from forebay.conduit.core.conduits.transmit import OutgoingDatagram
+    from forebay.conduit.core.sealing import Authenticator
     from forebay.conduit.core.session.peer import PeerTable
     from forebay.conduit.core.wire.messages import AckNack
 
 
-class Sent(NamedTuple):
+class AddressedDatagram(NamedTuple):
     """A datagram for a transport."""
 
     address: Hashable
     datagram: bytes
 
 
-class Dispatch:
+class DatagramDispatcher:
     """Knows where peers are, and remembers when each of them was last sent something."""
 
-    def __init__(self, peers: PeerTable, group: Hashable, sealing: Sealing | None = None) -> None:
+    def __init__(self, peers: PeerTable, group: Hashable, authenticator: Authenticator | None = None) -> None:
         """`group`: the multicast address, or None where there is no multicast."""
         self._peers = peers
         self._group = group
-        self._sealing = sealing
+        self._authenticator = authenticator
 
-    def posted(self, posted: Iterable[Posted], now: float) -> list[Sent]:
+    def addressed(self, addressed: Iterable[AddressedMessage], now: float) -> list[AddressedDatagram]:
         """Messages of sessions, each in a datagram of its own."""
-        found: list[Sent] = []
-        for message, to, receiver in posted:
+        found: list[AddressedDatagram] = []
+        for message, to, receiver in addressed:
             out = bytearray()
             encode(out, message)
             if to is Audience.PEERS:
@@ -47,9 +47,9 @@ class Dispatch:
                 found.append(self._to_group(bytes(out), now))
         return found
 
-    def outgoing(self, outgoing: Sequence[Outgoing], now: float) -> list[Sent]:
+    def outgoing(self, outgoing: Sequence[OutgoingDatagram], now: float) -> list[AddressedDatagram]:
         """Datagrams of conduits."""
-        found: list[Sent] = []
+        found: list[AddressedDatagram] = []
         for index, datagram in outgoing:
             if index is None:
                 found += self._to_all(datagram, now)
@@ -57,7 +57,7 @@ class Dispatch:
                 found.append(self._to(peer, peer.address, peer.peer_id, datagram, now))
         return found
 
-    def answers(self, peer: Peer, answers: Iterable[AckNack], now: float) -> list[Sent]:
+    def answers(self, peer: Peer, answers: Iterable[AckNack], now: float) -> list[AddressedDatagram]:
         """Acknowledgements for a peer."""
         found = []
         for answer in answers:
@@ -66,16 +66,22 @@ class Dispatch:
             found.append(self._to(peer, peer.address, peer.peer_id, bytes(out), now))
         return found
 
-    def _to(self, peer: Peer | None, address: Hashable, receiver: bytes, datagram: bytes, now: float) -> Sent:
+    def _to(
+        self, peer: Peer | None, address: Hashable, receiver: bytes, datagram: bytes, now: float
+    ) -> AddressedDatagram:
         if peer:
             peer.sent = now
-        return Sent(address, datagram if self._sealing is None else self._sealing.seal(datagram, receiver))
+        return AddressedDatagram(
+            address, datagram if self._authenticator is None else self._authenticator.sign(datagram, receiver)
+        )
 
-    def _to_group(self, datagram: bytes, now: float) -> Sent:
+    def _to_group(self, datagram: bytes, now: float) -> AddressedDatagram:
         self._peers.group_sent = now
-        return Sent(self._group, datagram if self._sealing is None else self._sealing.seal(datagram, b""))
+        return AddressedDatagram(
+            self._group, datagram if self._authenticator is None else self._authenticator.sign(datagram, b"")
+        )
 
-    def _to_all(self, datagram: bytes, now: float) -> list[Sent]:
+    def _to_all(self, datagram: bytes, now: float) -> list[AddressedDatagram]:
         if self._group is not None:
             return [self._to_group(datagram, now)]
         members = [peer for peer in self._peers if peer.state is PeerState.ESTABLISHED]

@@ -24,10 +24,10 @@ class SettingError(ConduitError, ValueError):
 class InvalidUriError(ConduitError, ValueError):
     """A URI or pattern breaks the rule that the message tells; it says what would do."""
 
-    def __init__(self, uri: str, fault: str) -> None:
-        super().__init__(f"the URI {uri!r} cannot be used: {fault}")
+    def __init__(self, uri: str, problem: str) -> None:
+        super().__init__(f"the URI {uri!r} cannot be used: {problem}")
         self.uri = uri
-        self.fault = fault
+        self.problem = problem
 
 
 class NotAgreedError(ConduitError):
@@ -65,9 +65,9 @@ class WindowFullError(ConduitError):
 class TooManyQueriesError(ConduitError):
     """As many queries of the node wait for answers as may: wait for some of them, or give them shorter deadlines."""
 
-    def __init__(self, most: int) -> None:
+    def __init__(self, limit: int) -> None:
         super().__init__(
-            f"{most} queries wait for answers already: wait for some, shorten their deadline, or raise most_queries"
+            f"{limit} queries wait for answers already: wait for some, shorten their deadline, or raise most_queries"
         )
 
 

@@ -5,33 +5,33 @@ from __future__ import annotations
 from math import inf
 from typing import TYPE_CHECKING
 
-from forebay.conduit.core.subscribers import Delivery, hand_over
+from forebay.conduit.core.subscribers import Delivery, deliver
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Sequence
 
-    from forebay.conduit.core.declarations.routing_table import Reach
+    from forebay.conduit.core.declarations.routing_table import SampleTargets
     from forebay.conduit.core.subscribers import Guard
 
-MOST_SAMPLES = 4096
+MAX_SAMPLES = 4096
 """A writer waits for own subscribers that have so many samples before them,"""
-MOST_OCTETS = 1 << 20
+MAX_BYTES = 1 << 20
 """or so many octets of payload."""
-LOOK_AGAIN = 0.01
+POLL_INTERVAL = 0.01
 """Seconds until a sample that a subscriber refused is offered again."""
 
 
 class _Backlog:
     """What one writer has written, and own subscribers have not taken."""
 
-    __slots__ = ("due", "octets", "payloads", "reach", "reliable", "rid", "taken")
+    __slots__ = ("due", "nbytes", "payloads", "reliable", "rid", "taken", "targets")
 
-    def __init__(self, rid: int, reach: Callable[[], Reach], *, reliable: bool) -> None:
+    def __init__(self, rid: int, targets: Callable[[], SampleTargets], *, reliable: bool) -> None:
         self.rid = rid
-        self.reach = reach
+        self.targets = targets
         self.reliable = reliable
         self.payloads: list[bytes] = []
-        self.octets = 0
+        self.nbytes = 0
         self.due = -inf
         self.taken: set[int] = set()
         """Subscribers that have had the first sample already."""
@@ -54,12 +54,18 @@ class Loopback:
     def has_room(self, writer: Hashable) -> bool:
         """Whether samples of that writer may be added."""
         backlog = self._backlogs.get(writer)
-        return backlog is None or (len(backlog.payloads) < MOST_SAMPLES and backlog.octets < MOST_OCTETS)
+        return backlog is None or (len(backlog.payloads) < MAX_SAMPLES and backlog.nbytes < MAX_BYTES)
 
     def add(
-        self, writer: Hashable, rid: int, reach: Callable[[], Reach], samples: Sequence[bytes], *, reliable: bool
+        self,
+        writer: Hashable,
+        rid: int,
+        targets: Callable[[], SampleTargets],
+        samples: Sequence[bytes],
+        *,
+        reliable: bool,
     ) -> None:
-        """Samples were written. `rid` 0: by URI; `reach`: whom they are for, as it stands when they are handed over.
+        """Samples were written. `rid` 0: by URI; `targets`: whom they are for, as it stands when they are handed over.
 
         Unreliable ones that there is no room for are lost.
         """
@@ -67,9 +73,9 @@ class Loopback:
             return
         backlog = self._backlogs.get(writer)
         if backlog is None:
-            backlog = self._backlogs[writer] = _Backlog(rid, reach, reliable=reliable)
+            backlog = self._backlogs[writer] = _Backlog(rid, targets, reliable=reliable)
         backlog.payloads += samples
-        backlog.octets += sum(map(len, samples))
+        backlog.nbytes += sum(map(len, samples))
         self._wake()
 
     def housekeep(self, now: float) -> None:
@@ -77,7 +83,7 @@ class Loopback:
         for writer, backlog in list(self._backlogs.items()):
             if backlog.due <= now:
                 # First of all, so that a handler that fails does not fail again at once.
-                backlog.due = now + LOOK_AGAIN
+                backlog.due = now + POLL_INTERVAL
                 try:
                     self._serve(backlog)
                 except Exception:
@@ -95,13 +101,13 @@ class Loopback:
         left = len(backlog.payloads)
         while left:
             payloads = backlog.payloads[:left]
-            taken = self._hand_over(backlog, payloads)
+            taken = self._deliver(backlog, payloads)
             refused = taken < left
             if refused and not backlog.reliable:
                 taken += 1
                 backlog.taken.clear()
             del backlog.payloads[:taken]
-            backlog.octets -= sum(map(len, payloads[:taken]))
+            backlog.nbytes -= sum(map(len, payloads[:taken]))
             left -= taken
             if refused and backlog.reliable:
                 return
@@ -110,10 +116,10 @@ class Loopback:
             backlog.due = -inf
             self._wake()
 
-    def _hand_over(self, backlog: _Backlog, payloads: list[bytes]) -> int:
-        reach = backlog.reach()
-        if not reach.own:
+    def _deliver(self, backlog: _Backlog, payloads: list[bytes]) -> int:
+        targets = backlog.targets()
+        if not targets.own:
             return len(payloads)
-        return hand_over(
-            Delivery(self._own_id, backlog.rid, reach.uri, payloads), reach.own, self._admits, backlog.taken
+        return deliver(
+            Delivery(self._own_id, backlog.rid, targets.uri, payloads), targets.own, self._admits, backlog.taken
         )

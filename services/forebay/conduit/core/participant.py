@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 from forebay.conduit.core.conduits.publisher import Congestion, PublisherSettings
 from forebay.conduit.core.declarations.declaration_registry import inventory
-from forebay.conduit.core.declarations.declared_qos import NOTHING, Told
-from forebay.conduit.core.declarations.events import DeclarationChange, DeclarationEvent, DeclarationKind, Meaning
+from forebay.conduit.core.declarations.declared_qos import UNSPECIFIED_QOS, DeclaredQos
+from forebay.conduit.core.declarations.events import DeclarationChange, DeclarationEvent, DeclarationKind, ResourceSpec
 from forebay.conduit.core.declarations.queries import Queryable
 from forebay.conduit.core.errors import NotAgreedError, SettingError, UnknownDeclarationError
 from forebay.conduit.core.slots import Slots
@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
     from forebay.conduit.core.conduits.publisher import Write
-    from forebay.conduit.core.declarations.declaration_registry import Known
-    from forebay.conduit.core.declarations.queries import Answered, Asked
+    from forebay.conduit.core.declarations.declaration_registry import KnownDeclaration
+    from forebay.conduit.core.declarations.queries import IncomingQuery, QueryReply
     from forebay.conduit.core.declarations.resource_definer import Definition
     from forebay.conduit.core.node import Node
     from forebay.conduit.core.subscribers import Guard, Handler
@@ -56,41 +56,41 @@ class Participant:
         self._queryables: Slots[Queryable] = Slots()
 
     def declare_resource(
-        self, uri: str, now: float, *, rid: int | None = None, told: Told = NOTHING, unicast: bool = False
+        self, uri: str, now: float, *, rid: int | None = None, qos: DeclaredQos = UNSPECIFIED_QOS, unicast: bool = False
     ) -> Definition:
         """Define a resource; `rid` None: the node chooses its id. Its `status` is there once all peers have answered.
 
         `unicast`: it has one subscriber at most. Raises `InvalidUriError`.
         """
         check_uri(uri, self.node.settings.max_uri)
-        return self._define(rid, Meaning(uri, told, unicast), now)
+        return self._define(rid, ResourceSpec(uri, qos, unicast), now)
 
     def forget_resource(self, number: int, now: float) -> None:
         """Forget a resource. Raises `UnknownDeclarationError`."""
-        with self._declarations.changing:
+        with self._declarations.lock:
             self._declarations.own.undefine(number)
-        self._declarations.errands.run(now)
+        self._declarations.actions.run(now)
 
     def declare_selection(self, query: str, now: float, *, globally: bool = False) -> int:
         """Bind an id to a pattern; returns it. `globally`: it is valid for all nodes. Raises `InvalidUriError`."""
         check_uri(query, self.node.settings.max_uri)
-        with self._declarations.changing:
+        with self._declarations.lock:
             sid = self._declarations.own.select(query, globally=globally)
-        self._declarations.errands.run(now)
+        self._declarations.actions.run(now)
         return sid
 
     def declare_binding(self, old: int, now: float, *, globally: bool = False) -> int:
         """Bind another id to what one stands for; returns it. Raises `UnknownDeclarationError`."""
-        with self._declarations.changing:
+        with self._declarations.lock:
             sid = self._declarations.own.bind(old, globally=globally)
-        self._declarations.errands.run(now)
+        self._declarations.actions.run(now)
         return sid
 
     def forget_selection(self, sid: int, now: float) -> None:
         """Forget a selection or a binding. Raises `UnknownDeclarationError`."""
-        with self._declarations.changing:
+        with self._declarations.lock:
             self._declarations.own.unselect(sid)
-        self._declarations.errands.run(now)
+        self._declarations.actions.run(now)
 
     def declare_publisher(
         self,
@@ -119,7 +119,7 @@ class Participant:
             return self.node.publish(settings, now)
         number = self.node.publish(settings, now, named=definition.status is not None)
         self._defined_for[number] = definition
-        self._then(definition, lambda at: self._name(number, definition, at))
+        self._when_settled(definition, lambda at: self._name(number, definition, at))
         return number
 
     def forget_publisher(self, number: int, now: float) -> None:
@@ -145,12 +145,12 @@ class Participant:
         `guard`: pairs of a publisher and octets; the handler runs only when all of them fit into the windows.
         Raises `InvalidUriError`, `SettingError`.
         """
-        definition, subscribing = self._resource(resource, now), self.node.subscribing
+        definition, subscriber_manager = self._resource(resource, now), self.node.subscriber_manager
         found = self._subscribers.add(lambda handle: _Subscriber(handle, definition))
         try:
             if definition and definition.status is None:
-                found.number = subscribing.expect(definition.uri, handler, guard, mode, period, history)
-                self._then(definition, partial(self._settle, found, definition))
+                found.number = subscriber_manager.expect(definition.uri, handler, guard, mode, period, history)
+                self._when_settled(definition, partial(self._settle, found, definition))
             elif not (definition and definition.status):
                 found.rid = definition.rid if definition else int(resource)
                 found.number = self.node.subscribe(found.rid, handler, now, guard, mode, period, history)
@@ -168,7 +168,7 @@ class Participant:
         if found.definition:
             self.forget_resource(found.definition.number, now)
 
-    def declare_queryable(self, uri: str, answer: Callable[[Asked], Iterable[tuple[str, bytes]] | None]) -> int:
+    def declare_queryable(self, uri: str, answer: Callable[[IncomingQuery], Iterable[tuple[str, bytes]] | None]) -> int:
         """Answer queries for a URI or pattern; returns a number. `answer` returns None when `answer_later` follows.
 
         Raises `InvalidUriError`.
@@ -178,10 +178,10 @@ class Participant:
         self._declarations.queries.add(queryable)
         return queryable.number
 
-    def answer_later(self, asked: Asked, answers: Iterable[tuple[str, bytes]], now: float) -> None:
+    def answer_later(self, asked: IncomingQuery, answers: Iterable[tuple[str, bytes]], now: float) -> None:
         """The answers, each with its URI, of one that had returned None. Raises `SampleTooLargeError`: none goes."""
         self._declarations.queries.answer(asked, answers)
-        self._declarations.errands.run(now)
+        self._declarations.actions.run(now)
 
     def forget_queryable(self, number: int) -> None:
         """Answer no more. Raises `UnknownDeclarationError`."""
@@ -195,16 +195,16 @@ class Participant:
         Returns its number. Raises `InvalidUriError`.
         """
         check_uri(uri, self.node.settings.max_uri)
-        with self._declarations.changing:
+        with self._declarations.lock:
             token = self._declarations.own.declare_token(uri)
-        self._declarations.errands.run(now)
+        self._declarations.actions.run(now)
         return token
 
     def forget_token(self, number: int, now: float) -> None:
         """It is alive no more. Raises `UnknownDeclarationError`."""
-        with self._declarations.changing:
+        with self._declarations.lock:
             self._declarations.own.forget_token(number)
-        self._declarations.errands.run(now)
+        self._declarations.actions.run(now)
 
     def write(self, publisher: int, samples: Sequence[bytes], now: float) -> Write:
         """Write samples: see `Node.write`."""
@@ -217,7 +217,7 @@ class Participant:
         return self.node.write_uri(uri, samples, now, conduit=conduit, reliable=reliable)
 
     def query(
-        self, uri: str, payload: bytes, now: float, on_reply: Callable[[Answered], None], *, deadline: float = 10.0
+        self, uri: str, payload: bytes, now: float, on_reply: Callable[[QueryReply], None], *, deadline: float = 10.0
     ) -> int:
         """Ask all peers for a URI or pattern; returns the query's number. `deadline` in seconds from now.
 
@@ -225,9 +225,9 @@ class Participant:
         `SampleTooLargeError` when a peer can't be asked that.
         """
         check_uri(uri, self.node.settings.max_uri)
-        with self._declarations.changing:
+        with self._declarations.lock:
             number = self._declarations.queries.ask(uri, payload, on_reply, now + deadline)
-        self._declarations.errands.run(now)
+        self._declarations.actions.run(now)
         return number
 
     def pull(self, subscriber: int, now: float, limit: int | None = None) -> None:
@@ -237,16 +237,16 @@ class Participant:
         """
         rid = self._subscriber(subscriber).rid
         pull = Pull(0, False, False, 0, rid, limit)
-        with self._declarations.changing:
-            books = list(self._declarations.books.values())
-            taken = [self._declarations.errands.tell(book.peer, pull) for book in books]
-        self._declarations.errands.run(now)
-        if books and not any(taken):
+        with self._declarations.lock:
+            remotes = list(self._declarations.remotes.values())
+            taken = [self._declarations.actions.send(remote.peer, pull) for remote in remotes]
+        self._declarations.actions.run(now)
+        if remotes and not any(taken):
             raise NotAgreedError("Pull", "queries")
 
-    def known(self) -> list[Known]:
+    def known(self) -> list[KnownDeclaration]:
         """All declarations, the node's own first."""
-        with self._declarations.changing:
+        with self._declarations.lock:
             return list(inventory(self._declarations))
 
     def _subscriber(self, number: int) -> _Subscriber:
@@ -262,12 +262,12 @@ class Participant:
         subscriber.rid = definition.rid
         try:
             if not definition.status:
-                self.node.subscribing.settle(subscriber.number, definition.rid, now)
+                self.node.subscriber_manager.settle(subscriber.number, definition.rid, now)
                 return
         except SettingError as error:
             # Nobody is there to raise it to.
             change, kind = DeclarationChange.REFUSED, DeclarationKind.SUBSCRIBER
-            self.node.note(DeclarationEvent(change, kind, b"", definition.rid, definition.uri, str(error)))
+            self.node.emit(DeclarationEvent(change, kind, b"", definition.rid, definition.uri, str(error)))
         self.node.unsubscribe(subscriber.number, now)
         subscriber.number = None
 
@@ -275,18 +275,18 @@ class Participant:
         if isinstance(resource, int):
             return None
         check_uri(resource, self.node.settings.max_uri)
-        return self._define(None, self._declarations.own.meaning(resource), now)
+        return self._define(None, self._declarations.own.spec(resource), now)
 
-    def _define(self, rid: int | None, meaning: Meaning, now: float) -> Definition:
-        with self._declarations.changing:
-            definition = self._declarations.own.define(rid, meaning, now)
-        self._declarations.errands.run(now)
+    def _define(self, rid: int | None, spec: ResourceSpec, now: float) -> Definition:
+        with self._declarations.lock:
+            definition = self._declarations.own.define(rid, spec, now)
+        self._declarations.actions.run(now)
         return definition
 
-    def _then(self, definition: Definition, do: Callable[[float], None]) -> None:
+    def _when_settled(self, definition: Definition, action: Callable[[float], None]) -> None:
         """Once the definition is settled, if it is not."""
         if definition.status is None:
-            self._declarations.own.waiting.setdefault(definition, []).append(do)
+            self._declarations.own.waiting.setdefault(definition, []).append(action)
 
     def _name(self, number: int, definition: Definition, now: float) -> None:
         if self._defined_for.get(number) is not definition:

@@ -7,8 +7,8 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
-from forebay.conduit.core.conduits.item_encoder import MESSAGE_FORM
-from forebay.conduit.core.conduits.publisher import MOST_BLOCKED, MOST_HELD, Congestion, Held, Publisher, Write
+from forebay.conduit.core.conduits.item_encoder import MESSAGE_ENCODER
+from forebay.conduit.core.conduits.publisher import MAX_BLOCKED, MAX_HELD, Congestion, HeldWrite, Publisher, Write
 from forebay.conduit.core.errors import ConduitError, UnknownPublisherError, WindowFullError
 from forebay.conduit.core.loopback import Loopback
 from forebay.conduit.core.slots import Slots
@@ -17,25 +17,25 @@ from forebay.conduit.core.wire.messages import WriteData
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from forebay.conduit.core.conduits.publisher import Outlet, PublisherSettings
-    from forebay.conduit.core.conduits.transmit_manager import Transmission
-    from forebay.conduit.core.declarations.declaration_registry import Register
+    from forebay.conduit.core.conduits.publisher import ConduitWriter, PublisherSettings
+    from forebay.conduit.core.conduits.transmit_manager import TransmitManager
+    from forebay.conduit.core.declarations.declaration_registry import DeclarationRegistry
     from forebay.conduit.core.listener import Listener
     from forebay.conduit.core.subscribers import Guard
 
-LOOK_AGAIN = 0.002
+POLL_INTERVAL = 0.002
 """Seconds between two looks whether what waits for another way may go it."""
 
 
-class Writing:
+class PublisherManager:
     """All publishers of a node. `admits` may be called by any thread, the rest by the one that writes."""
 
     def __init__(
         self,
-        transmission: Transmission,
-        declarations: Register,
+        transmission: TransmitManager,
+        declarations: DeclarationRegistry,
         listener: Listener,
-        collect: Callable[[Outlet, float], None],
+        collect: Callable[[ConduitWriter, float], None],
         wake: Callable[[], None],
         own_id: bytes,
     ) -> None:
@@ -52,9 +52,9 @@ class Writing:
 
     def publish(self, settings: PublisherSettings, now: float, *, named: bool) -> int:
         """See `Node.publish`."""
-        self._transmission.outlet(settings.conduit)
+        self._transmission.writer(settings.conduit)
         publisher = self._publishers.add(lambda number: Publisher(number, settings))
-        publisher.way.named = named
+        publisher.route.named = named
         if named:
             self._declarations.publish(settings, now)
         return publisher.number
@@ -63,20 +63,20 @@ class Writing:
         """See `Node.name`."""
         publisher = self.publisher(number)
         publisher.name(rid)
-        publisher.way.named = True
+        publisher.route.named = True
         self._declarations.publish(publisher.settings, now)
         self.housekeep(now)
 
     def unpublish(self, number: int, now: float) -> None:
         """See `Node.unpublish`."""
         publisher = self.publisher(number)
-        if publisher.way.named:
+        if publisher.route.named:
             self._declarations.unpublish(publisher.settings, now)
         self._publishers.remove(number)
         self._spilling.discard(number)
         self._holding.discard(number)
-        while publisher.way.held:
-            publisher.way.held.popleft().write.drop()
+        while publisher.route.held:
+            publisher.route.held.popleft().write.drop()
 
     def publisher(self, number: int) -> Publisher:
         """See `Node.publisher`."""
@@ -88,43 +88,43 @@ class Writing:
     def write(self, number: int, samples: Sequence[bytes], now: float) -> Write:
         """See `Node.write`."""
         publisher = self.publisher(number)
-        if publisher.way.held or not self._is_open(publisher, now):
+        if publisher.route.held or not self._can_write(publisher, now):
             return self._hold(publisher, samples, now)
         return self._write(publisher, samples, now)
 
     def write_uri(self, uri: str, samples: Sequence[bytes], now: float, conduit: int, *, reliable: bool) -> Write:
         """See `Node.write_uri`."""
-        outlet = self._transmission.outlet(conduit)
+        writer = self._transmission.writer(conduit)
         messages = [WriteData(conduit, reliable, False, 0, uri, sample) for sample in samples]
-        large = outlet.check(MESSAGE_FORM, messages)
-        reach = self._declarations.directory.reach_uri(uri)
-        if reliable and (outlet.waiting >= MOST_BLOCKED or (reach.own and not self.loopback.has_room(uri))):
+        large = writer.check(MESSAGE_ENCODER, messages)
+        targets = self._declarations.routing.targets_for_uri(uri)
+        if reliable and (writer.waiting >= MAX_BLOCKED or (targets.own and not self.loopback.has_room(uri))):
             raise WindowFullError(conduit, 0, len(samples))
-        if reach.own:
-            look_up = partial(self._declarations.directory.reach_uri, uri)
+        if targets.own:
+            look_up = partial(self._declarations.routing.targets_for_uri, uri)
             self.loopback.add(uri, 0, look_up, samples, reliable=reliable)
-        self._declarations.keep_uri(reach, uri, samples, now)
-        if not reach.peers or (conduit < 0 and -conduit - 1 not in reach.peers):
-            return _nowhere(samples)
+        self._declarations.keep_uri(targets, uri, samples, now)
+        if not targets.peers or (conduit < 0 and -conduit - 1 not in targets.peers):
+            return _completed_write(samples)
         if reliable:
-            write = outlet.write(MESSAGE_FORM, messages, now)
+            write = writer.write(MESSAGE_ENCODER, messages, now)
         else:
-            outlet.send(MESSAGE_FORM, messages, now, large=large)
-            write = _nowhere(samples)
-        self._collect(outlet, now)
+            writer.send(MESSAGE_ENCODER, messages, now, large=large)
+            write = _completed_write(samples)
+        self._collect(writer, now)
         return write
 
     def unspill(self, number: int, samples: Sequence[bytes], now: float) -> int:
         """See `Node.unspill`."""
         publisher = self.publisher(number)
         written = 0
-        if self._is_open(publisher, now) and self.loopback.has_room(publisher):
-            outlet = publisher.way.outlet
-            if outlet is None:
+        if self._can_write(publisher, now) and self.loopback.has_room(publisher):
+            writer = publisher.route.writer
+            if writer is None:
                 written = len(samples)
             else:
-                written = self._transmission.use(outlet).unspill(publisher, samples, now)
-                self._collect(outlet, now)
+                written = self._transmission.use(writer).unspill(publisher, samples, now)
+                self._collect(writer, now)
             self._accepted(publisher, samples[:written])
         if written < len(samples):
             self._spilling.add(number)
@@ -137,55 +137,55 @@ class Writing:
 
     def admits(self, guard: Guard) -> bool:
         """See `Node.admits`."""
-        needed: defaultdict[Outlet, list[int]] = defaultdict(list)
-        for number, octets in guard:
+        needed: defaultdict[ConduitWriter, list[int]] = defaultdict(list)
+        for number, nbytes in guard:
             publisher = self._publishers.get(number)
             if publisher is None or (conduit := self._declarations.route(publisher.settings)) is None:
                 continue
-            if (outlet := self._transmission.find(conduit)) is not None:
-                size = publisher.form.size(octets, outlet.conduit.numbers.octets)
+            if (writer := self._transmission.find(conduit)) is not None:
+                size = publisher.encoder.size(nbytes, writer.conduit.numbers.nbytes)
                 # A larger one goes in pieces: it begins in an empty window.
-                needed[outlet].append(min(size, outlet.conduit.settings.window_octets))
-        return all(outlet.has_room(len(sizes), sum(sizes)) for outlet, sizes in needed.items())
+                needed[writer].append(min(size, writer.conduit.settings.window_octets))
+        return all(writer.has_room(len(sizes), sum(sizes)) for writer, sizes in needed.items())
 
     def housekeep(self, now: float) -> None:
         """Hand over what own subscribers get, and write what had to wait for its way."""
         self.loopback.housekeep(now)
         for number in list(self._holding):
             publisher = self.publisher(number)
-            held = publisher.way.held
+            held = publisher.route.held
             while held and held[0].write.deadline <= now:
                 held.popleft().write.expire()
-            if held and self._is_open(publisher, now):
+            if held and self._can_write(publisher, now):
                 self._release(publisher, now)
             if not held:
                 self._holding.discard(number)
 
     def due(self, now: float) -> float:
         """When `housekeep` has something to do."""
-        return min(self.loopback.due(), now + LOOK_AGAIN if self._holding else inf)
+        return min(self.loopback.due(), now + POLL_INTERVAL if self._holding else inf)
 
-    def tell_of_room(self) -> None:
+    def notify_room(self) -> None:
         """Once each time the window was full."""
         for number in list(self._spilling):
             publisher = self.publisher(number)
-            outlet = publisher.way.outlet
-            if (outlet is None or outlet.has_room(1, 1)) and self.loopback.has_room(publisher):
+            writer = publisher.route.writer
+            if (writer is None or writer.has_room(1, 1)) and self.loopback.has_room(publisher):
                 self._spilling.discard(number)
                 self._listener.room(number)
 
-    def _is_open(self, publisher: Publisher, now: float) -> bool:
+    def _can_write(self, publisher: Publisher, now: float) -> bool:
         """Whether its samples may go their way."""
         blocks = publisher.settings.reliable and publisher.settings.congestion is Congestion.BLOCK
-        if not publisher.way.named or (blocks and not self.loopback.has_room(publisher)):
+        if not publisher.route.named or (blocks and not self.loopback.has_room(publisher)):
             return False
         conduit = self._declarations.route(publisher.settings)
-        outlet = None if conduit is None else self._transmission.find(conduit)
-        reach = self._declarations.own.reach(publisher.settings.rid)
-        if reach.catching_up:
+        writer = None if conduit is None else self._transmission.find(conduit)
+        targets = self._declarations.own.targets(publisher.settings.rid)
+        if targets.catching_up:
             return False
-        old = publisher.way.outlet
-        if outlet is None or not publisher.way.changes(outlet, reach.peers, now):
+        old = publisher.route.writer
+        if writer is None or not publisher.route.must_wait_to_switch(writer, targets.peers, now):
             return True
         if old and self._transmission.has(old):
             # What is waited for may have been waiting for others to share its datagram.
@@ -193,31 +193,31 @@ class Writing:
         return False
 
     def _write(self, publisher: Publisher, samples: Sequence[bytes], now: float) -> Write:
-        settings, outlet = publisher.settings, publisher.way.outlet
+        settings, writer = publisher.settings, publisher.route.writer
         if settings.reliable and not self.loopback.has_room(publisher):
             write = Write(samples)
             publisher.congested(write, samples, settings.conduit, lambda rest: self._spill(publisher.number, rest))
             return write
-        unheard = outlet is None or self._declarations.route(settings) is None
-        checked = self._transmission.find(settings.conduit) if unheard else outlet
+        no_subscribers = writer is None or self._declarations.route(settings) is None
+        checked = self._transmission.find(settings.conduit) if no_subscribers else writer
         if checked:
             # Also what nobody hears, so that a writer learns of it at once.
-            checked.check(publisher.form, samples)
-        self._declarations.keep(self._declarations.own.reach(settings.rid), settings.rid, samples, now)
-        if outlet is None or unheard:
+            checked.check(publisher.encoder, samples)
+        self._declarations.keep(self._declarations.own.targets(settings.rid), settings.rid, samples, now)
+        if writer is None or no_subscribers:
             self._accepted(publisher, samples)
-            return _nowhere(samples)
-        return self._publish(publisher, self._transmission.use(outlet), samples, now)
+            return _completed_write(samples)
+        return self._publish(publisher, self._transmission.use(writer), samples, now)
 
-    def _publish(self, publisher: Publisher, outlet: Outlet, samples: Sequence[bytes], now: float) -> Write:
+    def _publish(self, publisher: Publisher, writer: ConduitWriter, samples: Sequence[bytes], now: float) -> Write:
         try:
-            write = outlet.publish(publisher, samples, now, lambda rest: self._spill(publisher.number, rest))
+            write = writer.publish(publisher, samples, now, lambda rest: self._spill(publisher.number, rest))
         except WindowFullError as error:
             self._accepted(publisher, samples[: error.accepted])
             raise
         finally:
-            self._collect(outlet, now)
-        publisher.way.used(write)
+            self._collect(writer, now)
+        publisher.route.used(write)
         # What waits for room in a window is the node's own subscribers' already: peers do not hold them up.
         self._accepted(publisher, samples[: write.written + write.pending])
         return write
@@ -227,23 +227,23 @@ class Writing:
         rid = publisher.settings.rid
         if publisher.settings.history and publisher.settings.reliable:
             self._declarations.histories.keep(rid, samples)
-        if self._declarations.own.reach(rid).own:
-            look_up = partial(self._declarations.own.reach, rid)
+        if self._declarations.own.targets(rid).own:
+            look_up = partial(self._declarations.own.targets, rid)
             self.loopback.add(publisher, rid, look_up, samples, reliable=publisher.settings.reliable)
 
     def _hold(self, publisher: Publisher, samples: Sequence[bytes], now: float) -> Write:
-        held = publisher.way.held
-        if len(held) >= MOST_HELD:
+        held = publisher.route.held
+        if len(held) >= MAX_HELD:
             raise WindowFullError(publisher.settings.conduit, 0, len(samples))
-        self._transmission.outlet(publisher.settings.conduit).check(publisher.form, samples)
+        self._transmission.writer(publisher.settings.conduit).check(publisher.encoder, samples)
         write = Write(samples, now + publisher.settings.deadline)
-        held.append(Held(write, samples))
+        held.append(HeldWrite(write, samples))
         self._holding.add(publisher.number)
         self._wake()
         return write
 
     def _release(self, publisher: Publisher, now: float) -> None:
-        held = publisher.way.held
+        held = publisher.route.held
         while held:
             write, samples = held.popleft()
             try:
@@ -256,7 +256,7 @@ class Writing:
         self._spilling.add(number)
 
 
-def _nowhere(samples: Sequence[bytes]) -> Write:
+def _completed_write(samples: Sequence[bytes]) -> Write:
     """A write that there is nothing to wait for."""
     write = Write(samples)
     write.written = len(samples)

@@ -13,14 +13,21 @@ from threading import Lock
 from typing import TYPE_CHECKING
 
 from forebay.conduit.core.errors import SettingError
-from forebay.conduit.core.wire.authentication import OWN, STREAM_SIZE, Opener, Refused, Sealer, check_key
+from forebay.conduit.core.wire.authentication import (
+    OWN,
+    STREAM_SIZE,
+    DatagramSigner,
+    DatagramVerifier,
+    Rejection,
+    check_key,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from random import Random
 
 MICROSECONDS = 1_000_000
-MOST_KEYS = 16
+MAX_KEYS = 16
 
 
 @dataclass(frozen=True)
@@ -35,61 +42,61 @@ class Authentication:
     """Seconds since the epoch, as `time.time`: stamps of datagrams tell old records from new ones."""
     tolerance: float = 30.0
     """Seconds by which the clocks of nodes may differ, and a datagram may be late."""
-    most_senders: int = 1024
+    max_senders: int = 1024
     """Senders whose stamps are remembered, among them those that have restarted within the tolerance."""
 
     def __post_init__(self) -> None:
         check_keys(self.keys, self.key_id)
         if not 0 < self.tolerance <= 3600:
             raise SettingError(f"tolerance is {self.tolerance}: take more than 0 and at most 3600 seconds")
-        if not 1 <= self.most_senders <= 1 << 20:
-            raise SettingError(f"most_senders is {self.most_senders}: take 1 to {1 << 20}")
+        if not 1 <= self.max_senders <= 1 << 20:
+            raise SettingError(f"most_senders is {self.max_senders}: take 1 to {1 << 20}")
 
 
 def check_keys(keys: Mapping[int, bytes], key_id: int) -> None:
     """Raises `SettingError`."""
     for each, key in keys.items():
         check_key(each, key)
-    if len(keys) > MOST_KEYS:
-        raise SettingError(f"there are {len(keys)} keys: take at most {MOST_KEYS}")
+    if len(keys) > MAX_KEYS:
+        raise SettingError(f"there are {len(keys)} keys: take at most {MAX_KEYS}")
     if key_id not in keys:
         raise SettingError(f"key_id is {key_id}, and there is no such key: take one of {sorted(keys)}")
 
 
-class Sealing:
+class Authenticator:
     """One node's. Any thread may seal and open."""
 
     def __init__(self, settings: Authentication, own_id: bytes, random: Random) -> None:
         self.refused: Counter[str] = Counter()
         """Datagrams that were not let in, by the reason; but for the node's own, which a group sends back."""
         self._clock = settings.wall_clock
-        self._busy = Lock()
+        self._lock = Lock()
         stream = random.randbytes(STREAM_SIZE)
-        self._sealer = Sealer(settings.key_id, settings.keys[settings.key_id], stream)
+        self._signer = DatagramSigner(settings.key_id, settings.keys[settings.key_id], stream)
         tolerance = int(settings.tolerance * MICROSECONDS)
-        self._opener = Opener(dict(settings.keys), own_id, stream, tolerance, settings.most_senders)
+        self._verifier = DatagramVerifier(dict(settings.keys), own_id, stream, tolerance, settings.max_senders)
 
-    def seal(self, datagram: bytes, receiver: bytes) -> bytes:
+    def sign(self, datagram: bytes, receiver: bytes) -> bytes:
         """A datagram for the peer of that id; empty: for any."""
         now = self._now()
-        with self._busy:
-            return self._sealer.seal(datagram, receiver, now)
+        with self._lock:
+            return self._signer.sign(datagram, receiver, now)
 
-    def open(self, datagram: bytes) -> bytes | Refused:
+    def verify(self, datagram: bytes) -> bytes | Rejection:
         """What is in a datagram."""
         now = self._now()
-        with self._busy:
-            opened = self._opener.open(datagram, now)
-            if isinstance(opened, Refused) and opened is not OWN:
+        with self._lock:
+            opened = self._verifier.verify(datagram, now)
+            if isinstance(opened, Rejection) and opened is not OWN:
                 self.refused[opened.reason] += 1
         return opened
 
     def rotate(self, keys: Mapping[int, bytes], key_id: int) -> None:
         """Take these keys from now on. Raises `SettingError`."""
         check_keys(keys, key_id)
-        with self._busy:
-            self._sealer.change(key_id, keys[key_id])
-            self._opener.change(dict(keys))
+        with self._lock:
+            self._signer.change(key_id, keys[key_id])
+            self._verifier.change(dict(keys))
 
     def _now(self) -> int:
         return int(self._clock() * MICROSECONDS)

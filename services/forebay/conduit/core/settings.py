@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from forebay.conduit.core.conduits.settings import HEADER_OCTETS, ConduitSettings
+from forebay.conduit.core.conduits.settings import HEADER_BYTES, ConduitSettings
 from forebay.conduit.core.declarations.settings import DeclarationSettings
 from forebay.conduit.core.errors import SettingError
 from forebay.conduit.core.wire.authentication import OVERHEAD
@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from forebay.conduit.core.sealing import Authentication
     from forebay.conduit.core.session.settings import SessionSettings
 
-MOST_CONDUITS = 255
-DECLARATION_OCTETS = 48
+MAX_CONDUITS = 255
+DECLARATION_BYTES = 48
 """The most that a declaration takes beside its URI."""
 
 
@@ -35,7 +35,7 @@ class NodeSettings:
     """Other settings for the conduits to certain peers, by peer id."""
     authentication: Authentication | None = None
     """With keys, every datagram is sealed, and none is taken that is not."""
-    reassembly_octets: int = 8 << 20
+    reassembly_bytes: int = 8 << 20
     """Octets of samples of one peer that are being put together from pieces; no sample in pieces may be larger."""
     reassembly_seconds: float = 10.0
     """An unreliable sample is lost when its next piece does not come for so long. (A reliable one ends with its
@@ -53,14 +53,14 @@ class NodeSettings:
         conduits = [*self.multicast, self.unicast, *self.unicast_by_peer.values()]
         if len({conduit.number_bits for conduit in conduits}) != 1:
             raise SettingError("number_bits differs between conduits: give all conduits of a node the same")
-        if not 1 <= len(self.multicast) <= MOST_CONDUITS:
-            raise SettingError(f"multicast has {len(self.multicast)} conduits: take 1 to {MOST_CONDUITS}")
-        header, mtu = HEADER_OCTETS + self._seal, min(each.mtu for each in conduits)
+        if not 1 <= len(self.multicast) <= MAX_CONDUITS:
+            raise SettingError(f"multicast has {len(self.multicast)} conduits: take 1 to {MAX_CONDUITS}")
+        header, mtu = HEADER_BYTES + self._auth_overhead, min(each.mtu for each in conduits)
         if mtu <= header:
             raise SettingError(f"an mtu is {mtu}: take more than {header} octets")
-        if self.reassembly_octets < self.largest_sample:
-            least = f"largest_sample, which is {self.largest_sample}, or more"
-            raise SettingError(f"reassembly_octets is {self.reassembly_octets}: take {least}")
+        if self.reassembly_bytes < self.largest_sample:
+            minimum = f"largest_sample, which is {self.largest_sample}, or more"
+            raise SettingError(f"reassembly_octets is {self.reassembly_bytes}: take {minimum}")
         if self.reassembly_seconds <= 0:
             raise SettingError(f"reassembly_seconds is {self.reassembly_seconds}: take more than 0")
 
@@ -68,7 +68,7 @@ class NodeSettings:
     def max_uri(self) -> int:
         """Characters of the longest URI that the node declares: its declaration fits into a datagram."""
         smallest = min(conduit.mtu for conduit in (self.unicast, *self.unicast_by_peer.values()))
-        return max(1, min(self.declarations.max_uri, smallest - DECLARATION_OCTETS - self._seal))
+        return max(1, min(self.declarations.max_uri, smallest - DECLARATION_BYTES - self._auth_overhead))
 
     @property
     def offering(self) -> SessionSettings:
@@ -86,7 +86,7 @@ class NodeSettings:
         return extras.largest_sample if Extra.FRAGMENTS in extras.offered else 0
 
     @property
-    def _seal(self) -> int:
+    def _auth_overhead(self) -> int:
         return OVERHEAD if self.authentication else 0
 
     @property

@@ -18,17 +18,17 @@ class Slots(Generic[T]):
     def __init__(self) -> None:
         self._used: dict[int, T] = {}
         self._free: list[int] = []
-        self._changing = Lock()
+        self._lock = Lock()
 
     def __len__(self) -> int:
         return len(self._used)
 
     def add(self, make: Callable[[int], T]) -> T:
         """Put what is made of its number into a slot."""
-        with self._changing:
+        with self._lock:
             number = heappop(self._free) if self._free else len(self._used)
-            made = self._used[number] = make(number)
-            return made
+            value = self._used[number] = make(number)
+            return value
 
     def get(self, number: int) -> T | None:
         """What is in that slot."""
@@ -38,13 +38,13 @@ class Slots(Generic[T]):
         """What is in a used slot. Raises `KeyError` when it is free."""
         return self._used[number]
 
-    def put(self, number: int, thing: T) -> None:
+    def put(self, number: int, value: T) -> None:
         """Put something else into a used slot."""
-        self._used[number] = thing
+        self._used[number] = value
 
     def remove(self, number: int) -> T:
         """Free a slot; returns what was in it. Raises `KeyError` when it was free."""
-        with self._changing:
+        with self._lock:
             removed = self._used.pop(number)
             heappush(self._free, number)
             return removed

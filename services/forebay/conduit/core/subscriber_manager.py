@@ -8,7 +8,7 @@ from forebay.conduit.core.slots import Slots
 from forebay.conduit.core.subscribers import Subscription
 
 if TYPE_CHECKING:
-    from forebay.conduit.core.declarations.declaration_registry import Register
+    from forebay.conduit.core.declarations.declaration_registry import DeclarationRegistry
     from forebay.conduit.core.subscribers import Guard, Handler
     from forebay.conduit.core.wire.messages import Period, SubscriptionMode
 
@@ -16,10 +16,10 @@ UNSETTLED = 0
 """Stands for the id until then."""
 
 
-class Subscribing:
+class SubscriberManager:
     """Called by the thread that writes and keeps house. A subscriber has one number from its beginning to its end."""
 
-    def __init__(self, declarations: Register) -> None:
+    def __init__(self, declarations: DeclarationRegistry) -> None:
         self._declarations = declarations
         self._subscriptions: Slots[Subscription] = Slots()
         self._expected: set[int] = set()
@@ -74,6 +74,6 @@ class Subscribing:
         subscription = self._subscriptions.remove(number)
         if number in self._expected:
             self._expected.discard(number)
-            self._declarations.expect_no_more(subscription)
+            self._declarations.cancel_expected(subscription)
         else:
             self._declarations.unsubscribe(subscription, now)

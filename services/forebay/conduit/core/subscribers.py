@@ -59,7 +59,7 @@ class Recipients(NamedTuple):
     """Empty when nobody has defined it."""
 
 
-def hand_over(
+def deliver(
     delivery: Delivery, subscriptions: Sequence[Subscription], admits: Callable[[Guard], bool], taken: set[int]
 ) -> int:
     """Give samples to their subscribers; returns how many, from the first one on, all of them have taken.
@@ -69,9 +69,9 @@ def hand_over(
     if len(subscriptions) == 1 and not subscriptions[0].guard and not taken:
         accepted = subscriptions[0].handler(delivery)
         return len(delivery.payloads) if accepted is None else accepted
-    for place, payload in enumerate(delivery.payloads):
+    for position, payload in enumerate(delivery.payloads):
         if not _give(delivery._replace(payloads=[payload]), subscriptions, admits, taken):
-            return place
+            return position
         taken.clear()
     return len(delivery.payloads)
 

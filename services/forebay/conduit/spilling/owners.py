@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 
 @dataclass(frozen=True)
-class Owner:
+class SpoolOwner:
     """One publisher whose samples wait."""
 
     node: str
@@ -17,27 +17,27 @@ class Owner:
     conduit: int = 0
     reliable: bool | None = None
     switching: bool = False
-    mark: str = ""
+    nonce: str = ""
     """Tells publishers of one resource apart."""
 
     def __str__(self) -> str:
         reliable = {None: "-", True: "r", False: "u"}[self.reliable]
         flags = f"{reliable}{'s' if self.switching else '-'}"
-        return f"{self.node}/{self.mark}/{self.conduit}/{flags}/{self.resource}"
+        return f"{self.node}/{self.nonce}/{self.conduit}/{flags}/{self.resource}"
 
-    def marked(self) -> Owner:
+    def with_nonce(self) -> SpoolOwner:
         """With a mark that no other has."""
-        return replace(self, mark=secrets.token_hex(6))
+        return replace(self, nonce=secrets.token_hex(6))
 
 
-def parse_owner(text: str) -> Owner | None:
+def parse_owner(text: str) -> SpoolOwner | None:
     """Read a name; None when it is of another form."""
-    node, mark, conduit, flags, resource = [*text.split("/", 4), "", "", "", "", ""][:5]
+    node, nonce, conduit, flags, resource = [*text.split("/", 4), "", "", "", "", ""][:5]
     known = {"-": None, "r": True, "u": False}
     if not (conduit.isascii() and conduit.isdecimal() and len(flags) == 2 and flags[0] in known and resource):
         return None
-    what = resource if resource.startswith(("/", "*")) else _number(resource)
-    return None if what is None else Owner(node, what, int(conduit), known[flags[0]], flags[1] == "s", mark)
+    target = resource if resource.startswith(("/", "*")) else _number(resource)
+    return None if target is None else SpoolOwner(node, target, int(conduit), known[flags[0]], flags[1] == "s", nonce)
 
 
 def _number(text: str) -> int | None:

@@ -8,7 +8,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.conduit.core.errors import UnknownPublisherError
-from forebay.conduit.transport.notifier import Wakening
+from forebay.conduit.transport.notifier import Notifier
 from forebay.spill import Kind
 from forebay.spill.errors import SpillFullError
 
@@ -16,101 +16,103 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from forebay.conduit.clients.tally import Tally
-    from forebay.conduit.core.conduits.publisher import Outlet
-    from forebay.conduit.transport.node_runtime import Station
+    from forebay.conduit.core.conduits.publisher import ConduitWriter
+    from forebay.conduit.transport.node_runtime import NodeRuntime
     from forebay.spill import Spool
 
 BATCH = 256
 """Samples that are written, read or sent at once at most."""
-BATCH_OCTETS = 1024 * 1024
+BATCH_BYTES = 1024 * 1024
 """Octets of them, likewise."""
 
 
-class Mark:
+class AckWatermark:
     """How far a conduit had got; passed once its peers have acknowledged all before it."""
 
-    __slots__ = ("_number", "_outlet", "_station")
+    __slots__ = ("_number", "_runtime", "_writer")
 
-    def __init__(self, station: Station, outlet: Outlet | None) -> None:
-        self._station = station
-        self._outlet = outlet
-        self._number = outlet.conduit.window.next + outlet.conduit.cutter.unfinished if outlet else 0
+    def __init__(self, runtime: NodeRuntime, writer: ConduitWriter | None) -> None:
+        self._runtime = runtime
+        self._writer = writer
+        self._number = writer.conduit.window.next + writer.conduit.fragmenter.unfinished if writer else 0
 
     @property
     def passed(self) -> bool:
         """Whether it is; also when nobody is there any more who could acknowledge it."""
-        outlet = self._outlet
-        if outlet is None or outlet.conduit.window.base >= self._number:
+        writer = self._writer
+        if writer is None or writer.conduit.window.base >= self._number:
             return True
-        return not self._station.core.transmission.has(outlet)
+        return not self._runtime.core.transmission.has(writer)
 
 
-class Outflow:
+class PublisherHandle:
     """A publisher of the node, for what was laid aside of it."""
 
-    def __init__(self, station: Station, number: int, tally: Tally) -> None:
+    def __init__(self, runtime: NodeRuntime, number: int, counters: Tally) -> None:
         self.number = number
-        self._station = station
-        self._publisher = station.core.publisher(number)
-        self._tally = tally
+        self._runtime = runtime
+        self._publisher = runtime.core.publisher(number)
+        self._counters = counters
 
     @property
-    def here(self) -> bool:
+    def exists(self) -> bool:
         """Whether the publisher is there: it goes when its resource is refused, and another may have its number."""
         try:
-            return self._station.core.publisher(self.number) is self._publisher
+            return self._runtime.core.publisher(self.number) is self._publisher
         except UnknownPublisherError:
             return False
 
     @property
-    def wanted(self) -> bool:
+    def has_subscribers(self) -> bool:
         """Whether somebody gets its samples now."""
-        way = self._publisher.way
-        reach = self._station.core.declarations.own.reach(self._publisher.settings.rid)
-        return self.here and way.named and bool(reach.peers or reach.own)
+        route = self._publisher.route
+        targets = self._runtime.core.declarations.own.targets(self._publisher.settings.rid)
+        return self.exists and route.named and bool(targets.peers or targets.own)
 
     def check(self, samples: Sequence[bytes]) -> None:
         """Raises `SampleTooLargeError`, as writing would."""
-        outlet = self._station.core.transmission.outlet(self._publisher.settings.conduit)
-        outlet.check(self._publisher.form, samples)
+        writer = self._runtime.core.transmission.writer(self._publisher.settings.conduit)
+        writer.check(self._publisher.encoder, samples)
 
     def send(self, samples: Sequence[bytes]) -> int:
         """Write the first of them to the window; returns how many."""
         dropped = self._publisher.dropped
-        written = self._station.core.unspill(self.number, samples, time.monotonic())
-        self._tally.dropped += self._publisher.dropped - dropped
-        self._station.advance()
+        written = self._runtime.core.unspill(self.number, samples, time.monotonic())
+        self._counters.dropped += self._publisher.dropped - dropped
+        self._runtime.advance()
         return written
 
-    def mark(self) -> Mark:
+    def mark(self) -> AckWatermark:
         """How far it has got."""
-        return Mark(self._station, self._publisher.way.outlet)
+        return AckWatermark(self._runtime, self._publisher.route.writer)
 
     def ended(self) -> None:
         """Nothing is laid aside any more: what is published goes to the window again."""
-        if self.here:
-            self._station.core.spill_ended(self.number)
+        if self.exists:
+            self._runtime.core.spill_ended(self.number)
 
     def forget(self) -> None:
         """The publisher is not needed any more."""
-        if self.here:
-            self._station.participant.forget_publisher(self.number, time.monotonic())
-            self._station.advance()
+        if self.exists:
+            self._runtime.participant.forget_publisher(self.number, time.monotonic())
+            self._runtime.advance()
 
 
-class _Sent(NamedTuple):
+class _SentBatch(NamedTuple):
     """Entries that went to the window."""
 
     ids: list[bytes]
-    mark: Mark
+    mark: AckWatermark
 
 
-class Reserve:
+class PublisherSpillQueue:
     """Entries leave Redis once the peers have acknowledged them, so that a node that dies sends them again."""
 
-    def __init__(self, outflow: Outflow, spool: Spool, limit: int, wake: Callable[[], None], owner: str = "") -> None:
+    def __init__(
+        self, handle: PublisherHandle, spool: Spool, limit: int, wake: Callable[[], None], owner: str = ""
+    ) -> None:
         """`limit`: octets in memory, beyond which no more is taken; `wake` is called when there is something to do."""
-        self.outflow = outflow
+        self.handle = handle
         self.owner = owner
         self.usable = True
         """Whether the last round succeeded."""
@@ -120,30 +122,30 @@ class Reserve:
         self._spool = spool
         self._wake = wake
         self._loaded = False
-        self._left = False
+        self._recovering = False
         """An earlier life of the node has left something."""
         self._room = False
         """Whether the window had room when it was last heard of."""
-        self._put: deque[bytes] = deque()
-        self._put_octets = 0
-        self._taken = self._gone = 0
+        self._incoming: deque[bytes] = deque()
+        self._incoming_bytes = 0
+        self._taken = self._handled = 0
         """Samples that were put, and how many of them are in Redis, or sent."""
         self._stored = 0
         """Samples in Redis that were not read, as of its last answer."""
         self._read: deque[tuple[bytes, bytes]] = deque()
-        self._sent: deque[_Sent] = deque()
+        self._sent: deque[_SentBatch] = deque()
         self._sent_ids: set[bytes] = set()
-        self._progress = Wakening()
+        self._progress = Notifier()
 
     @property
     def busy(self) -> bool:
         """Whether samples wait, so that later ones have to wait behind them."""
-        return bool(self._put or self._stored or self._read or self._left)
+        return bool(self._incoming or self._stored or self._read or self._recovering)
 
     @property
     def waiting(self) -> int:
         """Samples that wait."""
-        return len(self._put) + self._stored + len(self._read)
+        return len(self._incoming) + self._stored + len(self._read)
 
     @property
     def settled(self) -> bool:
@@ -158,7 +160,7 @@ class Reserve:
     @property
     def has_room(self) -> bool:
         """Whether more is taken: Redis can be used, or nothing needs it."""
-        return self._put_octets < self.limit and (self.usable or not self._put)
+        return self._incoming_bytes < self.limit and (self.usable or not self._incoming)
 
     async def until_room(self) -> None:
         """Wait until more is taken."""
@@ -168,12 +170,12 @@ class Reserve:
     async def until_stored(self) -> None:
         """Wait until all that was put is in Redis, or was sent."""
         mark = self._taken
-        while self._gone < mark:
+        while self._handled < mark:
             await self._progress.wait()
 
     def resume(self) -> None:
         """Send what an earlier life of the node has left."""
-        self._left = self._room = True
+        self._recovering = self._room = True
         self._wake()
 
     def retire(self) -> None:
@@ -183,8 +185,8 @@ class Reserve:
 
     def put(self, samples: Sequence[bytes]) -> None:
         """Lay samples aside, behind the others."""
-        self._put += samples
-        self._put_octets += sum(map(len, samples))
+        self._incoming += samples
+        self._incoming_bytes += sum(map(len, samples))
         self._taken += len(samples)
         self._wake()
 
@@ -193,19 +195,19 @@ class Reserve:
         self._room = True
         self._wake()
 
-    async def round(self) -> None:
+    async def transfer(self) -> None:
         """Send what finds room, and write the rest of what was put. Raises `SpillError`."""
-        if (self._put or self._left) and not self._loaded:
+        if (self._incoming or self._recovering) and not self._loaded:
             # First what Redis has: it is older.
             await self._load()
-        self._bring_back()
+        self._fill_window()
         await self._acknowledge()
-        while self._stored and not self._read and self._sends() and await self._fetch():
-            self._bring_back()
-        while self._put:
+        while self._stored and not self._read and self._can_send() and await self._fetch():
+            self._fill_window()
+        while self._incoming:
             await self._store()
         if not self.busy:
-            self.outflow.ended()
+            self.handle.ended()
 
     async def purge(self) -> None:
         """Delete the spool of a settled reserve. Raises `SpillError`."""
@@ -217,9 +219,9 @@ class Reserve:
 
     async def close(self) -> None:
         """Write what is left, and let another life of the node go on with it. Raises `SpillError`."""
-        if self._put and not self._loaded:
+        if self._incoming and not self._loaded:
             await self._load()
-        while self._put:
+        while self._incoming:
             await self._store()
         await self._acknowledge()
         if self.settled:
@@ -230,7 +232,7 @@ class Reserve:
 
     def lost(self) -> None:
         """Another run of Redis has begun, or the lease was lost: it has to be loaded again."""
-        self._loaded, self._left = False, True
+        self._loaded, self._recovering = False, True
 
     def check_lease(self) -> None:
         """Notice a lease that was lost while no command was running."""
@@ -252,32 +254,32 @@ class Reserve:
         if self._spool.state.resend.entries:
             self._read.clear()
         self._count()
-        self._loaded, self._left = True, False
+        self._loaded, self._recovering = True, False
 
-    def _bring_back(self) -> None:
+    def _fill_window(self) -> None:
         """What was read, and, when nothing lies before it in Redis, what was put."""
-        while self._read and self._sends():
+        while self._read and self._can_send():
             batch = list(islice(self._read, BATCH))
             written = self._send([data for _, data in batch])
             if written:
                 ids = [self._read.popleft()[0] for _ in range(written)]
-                self._sent.append(_Sent(ids, self.outflow.mark()))
+                self._sent.append(_SentBatch(ids, self.handle.mark()))
                 self._sent_ids.update(ids)
-        while self._put and not (self._read or self._stored or self._left) and self._sends():
-            self._pop(self._send(list(islice(self._put, BATCH))))
+        while self._incoming and not (self._read or self._stored or self._recovering) and self._can_send():
+            self._pop(self._send(list(islice(self._incoming, BATCH))))
 
-    def _sends(self) -> bool:
-        return self._room and self.outflow.wanted
+    def _can_send(self) -> bool:
+        return self._room and self.handle.has_subscribers
 
     def _send(self, samples: list[bytes]) -> int:
-        written = self.outflow.send(samples)
+        written = self.handle.send(samples)
         self._room = written == len(samples)
         return written
 
     def _pop(self, number: int) -> None:
         for _ in range(number):
-            self._put_octets -= len(self._put.popleft())
-        self._gone += number
+            self._incoming_bytes -= len(self._incoming.popleft())
+        self._handled += number
         self._progress.wake()
 
     async def _acknowledge(self) -> None:
@@ -307,11 +309,11 @@ class Reserve:
     async def _store(self) -> None:
         """Write some of those that were put."""
         batch: list[bytes] = []
-        octets = 0
-        for sample in islice(self._put, BATCH):
-            if batch and octets + len(sample) > BATCH_OCTETS:
+        nbytes = 0
+        for sample in islice(self._incoming, BATCH):
+            if batch and nbytes + len(sample) > BATCH_BYTES:
                 break
-            octets += len(sample)
+            nbytes += len(sample)
             batch.append(sample)
         try:
             await self._spool.append(Kind.BACKLOG, batch)

@@ -8,24 +8,24 @@ from typing import TYPE_CHECKING
 import structlog
 
 from forebay.conduit.core.errors import ConduitError
-from forebay.conduit.spilling.owners import Owner, parse_owner
-from forebay.conduit.spilling.publisher_spill_queue import Reserve
+from forebay.conduit.spilling.owners import SpoolOwner, parse_owner
+from forebay.conduit.spilling.publisher_spill_queue import PublisherSpillQueue
 from forebay.spill.pump import SpillPump
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from forebay.conduit.spilling.publisher_spill_queue import Outflow
+    from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle
     from forebay.runtime.clock import Clock
     from forebay.spill import Spill
 
-LOOK_SECONDS = 0.1
+POLL_INTERVAL = 0.1
 """How often is looked whether peers have acknowledged what was sent."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Reservoir(SpillPump[Reserve]):
+class SpillManager(SpillPump[PublisherSpillQueue]):
     """What an earlier life of the node has left is sent first of all that comes later."""
 
     unavailable_event = "cannot spill samples; publishers are blocked"
@@ -37,48 +37,50 @@ class Reservoir(SpillPump[Reserve]):
         self.node = node
         self.detached: dict[str, str] = {}
         """Spools that stay in Redis until the next start because they cannot be published: the reason by owner."""
-        self._reserves: dict[int, Reserve] = {}
+        self._spill_queues: dict[int, PublisherSpillQueue] = {}
         """With their owners, by the numbers of their publishers."""
 
     @property
     def waiting(self) -> int:
         """Samples that wait."""
-        return sum(reserve.waiting for reserve in self._queues())
+        return sum(spill_queue.waiting for spill_queue in self._queues())
 
-    def give(self, outflow: Outflow, owner: str, limit: int, spill: Spill | None = None) -> Reserve:
+    def create_queue(
+        self, handle: PublisherHandle, owner: str, limit: int, spill: Spill | None = None
+    ) -> PublisherSpillQueue:
         """The reserve of a publisher; `limit`: octets that it keeps in memory; `spill`: a predecessor's client."""
-        reserve = Reserve(outflow, (spill or self._spill).spool(owner), limit, self.wake, owner)
-        self._reserves[outflow.number] = reserve
-        return reserve
+        spill_queue = PublisherSpillQueue(handle, (spill or self._spill).spool(owner), limit, self.wake, owner)
+        self._spill_queues[handle.number] = spill_queue
+        return spill_queue
 
-    def of(self, publisher: int) -> Reserve | None:
+    def find_queue(self, publisher: int) -> PublisherSpillQueue | None:
         """The reserve of the publisher of that number; None: it has none."""
-        return self._reserves.get(publisher)
+        return self._spill_queues.get(publisher)
 
-    def _queues(self) -> Iterable[Reserve]:
-        return self._reserves.values()
+    def _queues(self) -> Iterable[PublisherSpillQueue]:
+        return self._spill_queues.values()
 
     def _poll_interval(self) -> float | None:
-        return LOOK_SECONDS if any(reserve.pending for reserve in self._queues()) else None
+        return POLL_INTERVAL if any(spill_queue.pending for spill_queue in self._queues()) else None
 
     def _needs_redis(self) -> bool:
-        return any(reserve.busy for reserve in self._queues())
+        return any(spill_queue.busy for spill_queue in self._queues())
 
-    async def _transfer(self, queue: Reserve) -> None:
+    async def _transfer(self, queue: PublisherSpillQueue) -> None:
         if self._spill.available:
             queue.check_lease()
-        await queue.round()
-        if queue.retiring and (queue.settled or not queue.outflow.here):
+        await queue.transfer()
+        if queue.retiring and (queue.settled or not queue.handle.exists):
             await queue.close()
             if not queue.settled:
                 self._detach(queue.owner, "its resource was refused")
-            queue.outflow.forget()
-            del self._reserves[queue.outflow.number]
+            queue.handle.forget()
+            del self._spill_queues[queue.handle.number]
 
-    async def _close_queue(self, queue: Reserve) -> None:
+    async def _close_queue(self, queue: PublisherSpillQueue) -> None:
         await queue.close()
 
-    def _lease_lost(self, queue: Reserve) -> None:
+    def _lease_lost(self, queue: PublisherSpillQueue) -> None:
         log.warning("spool lease lost; reloading the spool", owner=queue.owner)
         super()._lease_lost(queue)
 
@@ -86,33 +88,33 @@ class Reservoir(SpillPump[Reserve]):
         self.detached[owner] = reason
         log.warning("spilled samples cannot be published and stay in Redis", owner=owner, reason=reason)
 
-    async def resume(self, publish: Callable[[Owner], Outflow], limit: int) -> None:
+    async def resume(self, publish: Callable[[SpoolOwner], PublisherHandle], limit: int) -> None:
         """Send what earlier processes of this node left, also under other UIDs; `publish` declares a publisher."""
 
-        def adopt(spill: Spill, name: str, owner: Owner) -> None:
+        def adopt(spill: Spill, name: str, owner: SpoolOwner) -> None:
             try:
-                reserve = self.give(publish(owner), name, limit, spill)
+                spill_queue = self.create_queue(publish(owner), name, limit, spill)
             except ConduitError as error:
                 self._detach(name, str(error))
             else:
-                reserve.retiring = True
-                reserve.resume()
+                spill_queue.retiring = True
+                spill_queue.resume()
 
-        async def inherit(spill: Spill, name: str, owner: Owner) -> None:
+        async def inherit(spill: Spill, name: str, owner: SpoolOwner) -> None:
             # Wait for the lease here: in a round, a predecessor that still runs would hold up every publisher.
             await self._retry(spill, spill.spool(name).load)
             adopt(spill, name, owner)
 
-        for name, owner in await self._left_in(self._spill):
+        for name, owner in await self._unclaimed_spools(self._spill):
             adopt(self._spill, name, owner)
         async with asyncio.TaskGroup() as tasks:
             for spill in await self._retry(self._spill, self._spill.predecessors):
-                for name, owner in await self._left_in(spill):
+                for name, owner in await self._unclaimed_spools(spill):
                     tasks.create_task(inherit(spill, name, owner))
 
-    async def _left_in(self, spill: Spill) -> list[tuple[str, Owner]]:
+    async def _unclaimed_spools(self, spill: Spill) -> list[tuple[str, SpoolOwner]]:
         """Return this node's spools that have no reserve."""
         names = await self._retry(spill, spill.owners)
-        known = {reserve.owner for reserve in self._queues()}
+        known = {spill_queue.owner for spill_queue in self._queues()}
         parsed = [(name, parse_owner(name)) for name in names if name not in known]
         return [(name, owner) for name, owner in parsed if owner and owner.node == self.node]

@@ -20,7 +20,7 @@ MAX_PORT = 65535
 _FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
 
 
-class Place(NamedTuple):
+class Endpoint(NamedTuple):
     """A host and a port that speak conduit."""
 
     transport: str
@@ -30,14 +30,14 @@ class Place(NamedTuple):
     port: int
 
 
-def parse_place(text: str, setting: str) -> Place:
+def parse_endpoint(text: str, setting: str) -> Endpoint:
     """Read a place. Raises `SettingError`, which names the setting."""
     transport, _, rest = text.partition("/")
     host, _, port = rest.rpartition(":")
     number = int(port) if port.isascii() and port.isdecimal() and len(port) <= len(str(MAX_PORT)) else -1
     if transport not in TRANSPORTS or not host or not 0 <= number <= MAX_PORT:
         raise SettingError(f"{setting} is {text!r}: take udp/host:port or tcp/host:port")
-    return Place(transport, host.removeprefix("[").removesuffix("]"), number)
+    return Endpoint(transport, host.removeprefix("[").removesuffix("]"), number)
 
 
 def is_name(host: str) -> bool:
@@ -52,33 +52,35 @@ def is_name(host: str) -> bool:
 class Resolver:
     """Looks up places again and again; one that cannot be looked up now keeps the addresses it had."""
 
-    def __init__(self, places: Sequence[Place], version: int) -> None:
+    def __init__(self, endpoints: Sequence[Endpoint], version: int) -> None:
         """`version`: 4 or 6, of the addresses that the node's UDP socket reaches."""
-        self._places = places
+        self._endpoints = endpoints
         self._family = _FAMILIES[version]
-        self._found: dict[Place, tuple[Hashable, ...]] = {}
+        self._found: dict[Endpoint, tuple[Hashable, ...]] = {}
 
     @property
     def has_names(self) -> bool:
         """Whether addresses may change."""
-        return any(is_name(place.host) for place in self._places)
+        return any(is_name(endpoint.host) for endpoint in self._endpoints)
 
-    async def look_up(self, within: float) -> tuple[Hashable, ...]:
-        """All addresses, without repeats; `within` in seconds."""
-        await asyncio.gather(*(self._look_up(place, within) for place in self._places))
+    async def resolve(self, max_seconds: float) -> tuple[Hashable, ...]:
+        """All addresses, without repeats; `max_seconds` in seconds."""
+        await asyncio.gather(*(self._resolve_once(endpoint, max_seconds) for endpoint in self._endpoints))
         return tuple(dict.fromkeys(address for found in self._found.values() for address in found))
 
-    async def _look_up(self, place: Place, within: float) -> None:
-        stream = place.transport == "tcp"
+    async def _resolve_once(self, endpoint: Endpoint, max_seconds: float) -> None:
+        stream = endpoint.transport == "tcp"
         kind = socket.SOCK_STREAM if stream else socket.SOCK_DGRAM
         family = socket.AF_UNSPEC if stream else self._family
         # A socket for both kinds of addresses reaches those of IPv4 in this form.
         flags = socket.AI_V4MAPPED if family == socket.AF_INET6 else 0
         loop = asyncio.get_running_loop()
         try:
-            async with asyncio.timeout(within):
-                answers = await loop.getaddrinfo(place.host, place.port, type=kind, family=family, flags=flags)
+            async with asyncio.timeout(max_seconds):
+                answers = await loop.getaddrinfo(endpoint.host, endpoint.port, type=kind, family=family, flags=flags)
         except OSError:
             return
         ends = [answer[4] for answer in answers]
-        self._found[place] = tuple(Locator("tcp", str(end[0]), int(end[1])) for end in ends) if stream else tuple(ends)
+        self._found[endpoint] = (
+            tuple(Locator("tcp", str(end[0]), int(end[1])) for end in ends) if stream else tuple(ends)
+        )

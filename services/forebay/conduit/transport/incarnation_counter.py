@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-LIVES_A_SECOND = 16
-LATEST_LIFE = (1 << 32) - 1
+INCARNATIONS_PER_SECOND = 16
+MAX_INCARNATION = (1 << 32) - 1
 
 
-class Lives:
+class IncarnationCounter:
     """Numbers for starts: each is higher than those before, in this process or an earlier one. They wrap after eight
     years.
     """
@@ -24,10 +24,10 @@ class Lives:
 
     def begin(self) -> int:
         """The number of a start of now."""
-        now = int(self._wall() * LIVES_A_SECOND)
+        now = int(self._wall() * INCARNATIONS_PER_SECOND)
         self._latest = max(now, self._latest + 1)
-        return self._latest & LATEST_LIFE
+        return self._latest & MAX_INCARNATION
 
 
-LIVES = Lives()
+INCARNATIONS = IncarnationCounter()
 """Of this process."""

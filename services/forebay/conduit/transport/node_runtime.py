@@ -13,7 +13,7 @@ from forebay.conduit.core.node import Node as Core
 from forebay.conduit.core.participant import Participant
 from forebay.conduit.core.session.peer import PeerState
 from forebay.conduit.transport.endpoints import Resolver
-from forebay.conduit.transport.socket_engine import Engine, ip_version
+from forebay.conduit.transport.socket_engine import SocketEngine, ip_version
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -22,11 +22,11 @@ if TYPE_CHECKING:
     from forebay.conduit.core.listener import Listener
     from forebay.conduit.core.session.peer import Peer
     from forebay.conduit.core.settings import NodeSettings
-    from forebay.conduit.transport.endpoints import Place
+    from forebay.conduit.transport.endpoints import Endpoint
     from forebay.conduit.transport.settings import TransportSettings
 
 
-class Station:
+class NodeRuntime:
     """Made within a running event loop; it works from `open` to `close`, all of it on the loop's thread."""
 
     def __init__(self, settings: NodeSettings, transport: TransportSettings, listener: Listener) -> None:
@@ -35,9 +35,9 @@ class Station:
         self.core = Core(settings, Random(), listener)  # noqa: S311
         self.participant = Participant(self.core)
         """The core's node for programs: call `advance` after anything that is done with it."""
-        self.engine = Engine(transport, self.core)
+        self.engine = SocketEngine(transport, self.core)
         self._waiting: set[asyncio.Future[None]] = set()
-        self._seeking: asyncio.Task[None] | None = None
+        self._resolver_task: asyncio.Task[None] | None = None
 
     async def open(self) -> None:
         """Open the sockets, and begin to seek peers. Raises `OSError`."""
@@ -49,7 +49,7 @@ class Station:
         for waiting in self._waiting:
             if not waiting.done():
                 waiting.set_exception(error())
-        await self._seek_no_more()
+        await self._stop_resolving()
         await self.engine.close()
 
     @property
@@ -89,31 +89,31 @@ class Station:
         self.core.close_session(reason, peer_id=peer_id, address=address)
         self.advance()
 
-    async def seek(self, places: Sequence[Place], interval: float) -> None:
+    async def seek(self, endpoints: Sequence[Endpoint], interval: float) -> None:
         """Seek the peers at these places from now on, and no others; names are looked up every so many seconds."""
-        await self._seek_no_more()
-        resolver = Resolver(places, ip_version(self.address[0]))
+        await self._stop_resolving()
+        resolver = Resolver(endpoints, ip_version(self.address[0]))
         if resolver.has_names:
-            self._seeking = asyncio.get_running_loop().create_task(
-                self._resolve(resolver, interval), name="conduit: names of peers"
+            self._resolver_task = asyncio.get_running_loop().create_task(
+                self._resolve_periodically(resolver, interval), name="conduit: names of peers"
             )
         else:
-            await self._look_up(resolver, interval)
+            await self._resolve_once(resolver, interval)
 
-    async def _seek_no_more(self) -> None:
-        if self._seeking:
-            self._seeking.cancel()
+    async def _stop_resolving(self) -> None:
+        if self._resolver_task:
+            self._resolver_task.cancel()
             with suppress(asyncio.CancelledError):
-                await self._seeking
-            self._seeking = None
+                await self._resolver_task
+            self._resolver_task = None
 
-    async def _resolve(self, resolver: Resolver, interval: float) -> None:
+    async def _resolve_periodically(self, resolver: Resolver, interval: float) -> None:
         while True:
-            await self._look_up(resolver, interval)
+            await self._resolve_once(resolver, interval)
             await asyncio.sleep(interval)
 
-    async def _look_up(self, resolver: Resolver, interval: float) -> None:
-        self.core.seek(await resolver.look_up(interval))
+    async def _resolve_once(self, resolver: Resolver, interval: float) -> None:
+        self.core.seek(await resolver.resolve(interval))
         self.advance()
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 
-class Wakening:
+class Notifier:
     """One waits, others wake it; between two waits nothing is made."""
 
     def __init__(self) -> None:

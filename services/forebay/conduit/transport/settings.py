@@ -6,26 +6,26 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from forebay.conduit.transport.endpoints import Place
+    from forebay.conduit.transport.endpoints import Endpoint
 
 
 @dataclass(frozen=True)
 class TransportSettings:
     """Where a node listens, and whom it seeks."""
 
-    listen: Place
+    listen: Endpoint
     """Where datagrams come in and go out; port 0: any free one."""
-    group: Place | None = None
+    group: Endpoint | None = None
     """The multicast group; None: what is for all goes to each peer by itself."""
     interface: str = "0.0.0.0"  # noqa: S104 the system's own choice
     """IPv4 address of the interface that multicast goes over."""
-    streams: Place | None = None
+    streams: Endpoint | None = None
     """Where streams are taken; None: nowhere, though the node may open some."""
-    most_streams: int = 256
+    max_streams: int = 256
     """Streams at once; more are closed."""
     socket_octets: int = 4 << 20
     """What the system is asked to keep of datagrams that come in; it may keep less."""
-    peers: tuple[Place, ...] = ()
+    peers: tuple[Endpoint, ...] = ()
     """Places that are sought one by one; names are looked up again, and stand for all their addresses."""
     resolve_interval: float = 30.0
     """Seconds between two look-ups of names; it is also how long one may take."""

@@ -11,19 +11,19 @@ from typing import TYPE_CHECKING
 
 from forebay.conduit.core.errors import UnknownPeerError
 from forebay.conduit.core.wire.locators import Locator
-from forebay.conduit.transport.notifier import Wakening
+from forebay.conduit.transport.notifier import Notifier
 from forebay.conduit.transport.tcp import TcpStreams
 from forebay.conduit.transport.udp import UdpSocket, open_group, open_unicast
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable
 
-    from forebay.conduit.core.datagram_dispatcher import Sent
+    from forebay.conduit.core.datagram_dispatcher import AddressedDatagram
     from forebay.conduit.core.node import Node as Core
     from forebay.conduit.transport.settings import TransportSettings
 
 
-class Engine:
+class SocketEngine:
     """Owns the sockets. All of it runs on the loop's thread; nothing is made for a single sample or datagram."""
 
     def __init__(self, settings: TransportSettings, core: Core) -> None:
@@ -31,10 +31,10 @@ class Engine:
         self._settings = settings
         self._udp: UdpSocket | None = None
         self._sockets: list[UdpSocket] = []
-        self._streams = TcpStreams(self, settings.most_streams)
+        self._streams = TcpStreams(self, settings.max_streams)
         self._timer: asyncio.TimerHandle | None = None
         self._due = inf
-        self._acknowledged = Wakening()
+        self._acknowledged = Notifier()
 
     @property
     def udp_address(self) -> tuple[str, int]:
@@ -57,10 +57,10 @@ class Engine:
     async def open(self) -> None:
         """Open the sockets. Raises `OSError`."""
         settings = self._settings
-        place, group = settings.listen, settings.group
+        endpoint, group = settings.listen, settings.group
         try:
             interface = settings.interface if group else None
-            self._udp = open_unicast(place.host, place.port, settings.socket_octets, interface)
+            self._udp = open_unicast(endpoint.host, endpoint.port, settings.socket_octets, interface)
             self._watch(self._udp)
             if group:
                 self._watch(open_group(group.host, group.port, settings.socket_octets, settings.interface))
@@ -133,7 +133,7 @@ class Engine:
             self._acknowledged.wake()
             self.advance()
 
-    def _send(self, batch: Iterable[Sent]) -> None:
+    def _send(self, batch: Iterable[AddressedDatagram]) -> None:
         udp = self._udp
         for address, datagram in batch:
             if isinstance(address, Locator):

@@ -13,17 +13,17 @@ from forebay.conduit.core.wire.locators import Locator
 if TYPE_CHECKING:
     from collections.abc import Hashable
 
-    from forebay.conduit.transport.endpoints import Place
+    from forebay.conduit.transport.endpoints import Endpoint
 
-MOST_WAITING = 1 << 20
+MAX_WRITE_BUFFER = 1 << 20
 """Octets that wait in one stream; datagrams beyond them are lost, and come again as those of UDP."""
-CONNECT_WITHIN = 10.0
+CONNECT_TIMEOUT = 10.0
 """Seconds."""
 CLOSE_TIMEOUT = 2.0
 """Seconds that closing waits for buffered data to be sent. A peer that does not read is then disconnected."""
 
 
-class Owner(Protocol):
+class StreamOwner(Protocol):
     """Whom streams belong to."""
 
     def received(self, datagrams: list[tuple[bytes, Hashable]]) -> None:
@@ -50,12 +50,12 @@ class _Stream(asyncio.Protocol):
         datagrams = self._frames.feed(data)
         if datagrams:
             self._streams.owner.received([(datagram, self._address) for datagram in datagrams])
-        if self._frames.fault and self._transport:
+        if self._frames.problem and self._transport:
             self._transport.close()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        fault = self._frames.end()
-        reason = fault.reason if fault else str(exc or "the stream has ended")
+        problem = self._frames.end()
+        reason = problem.reason if problem else str(exc or "the stream has ended")
         if self._transport and self._streams.remove(self._address, self._transport):
             self._streams.owner.stream_ended(self._address, reason)
 
@@ -63,12 +63,12 @@ class _Stream(asyncio.Protocol):
 class TcpStreams:
     """All streams of a node, by the address of the other end."""
 
-    def __init__(self, owner: Owner, most: int) -> None:
-        """`most`: streams at once."""
+    def __init__(self, owner: StreamOwner, limit: int) -> None:
+        """`limit`: streams at once."""
         self.owner = owner
         self.lost = 0
         """Datagrams that no stream could take."""
-        self._most = most
+        self._capacity = limit
         self._server: asyncio.Server | None = None
         self._closed = False
         self._open: dict[Locator, asyncio.Transport] = {}
@@ -79,18 +79,18 @@ class TcpStreams:
         """Where streams are taken; None where they are not."""
         return self._server.sockets[0].getsockname()[:2] if self._server else None
 
-    async def listen(self, place: Place) -> None:
+    async def listen(self, endpoint: Endpoint) -> None:
         """Take streams. Raises `OSError`."""
         loop = asyncio.get_running_loop()
         # asyncio's own socket for `::` would take IPv6 alone.
-        both = place.host == "::" and socket.has_dualstack_ipv6()
-        family = socket.AF_INET6 if ":" in place.host else socket.AF_INET
-        sock = socket.create_server((place.host, place.port), family=family, dualstack_ipv6=both)
+        both = endpoint.host == "::" and socket.has_dualstack_ipv6()
+        family = socket.AF_INET6 if ":" in endpoint.host else socket.AF_INET
+        sock = socket.create_server((endpoint.host, endpoint.port), family=family, dualstack_ipv6=both)
         self._server = await loop.create_server(lambda: _Stream(self), sock=sock)
 
     def add(self, address: Locator, transport: asyncio.Transport) -> None:
         """A stream is open; one too many is closed at once."""
-        if self._closed or len(self._open) >= self._most or address in self._open:
+        if self._closed or len(self._open) >= self._capacity or address in self._open:
             transport.abort()
         else:
             self._open[address] = transport
@@ -105,11 +105,11 @@ class TcpStreams:
     def send(self, datagram: bytes, address: Locator) -> None:
         """Send by the stream to there; where there is none it is opened, and the datagram is lost."""
         transport = self._open.get(address)
-        if transport is not None and transport.get_write_buffer_size() <= MOST_WAITING:
+        if transport is not None and transport.get_write_buffer_size() <= MAX_WRITE_BUFFER:
             transport.write(frame(datagram))
             return
         self.lost += 1
-        if transport is None and address not in self._opening and len(self._opening) < self._most:
+        if transport is None and address not in self._opening and len(self._opening) < self._capacity:
             task = asyncio.get_running_loop().create_task(self._connect(address), name=f"conduit to {address}")
             self._opening[address] = task
 
@@ -138,7 +138,7 @@ class TcpStreams:
     async def _connect(self, address: Locator) -> None:
         loop = asyncio.get_running_loop()
         try:
-            async with asyncio.timeout(CONNECT_WITHIN):
+            async with asyncio.timeout(CONNECT_TIMEOUT):
                 await loop.create_connection(lambda: _Stream(self), address.host, address.port)
         except OSError:
             # Nobody is there yet: the next datagram tries again.

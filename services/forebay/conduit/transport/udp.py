@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from collections.abc import Hashable
 
-MOST_AT_ONCE = 256
+READ_BATCH = 256
 """Datagrams that are read in one go, so that others have their turn."""
 MAX_DATAGRAM = 65535
 
@@ -37,7 +37,7 @@ class UdpSocket:
         found: list[tuple[bytes, Hashable]] = []
         receive = self._socket.recvfrom
         try:
-            while len(found) < MOST_AT_ONCE:
+            while len(found) < READ_BATCH:
                 found.append(receive(MAX_DATAGRAM))
         except OSError:
             # Nothing is left, or the other end of something sent before is not there.
@@ -56,15 +56,15 @@ class UdpSocket:
         self._socket.close()
 
 
-def open_unicast(host: str, port: int, octets: int, interface: str | None) -> UdpSocket:
+def open_unicast(host: str, port: int, nbytes: int, interface: str | None) -> UdpSocket:
     """A socket for what goes to and comes from single addresses, and for sending to a group by an interface.
 
-    `octets`: what the system keeps of datagrams that come in. `::` is every address, of IPv4 too. Raises `OSError`.
+    `nbytes`: what the system keeps of datagrams that come in. `::` is every address, of IPv4 too. Raises `OSError`.
     """
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     sock = socket.socket(family, socket.SOCK_DGRAM)
     try:
-        sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, octets)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, nbytes)
         if host == "::" and socket.has_dualstack_ipv6():
             sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
         if interface is not None:
@@ -77,12 +77,12 @@ def open_unicast(host: str, port: int, octets: int, interface: str | None) -> Ud
     return UdpSocket(sock)
 
 
-def open_group(group: str, port: int, octets: int, interface: str) -> UdpSocket:
+def open_group(group: str, port: int, nbytes: int, interface: str) -> UdpSocket:
     """A socket for what comes to a group, which others on this machine may join too. Raises `OSError`."""
     sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     try:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, octets)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, nbytes)
         # Bound to the group itself, it gets nothing of other groups at the same port.
         sock.bind((group, port))
         membership = socket.inet_aton(group) + socket.inet_aton(interface)

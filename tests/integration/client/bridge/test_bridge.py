@@ -83,7 +83,7 @@ async def listened(device, pattern="/**"):
     device.subscribe(pattern, note)
     directory = device.participant.node.declarations.directory
     async with asyncio.timeout(WITHIN):
-        await device.until(lambda: directory.reach_uri(pattern.replace("**", "x").replace("*", "x")).own)
+        await device.until(lambda: directory.targets_for_uri(pattern.replace("**", "x").replace("*", "x")).own)
     return received
 
 
@@ -91,7 +91,7 @@ async def matched(device, uri, count=1):
     """Wait until so many peers subscribe to what a URI matches."""
     directory = device.participant.node.declarations.directory
     async with asyncio.timeout(WITHIN):
-        await device.until(lambda: len(directory.reach_uri(uri).peers) >= count)
+        await device.until(lambda: len(directory.targets_for_uri(uri).peers) >= count)
 
 
 async def heard(other, bridge, key):
@@ -115,7 +115,7 @@ async def test_samples_go_over_both_ways_in_order(stack, device, session, place)
     for number in range(500):
         other.session.put("lab/lamp", b"%d" % number)
     assert [await take(received) for _ in range(500)] == [("/lab/lamp", b"%d" % each) for each in range(500)]
-    await eventually(lambda: (bridge.tally.outward, bridge.tally.inward) == (500, 500))
+    await eventually(lambda: (bridge.counters.outward, bridge.counters.inward) == (500, 500))
     assert received.empty()
 
 
@@ -137,7 +137,7 @@ async def test_nothing_is_brought_back(stack, device, session, place):
     assert [await take(other.received) for _ in range(2)] == [("out/x", b"last")] * 2
     other.session.put("in/x", b"last")
     assert [await take(received) for _ in range(2)] == [("/out/x", b"last"), ("/in/x", b"last")]
-    await eventually(lambda: (one.tally.outward, two.tally.outward, two.tally.inward) == (101, 101, 101))
+    await eventually(lambda: (one.counters.outward, two.counters.outward, two.counters.inward) == (101, 101, 101))
 
 
 async def test_networks_of_different_names_talk_by_way_of_zenoh(stack, device, session, place):
@@ -169,7 +169,7 @@ async def test_only_what_is_chosen_goes_over_under_the_prefix(stack, device, ses
         other.session.put(key, key.encode())
     assert await take(received) == ("/b1", b"site/one/b1")
     assert received.empty()
-    assert bridge.tally.unnamed == 0
+    assert bridge.counters.unnamed == 0
 
 
 async def test_what_has_no_counterpart_is_left_out_and_counted(stack, device, session, place):
@@ -183,8 +183,13 @@ async def test_what_has_no_counterpart_is_left_out_and_counted(stack, device, se
     # The large sample may still fill zenoh's queue, and by default zenoh then drops.
     other.session.put("a/b", b"taken", congestion_control=zenoh.CongestionControl.BLOCK)
     assert await take(received) == ("/a/b", b"taken")
-    await eventually(lambda: bridge.tally.inward)
-    assert (bridge.tally.unnamed, bridge.tally.deleted, bridge.tally.refused, bridge.tally.inward) == (1, 1, 1, 1)
+    await eventually(lambda: bridge.counters.inward)
+    assert (bridge.counters.unnamed, bridge.counters.deleted, bridge.counters.refused, bridge.counters.inward) == (
+        1,
+        1,
+        1,
+        1,
+    )
 
 
 async def test_while_zenoh_is_away_conduit_goes_on(stack, device, session, place):
@@ -195,7 +200,7 @@ async def test_while_zenoh_is_away_conduit_goes_on(stack, device, session, place
     for _ in range(50):
         await publisher.write([b"lost"] * 200)
     await device.drained()
-    await eventually(lambda: bridge.tally.away == 10_000)
+    await eventually(lambda: bridge.counters.away == 10_000)
     other = await stack.enter_async_context(program(place))
     await eventually(lambda: bridge.zenoh.is_open)
     await publisher.write([b"heard"])
@@ -248,4 +253,4 @@ async def test_zenoh_waits_while_a_node_is_slow(stack, session, place):
     )
     assert [await take(received) for _ in range(count)] == [("/a/b", b"%d" % each) for each in range(count)]
     await put
-    await eventually(lambda: bridge.tally.inward == count)
+    await eventually(lambda: bridge.counters.inward == count)

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from forebay.client.conduitservice import Published
+from forebay.client.conduitservice import PublishResult
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from integration.conduit.service.following import collect, declared, numbered, peers, subscribed
 from support.common.eventually import eventually
@@ -30,7 +30,7 @@ async def test_changes_end_no_session_and_lose_no_sample(make_node, outside, att
 
     async def publish():
         for first in range(0, 3000, 100):
-            assert await publisher.publish(numbered(100, first)) == Published(100)
+            assert await publisher.publish(numbered(100, first)) == PublishResult(100)
             await asyncio.sleep(0)
 
     async def change():

@@ -87,7 +87,7 @@ async def test_what_is_undeclared_is_forgotten(make_node, attach):
     with pytest.raises(NotFoundError, match=f"the client has no declaration {token}"):
         await attached.undeclare(token)
     node = press.service.node
-    assert not node.station.participant.known()
+    assert not node.runtime.participant.known()
     assert [node.attachments.counted(quota) for quota in Quota] == [0, 0, 0]
 
 
@@ -174,7 +174,7 @@ async def test_what_is_wrong_with_a_request_is_named(make_node, attach, what, re
         await getattr(attached, what)(resource, **options)
     [violation] = raised.value.violations
     assert violation.field == field
-    assert not len(press.service.node.station.participant.known())
+    assert not len(press.service.node.runtime.participant.known())
 
 
 async def test_a_publisher_that_spills_needs_a_spill(make_node, attach):

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from forebay.client.conduitservice import Published
+from forebay.client.conduitservice import PublishResult
 from forebay.conduit.clients.attachments import Quota
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
@@ -40,7 +40,7 @@ async def test_a_publisher_that_blocks_waits_and_loses_nothing(stalled):
     publisher = await stalled.attached.publisher(URI)
     publishing = asyncio.ensure_future(publisher.publish(numbered(100)))
     assert await collect(stalled.subscription, 100) == numbered(100)
-    assert await publishing == Published(100)
+    assert await publishing == PublishResult(100)
 
 
 async def test_one_that_waits_does_not_hold_up_what_comes_in(stalled, attach):
@@ -59,7 +59,7 @@ async def test_a_batch_expires_at_its_deadline(stalled):
     publisher = await stalled.attached.publisher(URI, deadline=1.0)
     # The deadline also runs while the resource has no number yet.
     [attachment] = stalled.press.service.node.attachments
-    await eventually(lambda: attachment.declared[publisher.number]._outflow.wanted)
+    await eventually(lambda: attachment.declared[publisher.number]._handle.wanted)
     outcome = await publisher.publish(numbered(100))
     assert 0 < outcome.accepted < 100
     assert outcome.accepted + outcome.expired == 100
@@ -98,7 +98,7 @@ async def test_batches_that_were_accepted_are_told_as_one(make_node, attach):
     await press.start()
     publisher = await (await attach(press)).publisher(URI)
     settlements = [await publisher.send(numbered(3)) for _ in range(50)]
-    assert await asyncio.gather(*settlements) == [Published(3)] * 50
+    assert await asyncio.gather(*settlements) == [PublishResult(3)] * 50
 
 
 @pytest.fixture

@@ -37,7 +37,7 @@ async def test_a_service_and_a_node_agree_on_extras_and_exchange_large_samples(
     assert await collect(at_edge, 1) == [LARGE]
     assert await edge.publisher("/edge").write([LARGE]) == 1
     assert await collect(here, 1) == [LARGE]
-    [peer] = press.service.node.station.peers
+    [peer] = press.service.node.runtime.peers
     assert peer.extras.number_bits == (28 if long_numbers else 14)
     assert peer.extras.largest_sample == 4 << 20
 

@@ -22,7 +22,7 @@ async def test_samples_of_which_pieces_are_lost_are_counted_and_not_delivered(ma
         edge = await outside(proxy.place)
         subscription = await (await attach(press)).subscribe(URI)
         register = edge.participant.node.declarations
-        await edge.until(lambda: register.directory.reach_uri(URI).peers)
+        await edge.until(lambda: register.directory.targets_for_uri(URI).peers)
         publisher, samples = edge.publisher(URI, reliable=False), [bytes([index]) * 20_000 for index in range(40)]
         for sample in samples:
             await publisher.write([sample])
@@ -74,7 +74,7 @@ async def test_datagrams_that_are_not_let_in_are_counted_by_reason(make_node, ou
         return {labels[1] for labels in found if labels[0] == "forebay_conduit_refused_datagrams_total"}
 
     await eventually(lambda: several(reasons))
-    assert press.service.node.station.peers[0].peer_id == known.peer_id
+    assert press.service.node.runtime.peers[0].peer_id == known.peer_id
 
 
 async def several(look):

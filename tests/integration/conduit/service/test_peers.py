@@ -63,7 +63,7 @@ async def test_a_peer_that_restarts_within_its_lease_is_told_as_reconnected(make
     [event] = await following.until("connected")
     assert event.peer_id == first.peer_id
     # It dies: nobody is told.
-    await first._station.engine._close()
+    await first._runtime.engine._close()
     async with Node(settings) as second:
         events = await following.until("connected", "reconnected")
         assert (events[1].peer_id, events[1].previous) == (second.peer_id, first.peer_id)
@@ -89,7 +89,7 @@ async def test_one_that_keeps_its_id_is_told_as_reconnected_too_and_its_samples_
         await node.publisher("/edge").write([b"%d" % turn])
         assert await collect(subscription, 1) == [b"%d" % turn]
         # It dies: nobody is told.
-        await node._station.engine._close()
+        await node._runtime.engine._close()
         expected.append("reconnected")
 
 

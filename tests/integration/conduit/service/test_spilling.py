@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from forebay.conduit.core.conduits.settings import ConduitSettings
-from forebay.conduit.spilling.owners import Owner
+from forebay.conduit.spilling.owners import SpoolOwner
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.spill import Kind, Spill, SpillSettings
 from integration.conduit.service.following import collect, declared, numbered
@@ -63,7 +63,7 @@ async def test_what_is_spilled_outlives_its_publisher(spilling, attach):
     assert (await publisher.publish(numbered(500))).accepted == 500
     await publisher.close()
     assert await collect(subscription, 500) == numbered(500)
-    reservoir = press.service.node.reservoir
+    reservoir = press.service.node.spill_manager
     await eventually(lambda: not reservoir._reserves)
     assert await reservoir._spill.owners() == []
 
@@ -92,7 +92,7 @@ async def test_what_is_spilled_outlives_the_service(make_node, outside, attach, 
     await press.start()
     await eventually(lambda: len(found) >= 500, within=90)
     assert found == numbered(500)
-    reservoir = press.service.node.reservoir
+    reservoir = press.service.node.spill_manager
     # The publisher itself is declared again by its client.
     await eventually(lambda: not any(reserve.retiring for _, reserve in reservoir._reserves.values()))
     reading.cancel()
@@ -150,7 +150,7 @@ async def earlier_node(valkey, uid, conduit=0):
     spill = Spill(SpillSettings(valkey.url), "conduitnode", uid, f"{NAMESPACE}/press")
     try:
         await spill.ready()
-        spool = spill.spool(str(Owner("0", URI, conduit).marked()))
+        spool = spill.spool(str(SpoolOwner("0", URI, conduit).marked()))
         await spool.load()
         await spool.append(Kind.BACKLOG, numbered(20))
         yield spool
@@ -190,7 +190,7 @@ async def test_a_loss_is_reported_while_nobody_subscribes_and_the_rest_is_delive
     press = await with_leftovers(make_node, valkey)
     await eventually(lambda: waiting(press))
     await on_keys(valkey, "*:B:1", "XTRIM", "MAXLEN", 5)
-    await press.service.node.reservoir._spill.verify()
+    await press.service.node.spill_manager._spill.verify()
     await eventually(lambda: degraded(press, "SpillDataLost"))
     assert await press.metric("forebay_spill_lost_entries_total") == 15
     assert await collect((await outside(press.place)).subscribe(URI), 5) == numbered(5, 15)
@@ -205,10 +205,10 @@ async def test_samples_of_a_conduit_that_is_no_longer_configured_are_retained(ma
 async def test_samples_whose_publisher_was_withdrawn_are_delivered_after_a_restart(make_node, outside, valkey):
     press = await with_leftovers(make_node, valkey)
     await eventually(lambda: waiting(press))
-    reservoir = press.service.node.reservoir
+    reservoir = press.service.node.spill_manager
     # The core does this when the resource is refused.
     [(_, reserve)] = reservoir._reserves.values()
-    reserve.outflow.forget()
+    reserve.handle.forget()
     reservoir.wake()
     await eventually(lambda: degraded(press, "SpoolDetached"))
     await press.stop()

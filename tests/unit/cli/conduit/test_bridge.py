@@ -5,10 +5,10 @@ import socket
 import pytest
 
 from forebay.cli.conduit import bridge as conduitbridging
-from forebay.cli.conduit.bridge import Ways, bridge_of, run_bridge
+from forebay.cli.conduit.bridge import BridgeOptions, build_bridge, run_bridge
 from forebay.cli.errors import InputError
 
-WAYS = Ways(
+WAYS = BridgeOptions(
     network="plant",
     outward=["/a/*"],
     inward=["/b/**"],
@@ -26,14 +26,14 @@ WAYS = Ways(
 
 
 def test_options_become_a_node():
-    settings = bridge_of(WAYS._replace(group="udp/239.255.0.1:7447", interface="127.0.0.1")).node.settings
+    settings = build_bridge(WAYS._replace(group="udp/239.255.0.1:7447", interface="127.0.0.1")).node.settings
     assert (settings.listen, settings.peers) == ("udp/127.0.0.1:0", ("udp/press:7448",))
     assert (settings.group, settings.interface) == ("udp/239.255.0.1:7447", "127.0.0.1")
-    assert bridge_of(WAYS).node.settings.group is None
+    assert build_bridge(WAYS).node.settings.group is None
 
 
 def test_bridges_of_a_network_know_each_other_by_their_ids():
-    one, two, other = (bridge_of(ways).node.peer_id for ways in (WAYS, WAYS, WAYS._replace(network="lab")))
+    one, two, other = (build_bridge(ways).node.peer_id for ways in (WAYS, WAYS, WAYS._replace(network="lab")))
     assert one[:8] == two[:8] != other[:8]
     assert one != two
 
@@ -49,22 +49,22 @@ def test_bridges_of_a_network_know_each_other_by_their_ids():
 )
 def test_a_node_that_cannot_be_is_told(change, problem):
     with pytest.raises(InputError, match=problem):
-        bridge_of(WAYS._replace(**change))
+        build_bridge(WAYS._replace(**change))
 
 
 def test_keys_come_from_files(tmp_path):
     file = tmp_path / "key"
     file.write_bytes(b"sixteen octets--")
-    assert bridge_of(WAYS._replace(keys=[f"7={file}"])).node.settings.keys == {7: b"sixteen octets--"}
+    assert build_bridge(WAYS._replace(keys=[f"7={file}"])).node.settings.keys == {7: b"sixteen octets--"}
     file.write_bytes(b"short")
     with pytest.raises(InputError, match="key 7 has 5 octets: take 16 to 64"):
-        bridge_of(WAYS._replace(keys=[f"7={file}"]))
+        build_bridge(WAYS._replace(keys=[f"7={file}"]))
 
 
 @pytest.mark.parametrize("text", ["file", "=file", "one=file"])
 def test_a_key_that_is_none_is_told(text):
     with pytest.raises(InputError, match="does not fit") as caught:
-        bridge_of(WAYS._replace(keys=[text]))
+        build_bridge(WAYS._replace(keys=[text]))
     assert caught.value.remedy == "Give ID=FILE, as 1=/etc/forebay/key."
 
 

@@ -5,28 +5,28 @@ import zenoh
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.client.bridge.key_mapper import Naming
+from forebay.client.bridge.key_mapper import KeyMapper
 from forebay.conduit.core.uri.pattern import Pattern
-from forebay.conduit.core.uri.syntax import fault_of
+from forebay.conduit.core.uri.syntax import uri_error
 
 PARTS = st.lists(st.text("ab-", min_size=1, max_size=3), min_size=1, max_size=4)
 URIS = PARTS.map(lambda parts: "/" + "/".join(parts))
-PATTERNS = st.text("ab/*?", min_size=1, max_size=10).map(lambda text: f"/{text}").filter(lambda uri: not fault_of(uri))
+PATTERNS = st.text("ab/*?", min_size=1, max_size=10).map(lambda text: f"/{text}").filter(lambda uri: not uri_error(uri))
 
 
 @given(URIS, st.sampled_from(["", "site", "site/conduit"]))
 def test_names_come_back_as_they_were(uri, prefix):
-    naming = Naming(prefix)
-    key = naming.key_of(uri)
-    assert naming.uri_of(key) == uri
+    naming = KeyMapper(prefix)
+    key = naming.to_key(uri)
+    assert naming.to_uri(key) == uri
     assert str(zenoh.KeyExpr(key)) == key
 
 
 @given(PATTERNS, URIS)
 def test_a_selector_includes_the_keys_of_all_that_match(pattern, uri):
-    naming = Naming("site")
+    naming = KeyMapper("site")
     if Pattern(pattern).matches(uri):
-        assert zenoh.KeyExpr.autocanonize(naming.selector_of(pattern)).includes(naming.key_of(uri))
+        assert zenoh.KeyExpr.autocanonize(naming.to_key_expression(pattern)).includes(naming.to_key(uri))
 
 
 @pytest.mark.parametrize(
@@ -42,7 +42,7 @@ def test_a_selector_includes_the_keys_of_all_that_match(pattern, uri):
     ],
 )
 def test_selectors_are_as_narrow_as_zenoh_can_say(pattern, selector):
-    assert Naming().selector_of(pattern) == selector
+    assert KeyMapper().to_key_expression(pattern) == selector
 
 
 @pytest.mark.parametrize(
@@ -51,8 +51,8 @@ def test_selectors_are_as_narrow_as_zenoh_can_say(pattern, selector):
     ids=["outside", "prefix-alone", "dot", "blank", "letter", "star", "all", "long"],
 )
 def test_keys_without_a_uri(key):
-    assert Naming("site").uri_of(key) is None
+    assert KeyMapper("site").to_uri(key) is None
 
 
 def test_a_pattern_has_no_key():
-    assert Naming().key_of("/plant/*") is None
+    assert KeyMapper().to_key("/plant/*") is None

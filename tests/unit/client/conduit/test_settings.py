@@ -4,19 +4,19 @@ import pytest
 
 from forebay.client.conduit import ConduitNodeSettings
 from forebay.conduit.core.errors import SettingError
-from forebay.conduit.transport.endpoints import Place, parse_place
+from forebay.conduit.transport.endpoints import Endpoint, parse_endpoint
 
 
 @pytest.mark.parametrize(
     ("text", "place"),
     [
-        pytest.param("udp/127.0.0.1:7447", Place("udp", "127.0.0.1", 7447), id="address"),
-        pytest.param("tcp/[::1]:0", Place("tcp", "::1", 0), id="IPv6"),
-        pytest.param("udp/conduit.farm.svc:1", Place("udp", "conduit.farm.svc", 1), id="name"),
+        pytest.param("udp/127.0.0.1:7447", Endpoint("udp", "127.0.0.1", 7447), id="address"),
+        pytest.param("tcp/[::1]:0", Endpoint("tcp", "::1", 0), id="IPv6"),
+        pytest.param("udp/conduit.farm.svc:1", Endpoint("udp", "conduit.farm.svc", 1), id="name"),
     ],
 )
 def test_place_is_read(text, place):
-    assert parse_place(text, "peers") == place
+    assert parse_endpoint(text, "peers") == place
 
 
 @pytest.mark.parametrize(
@@ -24,7 +24,7 @@ def test_place_is_read(text, place):
 )
 def test_other_places_are_refused(text):
     with pytest.raises(SettingError, match="peers is"):
-        parse_place(text, "peers")
+        parse_endpoint(text, "peers")
 
 
 @pytest.mark.parametrize(

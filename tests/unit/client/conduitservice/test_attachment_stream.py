@@ -5,7 +5,7 @@ import asyncio
 import grpc
 import pytest
 
-from forebay.client.conduitservice.attachment_stream import Attaching
+from forebay.client.conduitservice.attachment_stream import AttachmentStream
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime import UnavailableError
 from forebay.runtime.cancellation import failed
@@ -17,12 +17,12 @@ class QuietCall:
     """A stream that says who the client is, and then nothing until it is cancelled."""
 
     def __init__(self) -> None:
-        self.told = False
+        self.qos = False
         self.cancelled = asyncio.Event()
 
     async def read(self) -> pb.AttachResponse:
-        if not self.told:
-            self.told = True
+        if not self.qos:
+            self.qos = True
             return pb.AttachResponse(client=b"me", peer_id=b"node")
         await self.cancelled.wait()
         raise asyncio.CancelledError
@@ -37,7 +37,7 @@ class QuietService:
 
 
 async def test_a_stream_that_hears_first_of_the_end_tells_the_attachment_why():
-    attaching = Attaching(QuietService(), "test", patience=0)
+    attaching = AttachmentStream(QuietService(), "test", patience=0)
     await attaching.begin()
     attaching.cut(b"me", ENDS)
     with pytest.raises(UnavailableError, match="the service stops: attach again"):
@@ -46,7 +46,7 @@ async def test_a_stream_that_hears_first_of_the_end_tells_the_attachment_why():
 
 
 async def test_what_broke_for_an_earlier_client_cuts_nothing():
-    attaching = Attaching(QuietService(), "test", patience=0)
+    attaching = AttachmentStream(QuietService(), "test", patience=0)
     await attaching.begin()
     attaching.cut(b"another", ENDS)
     assert await attaching.attached() == b"me"
@@ -78,9 +78,9 @@ class Undeclarable:
 
 
 async def test_it_can_be_closed_while_a_declaration_is_refused():
-    attaching = Attaching(QuietService(), "test")
+    attaching = AttachmentStream(QuietService(), "test")
     await attaching.begin()
-    attaching.kept[1] = kept = Undeclarable()
+    attaching.declarations[1] = kept = Undeclarable()
     attaching.cut(b"me", ENDS)
     await kept.begun.wait()
     await asyncio.wait_for(attaching.close(), 5)

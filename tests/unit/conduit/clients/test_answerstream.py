@@ -3,8 +3,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from forebay.conduit.clients.answerstream import MOST_ASKED, AnswerStream
-from forebay.conduit.core.declarations.queries import Asked
+from forebay.conduit.clients.answerstream import MAX_OPEN_QUERIES, AnswerStream
+from forebay.conduit.core.declarations.queries import IncomingQuery
 from forebay.conduit.core.errors import SampleTooLargeError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime import NotFoundError, UnavailableError
@@ -33,7 +33,7 @@ class Participant:
 
     def ask(self, *queries):
         for query in queries:
-            assert self.queryables[0](Asked(SimpleNamespace(peer_id=b"peer"), query, "/a", b"?")) is None
+            assert self.queryables[0](IncomingQuery(SimpleNamespace(peer_id=b"peer"), query, "/a", b"?")) is None
 
 
 class Requests:
@@ -100,10 +100,10 @@ async def test_what_is_too_large_is_told_and_answered_with_nothing(participant, 
 
 
 async def test_of_too_many_the_oldest_are_answered_with_nothing(participant, running):
-    participant.ask(*range(MOST_ASKED + 3))
+    participant.ask(*range(MAX_OPEN_QUERIES + 3))
     assert participant.answered == {0: [[]], 1: [[]], 2: [[]]}
     response = await anext(running[0])
-    assert [each.query for each in response.queries] == list(range(4, MOST_ASKED + 4))
+    assert [each.query for each in response.queries] == list(range(4, MAX_OPEN_QUERIES + 4))
 
 
 @pytest.mark.parametrize(("end", "error"), [("forget", NotFoundError), ("end", UnavailableError)])

@@ -25,7 +25,7 @@ def test_what_a_client_has_goes_with_it_the_last_first():
         attachments.declare(client, Quota.RESOURCES, 10, lambda name=name: Thing(forgotten, name))
     attachments.detach(one)
     assert forgotten == ["c", "a"]
-    assert attachments.counted(Quota.RESOURCES) == 1
+    assert attachments.usage(Quota.RESOURCES) == 1
     assert list(attachments) == [two]
 
 
@@ -68,14 +68,14 @@ def test_a_client_shows_the_certificate_that_it_attached_with():
 
 
 def test_clients_and_their_events_are_bounded(monkeypatch):
-    monkeypatch.setattr(module, "MOST_CLIENTS", 1)
-    monkeypatch.setattr(module, "MOST_EVENTS", 2)
+    monkeypatch.setattr(module, "MAX_CLIENTS", 1)
+    monkeypatch.setattr(module, "MAX_EVENTS", 2)
     attachments = Attachments()
     client = attachments.attach("one", ())
     with pytest.raises(ResourceExhaustedError, match="1 clients are attached"):
         attachments.attach("two", ())
     for rid in range(5):
-        client.note(DeclarationEvent(DeclarationChange.REFUSED, DeclarationKind.RESOURCE, b"", rid))
+        client.emit(DeclarationEvent(DeclarationChange.REFUSED, DeclarationKind.RESOURCE, b"", rid))
     events, missed = client.take()
     assert ([event.rid for event in events], missed) == ([3, 4], 3)
     assert client.take() == ([], 0)

@@ -1,6 +1,6 @@
 """Outcomes of batches."""
 
-from forebay.conduit.clients.outcomes import Outcome, Outcomes
+from forebay.conduit.clients.outcomes import BatchOutcome, OutcomeBuffer
 
 
 def told(outcomes):
@@ -8,20 +8,25 @@ def told(outcomes):
 
 
 def test_batches_that_were_accepted_are_one():
-    outcomes = Outcomes()
+    outcomes = OutcomeBuffer()
     for _ in range(3):
-        outcomes.add(Outcome(accepted=5))
+        outcomes.add(BatchOutcome(accepted=5))
     assert told(outcomes) == [(0, 3, 15)]
-    outcomes.add(Outcome(accepted=2))
+    outcomes.add(BatchOutcome(accepted=2))
     assert told(outcomes) == [(3, 1, 2)]
     assert told(outcomes) == []
 
 
 def test_any_other_stands_for_itself():
-    outcomes = Outcomes()
-    others = [Outcome(1, spilled=1), Outcome(1, dropped=2), Outcome(0, expired=3), Outcome(refused=1, reason="R")]
+    outcomes = OutcomeBuffer()
+    others = [
+        BatchOutcome(1, spilled=1),
+        BatchOutcome(1, dropped=2),
+        BatchOutcome(0, expired=3),
+        BatchOutcome(refused=1, reason="R"),
+    ]
     for other in others:
-        outcomes.add(Outcome(accepted=4))
+        outcomes.add(BatchOutcome(accepted=4))
         outcomes.add(other)
     results = outcomes.take()
     assert [each.count for each in results] == [1] * 8

@@ -1,8 +1,8 @@
-from forebay.conduit.core.conduits.transmit import Members
+from forebay.conduit.core.conduits.transmit import ConduitMembers
 
 
 def test_the_floor_is_the_lowest_acknowledgement():
-    members = Members()
+    members = ConduitMembers()
     members.join(1, 10)
     members.join(2, 10)
     members.acknowledge(1, 15)
@@ -12,7 +12,7 @@ def test_the_floor_is_the_lowest_acknowledgement():
 
 
 def test_who_leaves_holds_the_floor_no_more():
-    members = Members()
+    members = ConduitMembers()
     members.join(1, 10)
     members.join(2, 17)
     members.leave(1)
@@ -23,7 +23,7 @@ def test_who_leaves_holds_the_floor_no_more():
 
 
 def test_an_older_acknowledgement_changes_nothing():
-    members = Members()
+    members = ConduitMembers()
     members.join(1, 10)
     assert members.acknowledge(1, 15)
     assert not members.acknowledge(1, 12)
@@ -31,7 +31,7 @@ def test_an_older_acknowledgement_changes_nothing():
 
 
 def test_who_lags_has_not_acknowledged_all():
-    members = Members()
+    members = ConduitMembers()
     members.join(1, 10)
     members.join(2, 10)
     members.acknowledge(2, 12)

@@ -3,22 +3,22 @@ from math import inf
 import pytest
 
 from forebay.conduit.core.conduits import publisher as outlets
-from forebay.conduit.core.conduits.item_encoder import DataForm
-from forebay.conduit.core.conduits.publisher import Congestion, Outlet, Publisher, PublisherSettings
+from forebay.conduit.core.conduits.item_encoder import SampleEncoder
+from forebay.conduit.core.conduits.publisher import ConduitWriter, Congestion, Publisher, PublisherSettings
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.conduits.transmit import TransmitConduit
 from forebay.conduit.core.errors import SampleTooLargeError, WindowFullError
 
 PEER = 1
 SETTINGS = ConduitSettings(window_samples=4, latency_budget=0.0)
-FORM = DataForm(9, reliable=True)
+FORM = SampleEncoder(9, reliable=True)
 
 
 @pytest.fixture
 def outlet():
     conduit = TransmitConduit(0, SETTINGS, 0)
     conduit.join(PEER, 0.0)
-    return Outlet(conduit)
+    return ConduitWriter(conduit)
 
 
 def publisher(congestion, **options):
@@ -167,7 +167,7 @@ def test_when_the_conduit_ends_nothing_waits(outlet):
 
 
 def test_only_so_many_writes_wait(outlet, monkeypatch):
-    monkeypatch.setattr(outlets, "MOST_BLOCKED", 2)
+    monkeypatch.setattr(outlets, "MAX_BLOCKED", 2)
     for _ in range(3):
         outlet.publish(publisher(Congestion.BLOCK), samples(4), 0.0, None)
     with pytest.raises(WindowFullError):

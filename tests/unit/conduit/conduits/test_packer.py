@@ -2,7 +2,7 @@ from math import inf
 
 import pytest
 
-from forebay.conduit.core.conduits.packer import Packer, asking, pack
+from forebay.conduit.core.conduits.packer import Packer, pack, with_ack_request
 from forebay.conduit.core.wire import header
 from forebay.conduit.core.wire.decoder import decode
 from forebay.conduit.core.wire.encoder import encode
@@ -123,13 +123,13 @@ def test_what_is_packed_at_once_is_cut_by_the_mtu():
 
 def test_a_message_without_that_bit_does_not_ask():
     message = bytes((header.MIGRATE, 1, 2))
-    assert asking(message) == message
+    assert with_ack_request(message) == message
 
 
 @pytest.mark.parametrize("base", [5, 300, 1 << 27], ids=str)
 def test_a_piece_asks_behind_its_marker(base):
     out = bytearray()
     encode(out, Fragment(base, 200, Data(0, True, False, base, 1, None, b"x")))
-    (message,), malformed = decode(asking(bytes(out)), 28)
+    (message,), malformed = decode(with_ack_request(bytes(out)), 28)
     assert malformed is None
     assert message == Fragment(base, 200, Data(0, True, True, base, 1, None, b"x"))

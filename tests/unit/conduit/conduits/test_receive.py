@@ -5,8 +5,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.conduit.core.conduits.receive import Answer, ReceiveConduit
-from forebay.conduit.core.conduits.sequence_space import Numbers
+from forebay.conduit.core.conduits.receive import AckReply, ReceiveConduit
+from forebay.conduit.core.conduits.sequence_space import SequenceSpace
 
 ROUND_TRIP = 0.001
 
@@ -16,7 +16,7 @@ class Sample(NamedTuple):
 
 
 def conduit(*, bits=14, most_held=64, synched_at=0):
-    made = ReceiveConduit(Numbers(bits), most_held, ROUND_TRIP)
+    made = ReceiveConduit(SequenceSpace(bits), most_held, ROUND_TRIP)
     if synched_at is not None:
         made.synch(synched_at, 0, 0.0)
     return made
@@ -66,15 +66,15 @@ def test_a_datagram_may_fill_a_gap_and_open_another():
     receiver = conduit()
     arrive(receiver, 1)
     assert arrive(receiver, 0, 2, 4) == [0, 1, 2]
-    assert receiver.answer(1.0) == Answer(3, 0)
+    assert receiver.answer(1.0) == AckReply(3, 0)
 
 
 def test_without_room_to_keep_them_early_samples_are_asked_for_again():
     receiver = conduit(most_held=0)
     arrive(receiver, 1, 2)
-    assert receiver.answer(1.0) == Answer(0, 0b11)
+    assert receiver.answer(1.0) == AckReply(0, 0b11)
     assert arrive(receiver, 0) == [0]
-    assert receiver.answer(2.0) == Answer(1, 0b1)
+    assert receiver.answer(2.0) == AckReply(1, 0b1)
 
 
 def test_only_so_many_early_samples_are_kept():
@@ -95,37 +95,37 @@ def test_nothing_is_answered_unless_something_is_asked_or_missing():
     receiver = conduit()
     arrive(receiver, 0)
     assert receiver.answer(1.0) is None
-    assert receiver.answer(1.0, asked=True) == Answer(1, None)
+    assert receiver.answer(1.0, asked=True) == AckReply(1, None)
 
 
 def test_the_mask_asks_for_what_is_missing_and_for_nothing_else():
     receiver = conduit()
     arrive(receiver, 0, 2, 3, 6)
     # 1 itself, and of 2 to 5 the last two.
-    assert receiver.answer(1.0) == Answer(1, 0b1100)
+    assert receiver.answer(1.0) == AckReply(1, 0b1100)
 
 
 def test_the_mask_has_at_most_32_bits():
     receiver = conduit()
     arrive(receiver, 1000)
-    assert receiver.answer(1.0) == Answer(0, (1 << 32) - 1)
+    assert receiver.answer(1.0) == AckReply(0, (1 << 32) - 1)
 
 
 def test_a_synch_shows_what_is_missing_at_the_end():
     receiver = conduit()
     arrive(receiver, 0)
     receiver.synch(3, 3, 1.0)
-    assert receiver.answer(1.0, asked=True, synch=True) == Answer(1, 0b1)
+    assert receiver.answer(1.0, asked=True, synch=True) == AckReply(1, 0b1)
 
 
 def test_a_request_is_held_back_within_a_round_trip_of_the_last():
     receiver = conduit()
     arrive(receiver, 1)
-    assert receiver.answer(1.0) == Answer(0, 0)
+    assert receiver.answer(1.0) == AckReply(0, 0)
     arrive(receiver, 3)
     assert receiver.answer(1.0005) is None
     assert receiver.nack_due == 1.001
-    assert receiver.answer(1.001) == Answer(0, 0b10)
+    assert receiver.answer(1.001) == AckReply(0, 0b10)
     assert receiver.nack_due == inf
 
 
@@ -133,7 +133,7 @@ def test_whoever_asks_meanwhile_is_told_how_far_it_came_and_no_more():
     receiver = conduit()
     arrive(receiver, 1)
     receiver.answer(1.0)
-    assert receiver.answer(1.0005, asked=True) == Answer(0, None)
+    assert receiver.answer(1.0005, asked=True) == AckReply(0, None)
 
 
 def test_a_request_for_another_sample_is_not_held_back():
@@ -141,7 +141,7 @@ def test_a_request_for_another_sample_is_not_held_back():
     arrive(receiver, 1)
     receiver.answer(1.0)
     arrive(receiver, 0, 3)
-    assert receiver.answer(1.0001) == Answer(2, 0)
+    assert receiver.answer(1.0001) == AckReply(2, 0)
 
 
 def test_a_refused_sample_is_not_acknowledged_and_comes_again():
@@ -156,9 +156,9 @@ def test_a_refused_sample_is_asked_for_by_the_next_synch_only():
     receiver = conduit()
     arrive(receiver, 0, 1, taken=1)
     assert receiver.answer(1.0) is None
-    assert receiver.answer(1.0, asked=True) == Answer(1, None)
+    assert receiver.answer(1.0, asked=True) == AckReply(1, None)
     receiver.synch(2, 1, 2.0)
-    assert receiver.answer(2.0, asked=True, synch=True) == Answer(1, 0)
+    assert receiver.answer(2.0, asked=True, synch=True) == AckReply(1, 0)
 
 
 def test_an_old_synch_changes_nothing():
@@ -166,7 +166,7 @@ def test_an_old_synch_changes_nothing():
     arrive(receiver, 0, 1, 2)
     receiver.synch(1, 1, 1.0)
     assert receiver.expected == 3
-    assert receiver.answer(1.0, asked=True, synch=True) == Answer(3, None)
+    assert receiver.answer(1.0, asked=True, synch=True) == AckReply(3, None)
 
 
 def astray(receiver, number, unacknowledged, times=(1.0, 1.1, 1.3, 1.4, 1.6)):
@@ -236,7 +236,7 @@ def test_a_synch_tells_whether_it_agrees():
 def test_numbers_wrap():
     receiver = conduit(bits=7, synched_at=126)
     assert arrive(receiver, 126, 0) == [126]
-    assert receiver.answer(1.0) == Answer(127, 0)
+    assert receiver.answer(1.0) == AckReply(127, 0)
     assert arrive(receiver, 127) == [127, 0]
     assert arrive(receiver, 1) == [1]
 
@@ -280,9 +280,9 @@ def test_in_whatever_order_they_come_they_are_delivered_once_and_in_order(order,
 
 @pytest.mark.parametrize("synched", [False, True], ids=["at first", "later"])
 def test_a_synch_of_more_than_a_window_can_hold_says_nothing(synched):
-    conduit = ReceiveConduit(Numbers(14), 10, 0.0)
+    conduit = ReceiveConduit(SequenceSpace(14), 10, 0.0)
     if synched:
         conduit.synch(5, 0, 0.0)
     assert conduit.synch(9000, 1 << 13, 0.0) is False
     assert (conduit.synched, conduit.expected) == (synched, 5 if synched else 0)
-    assert conduit.answer(1.0, asked=True, synch=True) == (Answer(5, None) if synched else None)
+    assert conduit.answer(1.0, asked=True, synch=True) == (AckReply(5, None) if synched else None)

@@ -2,8 +2,8 @@ from math import inf
 
 import pytest
 
-from forebay.conduit.core.conduits.receive_manager import Reception
-from forebay.conduit.core.session.identity import LIFE_BITS
+from forebay.conduit.core.conduits.receive_manager import ReceiveManager
+from forebay.conduit.core.session.identity import INCARNATION_BITS
 from forebay.conduit.core.session.peer import Peer
 from forebay.conduit.core.session.settings import SessionSettings
 from forebay.conduit.core.settings import NodeSettings
@@ -34,7 +34,7 @@ class House:
         self.agreed = True
         self.most = None
         settings = NodeSettings(SessionSettings(b"me", max_peers=max_peers), conduits_in=4)
-        self.reception = Reception(settings, self, lambda _: True)
+        self.reception = ReceiveManager(settings, self, lambda _: True)
 
     def take(self, delivery):
         taken = delivery.payloads[: self.most]
@@ -83,7 +83,7 @@ def test_in_the_next_session_of_a_peer_nothing_comes_twice(house, dismissed):
     house.synch(first, 0)
     assert house.samples(first, 0, 1, 2) == [0, 1, 2]
     if dismissed:
-        house.reception.dismiss(first)
+        house.reception.remove_peer(first)
     house.synch(second, 3, unacked=3)
     assert house.samples(second, 0, 1, 2, 3) == [3]
 
@@ -91,11 +91,11 @@ def test_in_the_next_session_of_a_peer_nothing_comes_twice(house, dismissed):
 @pytest.mark.parametrize("dismissed", [True, False], ids=["after its end", "before its end"])
 def test_a_peer_of_the_same_id_that_has_restarted_begins_anew(house, dismissed):
     first, second = peer(), peer(index=1)
-    first.remote_session, second.remote_session = 7 << LIFE_BITS, 8 << LIFE_BITS
+    first.remote_session, second.remote_session = 7 << INCARNATION_BITS, 8 << INCARNATION_BITS
     house.synch(first, 1000)
     assert house.samples(first, 1000, 1001) == [1000, 1001]
     if dismissed:
-        house.reception.dismiss(first)
+        house.reception.remove_peer(first)
     house.synch(second, 999)
     assert house.samples(second, 999, 1000) == [999, 1000]
 
@@ -104,7 +104,7 @@ def test_the_conduit_to_the_node_alone_begins_anew_with_a_session(house):
     first, second = peer(), peer(index=1)
     house.synch(first, 0, conduit=UNICAST)
     house.samples(first, 0, 1, 2, conduit=UNICAST)
-    house.reception.dismiss(first)
+    house.reception.remove_peer(first)
     house.synch(second, 3, unacked=3, conduit=UNICAST)
     assert house.samples(second, 0, 1, 2, conduit=UNICAST) == [0, 1, 2]
 
@@ -115,7 +115,7 @@ def test_only_so_many_earlier_peers_are_remembered():
         one = peer(b"%d" % number)
         house.synch(one, 0)
         house.samples(one, 0)
-        house.reception.dismiss(one)
+        house.reception.remove_peer(one)
     again = [peer(b"%d" % number, index=1) for number in range(3)]
     for one in again:
         house.synch(one, 1, unacked=1)
@@ -154,7 +154,7 @@ def test_with_the_session_ends_what_was_held_back(house):
     house.synch(one, 0)
     house.reception.numbered(one, [data(1)], 1.0)
     house.reception.numbered(one, [data(3)], 1.0)
-    house.reception.dismiss(one)
+    house.reception.remove_peer(one)
     assert house.reception.housekeep(2.0) == []
 
 

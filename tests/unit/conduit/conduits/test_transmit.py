@@ -3,7 +3,7 @@ from math import inf
 
 import pytest
 
-from forebay.conduit.core.conduits.item_encoder import DataForm
+from forebay.conduit.core.conduits.item_encoder import SampleEncoder
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.conduits.transmit import TransmitConduit
 from forebay.conduit.core.errors import SampleTooLargeError
@@ -11,8 +11,8 @@ from forebay.conduit.core.wire.decoder import decode
 from forebay.conduit.core.wire.messages import Data, Synch
 
 SETTINGS = ConduitSettings(window_octets=400, window_samples=20, latency_budget=0.0, mtu=100)
-RELIABLE = DataForm(1, reliable=True)
-UNRELIABLE = DataForm(1, reliable=False)
+RELIABLE = SampleEncoder(1, reliable=True)
+UNRELIABLE = SampleEncoder(1, reliable=False)
 
 
 class Sender:
@@ -339,13 +339,13 @@ def test_numbers_wrap():
 )
 def test_a_sample_beyond_a_limit_is_an_error_that_names_it(settings, size, limit, name):
     conduit = TransmitConduit(0, settings, 0)
-    conduit.cutter.is_large(RELIABLE, [b"x" * (limit - 5)])
+    conduit.fragmenter.is_large(RELIABLE, [b"x" * (limit - 5)])
     with pytest.raises(SampleTooLargeError, match=rf"{name} of {limit} octets") as caught:
-        conduit.cutter.is_large(RELIABLE, [b"", b"x" * size])
+        conduit.fragmenter.is_large(RELIABLE, [b"", b"x" * size])
     assert (caught.value.limit, caught.value.size) == (limit, size + 5)
 
 
 def test_the_marker_of_its_conduit_takes_room():
     conduit = TransmitConduit(7, SETTINGS, 0)
     with pytest.raises(SampleTooLargeError, match="mtu of 98 octets"):
-        conduit.cutter.is_large(RELIABLE, [b"x" * 94])
+        conduit.fragmenter.is_large(RELIABLE, [b"x" * 94])

@@ -3,16 +3,16 @@ from random import Random
 
 import pytest
 
-from forebay.conduit.core.conduits.item_encoder import DataForm
+from forebay.conduit.core.conduits.item_encoder import SampleEncoder
 from forebay.conduit.core.conduits.settings import ConduitSettings
-from forebay.conduit.core.conduits.transmit_manager import Transmission
+from forebay.conduit.core.conduits.transmit_manager import TransmitManager
 from forebay.conduit.core.session.peer import Peer
 from forebay.conduit.core.session.settings import SessionSettings
 from forebay.conduit.core.settings import NodeSettings
 from forebay.conduit.core.wire.messages import AckNack
 
 CONDUIT = ConduitSettings(window_samples=2, latency_budget=1.0, synch_interval=5.0)
-FORM = DataForm(9, reliable=True)
+FORM = SampleEncoder(9, reliable=True)
 PEERS = 3
 
 
@@ -21,21 +21,21 @@ class Site:
 
     def __init__(self):
         settings = NodeSettings(SessionSettings(b"own"), multicast=(CONDUIT,), unicast=CONDUIT)
-        self.transmission = Transmission(settings, Random(1))
+        self.transmission = TransmitManager(settings, Random(1))
         self.peers = [Peer(index, f"peer-{index}", 0) for index in range(PEERS)]
         for peer in self.peers:
             self.transmission.join(peer, 0.0)
         self.housekeep(0.0)
 
-    def outlet(self, peer):
+    def writer(self, peer):
         return self.transmission.find(-peer - 1)
 
     def write(self, peer, count, now):
-        return self.transmission.use(self.outlet(peer)).write(FORM, [b"sample"] * count, now)
+        return self.transmission.use(self.writer(peer)).write(FORM, [b"sample"] * count, now)
 
     def acknowledge(self, peer, now):
         """All that has gone out to it."""
-        sent = self.outlet(peer).conduit.sent & 0x3FFF
+        sent = self.writer(peer).conduit.sent & 0x3FFF
         return self.transmission.acknowledge(self.peers[peer], AckNack(1, sent, None), now)
 
     def housekeep(self, now):
@@ -86,7 +86,7 @@ def test_an_acknowledgement_lets_those_write_who_wait(site):
 
 def test_the_conduit_of_a_peer_that_has_gone_is_due_no_more(site):
     site.write(1, 1, 10.0)
-    gone = site.outlet(1)
+    gone = site.writer(1)
     site.transmission.leave(site.peers[1])
     site.transmission.use(gone)
     site.housekeep(10.0)

@@ -24,16 +24,16 @@ def test_the_index_covers_the_sample_that_is_not_there_yet():
 def test_acknowledged_samples_make_room():
     window = TransmitWindow(10, 3, first=0)
     window.append([b"12345", b"123"])
-    assert (window.free_octets, window.free_samples) == (2, 1)
+    assert (window.free_bytes, window.free_samples) == (2, 1)
     window.release(1)
-    assert (window.free_octets, window.free_samples) == (7, 2)
+    assert (window.free_bytes, window.free_samples) == (7, 2)
 
 
 def test_room_that_an_acknowledgement_opens_ends_at_its_first_unacknowledged_sample():
     window = TransmitWindow(10, 3, first=0)
     window.append([b"12345", b"123"])
     window.release(2)
-    assert (window.used, window.unacknowledged, window.free_octets) == (0, 0, 10)
+    assert (window.used, window.unacknowledged, window.free_bytes) == (0, 0, 10)
 
 
 def test_the_ring_wraps_within_a_sample():
@@ -49,9 +49,9 @@ def test_a_full_window_drains_before_it_takes_more():
     window.append([b"12", b"34", b"56"])
     window.draining = True
     window.release(2)
-    assert (window.free_samples, window.free_octets) == (0, 0)
+    assert (window.free_samples, window.free_bytes) == (0, 0)
     window.release(3)
-    assert (window.free_samples, window.free_octets) == (10, 10)
+    assert (window.free_samples, window.free_bytes) == (10, 10)
     assert not window.draining
 
 
@@ -72,7 +72,7 @@ def test_it_holds_what_a_list_would_hold(steps):
     window, kept = TransmitWindow(24, 6, first=120), []
     for samples, released in steps:
         for sample in samples:
-            if window.free_samples and window.free_octets >= len(sample):
+            if window.free_samples and window.free_bytes >= len(sample):
                 window.append([sample])
                 kept.append(sample)
         done = min(released, window.unacknowledged)

@@ -3,7 +3,7 @@ from random import Random
 import pytest
 
 from forebay.conduit.core.conduits.publisher import PublisherSettings
-from forebay.conduit.core.declarations.declaration_registry import Register
+from forebay.conduit.core.declarations.declaration_registry import DeclarationRegistry
 from forebay.conduit.core.declarations.settings import DeclarationSettings
 from forebay.conduit.core.session.peer import Peer
 from forebay.conduit.core.subscribers import Subscription
@@ -16,20 +16,20 @@ class Told:
     """What peers are told, and the node's owner."""
 
     def __init__(self):
-        self.told = []
+        self.qos = []
         self.events = []
         self.room = True
         self.acked = True
         self.agreed = ALL_AGREED
         self.woken = 0
-        self.fault = None
+        self.problem = None
 
-    def tell(self, peer, messages, now):
-        self.told += [(peer.index, message) for message in messages]
+    def send(self, peer, messages, now):
+        self.qos += [(peer.index, message) for message in messages]
 
     def check(self, peer, message):
-        if self.fault:
-            raise self.fault
+        if self.problem:
+            raise self.problem
 
     def has_room(self, peer):
         return self.room
@@ -46,7 +46,7 @@ class Told:
     def agreement(self, peer):
         return self.agreed
 
-    def note(self, event):
+    def emit(self, event):
         self.events.append(event)
 
     def wake(self):
@@ -57,8 +57,8 @@ class Site:
     """A register, and peers that are played by the test."""
 
     def __init__(self, **limits):
-        self.announcer = Told()
-        self.register = Register(b"mmm", DeclarationSettings(**limits), Random(1), self.announcer)
+        self.host = Told()
+        self.register = DeclarationRegistry(b"mmm", DeclarationSettings(**limits), Random(1), self.host)
         self.now = 100.0
         self.peers = {}
 
@@ -67,11 +67,11 @@ class Site:
         peer.peer_id = peer_id or b"p%d" % index
         peer.establish()
         peer.announced = True
-        self.register.welcome(peer, self.now)
+        self.register.add_peer(peer, self.now)
         return peer
 
     def leave(self, index):
-        self.register.dismiss(self.peers.pop(index))
+        self.register.remove_peer(self.peers.pop(index))
         self.settle()
 
     def settle(self, seconds=0.0):
@@ -84,11 +84,11 @@ class Site:
 
     def take(self):
         """Declarations that peers were told, in their order, and whether these were committed."""
-        told, self.announcer.told = self.announcer.told, []
+        told, self.host.qos = self.host.qos, []
         return [(index, *message.declarations) for index, message in told]
 
     def events(self):
-        events, self.announcer.events = self.announcer.events, []
+        events, self.host.events = self.host.events, []
         return events
 
     def publish(self, rid, **options):
@@ -102,7 +102,7 @@ class Site:
         return subscription
 
     def uri(self, rid):
-        return self.register.directory.names.resources.uri(rid)
+        return self.register.routing.names.resources.uri(rid)
 
 
 @pytest.fixture

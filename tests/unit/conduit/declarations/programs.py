@@ -67,10 +67,10 @@ class Program:
         return self.register.subscribers(self.node.publisher(publisher).settings.rid)
 
     def knows(self, uri):
-        return self.register.directory.names.resources.exactly(uri)
+        return self.register.routing.names.resources.exactly(uri)
 
 
 def meet(net, *programs):
     """Wait until all have sessions with each other, and know what there is."""
     net.run_until(lambda: all(len(each.sim.peers) == len(programs) - 1 for each in programs))
-    net.run_until(lambda: all(book.caught_up for each in programs for book in each.register.books.values()))
+    net.run_until(lambda: all(book.caught_up for each in programs for book in each.register.remotes.values()))

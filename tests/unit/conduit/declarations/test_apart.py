@@ -129,7 +129,7 @@ def test_it_all_goes_with_the_peer(net):
     net.kill("other")
     net.run_until(lambda: not one.sim.peers)
     assert not one.reaches(publisher)
-    index = one.register.directory._remote
+    index = one.register.routing._remote
     assert (index._selected, index._by_rid) == ({}, {})
 
 

@@ -2,12 +2,12 @@
 
 import pytest
 
-from forebay.conduit.core.conduits.publisher import MOST_BLOCKED
+from forebay.conduit.core.conduits.publisher import MAX_BLOCKED
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.declarations.resources import OWN
 from forebay.conduit.core.declarations.settings import DeclarationSettings
 from forebay.conduit.core.errors import InvalidUriError, SampleTooLargeError, WindowFullError
-from forebay.conduit.core.loopback import MOST_SAMPLES
+from forebay.conduit.core.loopback import MAX_SAMPLES
 from forebay.conduit.core.wire.extras import Extra, Extras
 from forebay.conduit.core.wire.messages import (
     Commit,
@@ -41,7 +41,7 @@ def write_uri(source, uri, *samples):
 
 
 def test_ids_of_uris_that_were_written_by_name_are_forgotten(net):
-    limits = DeclarationSettings(most_named=20, kept_samples=5)
+    limits = DeclarationSettings(max_implicit=20, kept_samples=5)
     source, sink = programs(net, "source", "sink", declarations=limits)
     subscriber = sink.subscribe("/a/**", mode=SubscriptionMode.PULL)
     net.run(0.5)
@@ -49,14 +49,14 @@ def test_ids_of_uris_that_were_written_by_name_are_forgotten(net):
         write_uri(source, f"/a/{number}", b"%d" % number)
         net.run(0.05)
     assert len(source.register.own.definitions) <= 21
-    assert len(sink.register.books[0].resources) <= 21
+    assert len(sink.register.remotes[0].resources) <= 21
     sink.call("pull", subscriber)
     net.run(0.5)
     assert sink.received == {f"/a/{number}": [b"%d" % number] for number in range(295, 300)}
 
 
 def test_ids_that_samples_are_kept_of_stay_however_many_they_are(net):
-    limits = DeclarationSettings(most_named=10, kept_samples=50)
+    limits = DeclarationSettings(max_implicit=10, kept_samples=50)
     source, sink = programs(net, "source", "sink", declarations=limits)
     subscriber = sink.subscribe("/a/**", mode=SubscriptionMode.PULL)
     net.run(0.5)
@@ -69,7 +69,7 @@ def test_ids_that_samples_are_kept_of_stay_however_many_they_are(net):
 
 
 def test_a_uri_that_is_written_again_and_again_is_defined_once(net):
-    limits = DeclarationSettings(most_named=4, kept_samples=1)
+    limits = DeclarationSettings(max_implicit=4, kept_samples=1)
     source, sink = programs(net, "source", "sink", declarations=limits)
     sink.subscribe("/a/**", mode=SubscriptionMode.PULL)
     net.run(0.5)
@@ -84,7 +84,7 @@ def test_a_uri_that_is_written_again_and_again_is_defined_once(net):
 
 
 def test_uris_that_wait_for_their_ids_are_bounded(net):
-    limits = DeclarationSettings(most_named=10)
+    limits = DeclarationSettings(max_implicit=10)
     source, sink = programs(net, "source", "sink", declarations=limits)
     sink.subscribe("/a/**", mode=SubscriptionMode.PULL)
     net.run(0.5)
@@ -95,7 +95,7 @@ def test_uris_that_wait_for_their_ids_are_bounded(net):
 
 
 def test_samples_that_are_kept_for_a_subscriber_are_bounded_by_their_octets(net):
-    limits = DeclarationSettings(kept_octets=1000)
+    limits = DeclarationSettings(kept_bytes=1000)
     source, sink = programs(net, "source", "sink", declarations=limits)
     subscriber = sink.subscribe("/a", mode=SubscriptionMode.PULL)
     publisher = source.publish("/a")
@@ -112,7 +112,7 @@ def test_writes_by_uri_that_wait_are_bounded(net):
     sink.subscribe("/a")
     net.run(0.5)
     net.part(["source"], ["sink"])
-    for _ in range(MOST_BLOCKED + 2):
+    for _ in range(MAX_BLOCKED + 2):
         source.participant.write_uri("/a", [b"x"], net.now)
     with pytest.raises(WindowFullError):
         source.participant.write_uri("/a", [b"x"], net.now)
@@ -122,13 +122,13 @@ def test_unreliable_samples_for_own_subscribers_are_bounded(net):
     (alone,) = programs(net, "alone")
     alone.subscribe("/a")
     for _ in range(3):
-        alone.participant.write_uri("/a", [b"x"] * MOST_SAMPLES, net.now, reliable=False)
+        alone.participant.write_uri("/a", [b"x"] * MAX_SAMPLES, net.now, reliable=False)
     net.pump(alone.sim)
-    assert len(alone.received["/a"]) == MOST_SAMPLES
+    assert len(alone.received["/a"]) == MAX_SAMPLES
 
 
 def test_a_peer_that_asks_and_does_not_take_the_answers_loses_its_session(net):
-    limits = DeclarationSettings(most_untold=50)
+    limits = DeclarationSettings(max_unsent=50)
     source, sink = programs(net, "source", "sink", declarations=limits, conduit=ConduitSettings(window_samples=4))
     peer = next(iter(source.node.sessions.peers))
     for number in range(100):
@@ -140,7 +140,7 @@ def test_a_peer_that_asks_and_does_not_take_the_answers_loses_its_session(net):
 
 
 def test_queries_of_a_peer_that_programs_put_off_are_bounded(make_site):
-    site = make_site(most_queries=3)
+    site = make_site(max_queries=3)
     peer = site.meet(1)
     queries = site.register.queries
     from forebay.conduit.core.declarations.queries import Queryable
@@ -149,7 +149,7 @@ def test_queries_of_a_peer_that_programs_put_off_are_bounded(make_site):
     for number in range(5):
         site.register.receive(peer, Query(2, False, 0, number, "/a", b""), site.now)
     site.settle()
-    told = [message for _, message in site.announcer.told]
+    told = [message for _, message in site.host.qos]
     assert [(reply.query, reply.final, bool(reply.payload)) for reply in told] == [(3, True, True), (4, True, True)]
 
 
@@ -158,7 +158,7 @@ def test_a_peer_opens_only_what_the_node_has_asked_for(site):
     site.subscribe(7, history=3)
     for rid in range(1000):
         site.register.recipients(peer, Data(2, True, False, 0, rid, 0, b""))
-    assert site.register.books[1].opened == {7}
+    assert site.register.remotes[1].opened == {7}
 
 
 @pytest.mark.parametrize("uri", ["/" + "x" * 5000, "not a uri", "/a//b"], ids=["long", "relative", "empty part"])
@@ -166,18 +166,18 @@ def test_no_look_up_of_a_uri_that_can_not_be_is_remembered(site, uri):
     peer = site.meet(1)
     recipients = site.register.recipients(peer, WriteData(0, True, False, 0, uri, b""))
     assert recipients.subscriptions == ()
-    assert site.register.directory._recipients == {}
+    assert site.register.routing._recipients == {}
 
 
 def test_look_ups_are_bounded(site, monkeypatch):
-    monkeypatch.setattr("forebay.conduit.core.declarations.routing_table.MOST_REMEMBERED", 100)
+    monkeypatch.setattr("forebay.conduit.core.declarations.routing_table.MAX_CACHED", 100)
     peer = site.meet(1)
     for number in range(1000):
         site.register.recipients(peer, WriteData(0, True, False, 0, f"/{number}", b""))
         site.register.recipients(peer, Data(0, True, False, 0, number, None, b""))
-        site.register.directory.reach_uri(f"/{number}")
-    assert len(site.register.directory._recipients) <= 100
-    assert len(site.register.directory._reaches) <= 100
+        site.register.routing.targets_for_uri(f"/{number}")
+    assert len(site.register.routing._recipients) <= 100
+    assert len(site.register.routing._targets) <= 100
 
 
 @pytest.mark.parametrize(
@@ -190,7 +190,7 @@ def test_look_ups_are_bounded(site, monkeypatch):
 def test_what_waits_for_a_commit_is_bounded_and_still_refused(site, declaration):
     site.meet(1)
     site.hear(1, declaration, committed=False)
-    (pending,) = site.register.books[1].pending
+    (pending,) = site.register.remotes[1].pending
     assert len(pending[1]) < 300
     site.hear(1, Commit(9), committed=False)
     ((_, result),) = site.take()
@@ -198,12 +198,12 @@ def test_what_waits_for_a_commit_is_bounded_and_still_refused(site, declaration)
 
 
 def test_definitions_that_come_and_go_leave_nothing(site):
-    from forebay.conduit.core.declarations.declared_qos import NOTHING
-    from forebay.conduit.core.declarations.events import Meaning
+    from forebay.conduit.core.declarations.declared_qos import UNSPECIFIED_QOS
+    from forebay.conduit.core.declarations.events import ResourceSpec
 
     site.meet(1)
     for number in range(1000):
-        definition = site.register.own.define(None, Meaning(f"/{number}", NOTHING), site.now)
+        definition = site.register.own.define(None, ResourceSpec(f"/{number}", UNSPECIFIED_QOS), site.now)
         site.register.own.undefine(definition.number)
     definer = site.register.definer
     assert len(definer._due) <= 200
@@ -216,11 +216,11 @@ def test_a_publisher_that_comes_and_goes_leaves_nothing(site):
     for rid in range(1, 500):
         settings = site.publish(rid, history=3)
         site.register.unpublish(settings, site.now)
-    own, places = site.register.own, site.register.places
+    own, places = site.register.own, site.register.unicast_slots
     assert not own.published
     assert not places._opened
     assert not site.register.histories._histories
-    assert len(site.register.teller.chronicle._order) <= 16
+    assert len(site.register.sender.log._order) <= 16
 
 
 def test_peers_that_come_and_go_leave_nothing(net):
@@ -235,16 +235,16 @@ def test_peers_that_come_and_go_leave_nothing(net):
     net.kill("sink")
     net.run(5.0)
     node, register = source.node, source.register
-    assert len(register.books) == len(node.sessions.peers) == 0
+    assert len(register.remotes) == len(node.sessions.peers) == 0
     assert len(node.reception._conduits) == len(node.reception._late) == 0
     assert len(node.transmission._unicast) == 0
-    assert not register.teller._behind
-    assert not register.teller._catching_up
+    assert not register.sender._behind
+    assert not register.sender._catching_up
     assert not register.histories._catching_up
-    assert not register.keeper._waiting
-    assert [use.owner for uses in register.directory.uses._told.values() for use in uses] == [OWN]
+    assert not register.sample_buffer._waiting
+    assert [use.owner for uses in register.routing.uses._told.values() for use in uses] == [OWN]
     assert [each.peer_id for each in source.participant.known()] == [b"", b""]
-    assert len(node.transmission.outlet(0).conduit.cutter._takes) == 0
+    assert len(node.transmission.writer(0).conduit.fragmenter._takes) == 0
 
 
 def test_a_query_or_an_answer_that_is_too_large_is_an_error_for_who_gives_it(net):
@@ -293,7 +293,7 @@ def test_kept_samples_that_are_too_large_for_a_peer_are_left_out_and_counted(net
     plain.subscribe("/a", history=5)
     net.run(1.0)
     assert plain.received["/a"] == [b"one", b"two", b"three"]
-    assert source.node.untold == 1
+    assert source.node.oversized == 1
 
 
 def test_large_samples_are_kept_for_late_joiners_too(net):

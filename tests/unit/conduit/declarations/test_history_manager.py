@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.conduit.core.declarations.history_manager import History
+from forebay.conduit.core.declarations.history_manager import SampleHistory
 from forebay.conduit.core.declarations.settings import DeclarationSettings
 from forebay.conduit.core.wire.extras import Extra, Extras
 from support.conduit.simnet import SimNet, Weather, numbered
@@ -24,7 +24,7 @@ def programs(net, *names, **options):
 
 
 def test_a_history_is_bounded_by_samples_and_octets():
-    history = History(10)
+    history = SampleHistory(10)
     history.publishers[3] += 1
     history.keep([b"1", b"2", b"3", b"4"])
     assert list(history.samples) == [b"2", b"3", b"4"]
@@ -149,7 +149,7 @@ def test_a_dead_late_joiner_holds_nobody_up_for_longer_than_its_lease(net):
 
 
 def test_with_its_last_publisher_the_history_goes(net):
-    source, sink = programs(net, "source", "sink", declarations=DeclarationSettings(history_octets=8))
+    source, sink = programs(net, "source", "sink", declarations=DeclarationSettings(history_bytes=8))
     for _ in range(2):
         publisher = source.publish("/a", history=2)
         net.run(0.5)

@@ -5,7 +5,7 @@ import pytest
 from forebay.conduit.core.conduits.publisher import Congestion
 from forebay.conduit.core.declarations.events import DeclarationKind
 from forebay.conduit.core.errors import WindowFullError
-from forebay.conduit.core.loopback import MOST_SAMPLES
+from forebay.conduit.core.loopback import MAX_SAMPLES
 from forebay.conduit.core.wire.messages import ResultStatus
 from support.conduit.simnet import SimNet, Weather, numbered
 
@@ -139,7 +139,7 @@ def test_a_writer_waits_for_own_subscribers_as_its_congestion_says(net, alone, c
     publisher = alone.publish("/a", congestion=congestion)
     other = alone.publish("/b", congestion=congestion)
     net.run(0.1)
-    samples = numbered(MOST_SAMPLES)
+    samples = numbered(MAX_SAMPLES)
     alone.write(publisher, *samples)
     if congestion is Congestion.ERROR:
         with pytest.raises(WindowFullError):
@@ -149,7 +149,7 @@ def test_a_writer_waits_for_own_subscribers_as_its_congestion_says(net, alone, c
         counts = {"block": write.pending, "drop": write.dropped, "spill": write.spilled}
         assert counts[congestion.value] == 1
     assert alone.write(other, b"1").written == 1
-    allowed[0] = MOST_SAMPLES
+    allowed[0] = MAX_SAMPLES
     net.run(1.0)
     if congestion is Congestion.SPILL:
         assert alone.sim.listener.rooms == [publisher]

@@ -1,8 +1,8 @@
 import pytest
 
 from forebay.conduit.core.conduits.publisher import Congestion
-from forebay.conduit.core.declarations.declaration_registry import Known
-from forebay.conduit.core.declarations.declared_qos import Told
+from forebay.conduit.core.declarations.declaration_registry import KnownDeclaration
+from forebay.conduit.core.declarations.declared_qos import DeclaredQos
 from forebay.conduit.core.declarations.events import DeclarationChange, DeclarationKind
 from forebay.conduit.core.declarations.settings import DeclarationSettings
 from forebay.conduit.core.errors import (
@@ -130,7 +130,7 @@ def test_an_id_for_all_nodes_is_used_by_others(net, pair):
     net.run_until(lambda: source.reaches(publisher))
     source.call("forget_selection", sid)
     net.run(0.5)
-    assert sink.register.directory.names.uri(sid, {}) == ""
+    assert sink.register.routing.names.uri(sid, {}) == ""
 
 
 def test_pulled_samples_come_when_they_are_asked_for(net, pair):
@@ -323,8 +323,8 @@ def test_all_is_forgotten(net, pair):
     net.run(0.5)
     for program in (source, sink):
         assert program.participant.known() == []
-        assert len(program.register.directory.names.resources) == 0
-        assert len(program.register.teller.chronicle) == 0
+        assert len(program.register.routing.names.resources) == 0
+        assert len(program.register.sender.log) == 0
     assert len(sink.events(DeclarationChange.FORGOTTEN)) == len(sink.events(DeclarationChange.DECLARED))
     for name, number, error in (
         ("forget_subscriber", subscriber, UnknownDeclarationError),
@@ -358,7 +358,9 @@ def test_tokens_live_as_long_as_their_session(net, pair):
 def test_known_tells_own_ones_first(net, pair):
     source, _ = pair
     source.subscribe(5, mode=SubscriptionMode.PULL)
-    assert source.participant.known() == [Known(b"", DeclarationKind.SUBSCRIBER, 5, "", SubscriptionMode.PULL)]
+    assert source.participant.known() == [
+        KnownDeclaration(b"", DeclarationKind.SUBSCRIBER, 5, "", SubscriptionMode.PULL)
+    ]
 
 
 def test_a_resource_lives_as_long_as_one_stands_on_it(net, pair):
@@ -375,7 +377,7 @@ def test_a_resource_lives_as_long_as_one_stands_on_it(net, pair):
 
 def test_quality_comes_from_the_definition(net, pair):
     source, sink = pair
-    sink.define("/a", told=Told(reliable=False))
+    sink.define("/a", qos=DeclaredQos(reliable=False))
     net.run(0.5)
     publisher = source.publish("/a")
     assert not source.node.publisher(publisher).settings.reliable
@@ -385,18 +387,18 @@ def test_quality_comes_from_the_definition(net, pair):
 def test_who_uses_a_resource_first_keeps_its_quality(net, pair):
     source, sink = pair
     source.publish(5)
-    definition = sink.define("/a", rid=5, told=Told(reliable=False))
+    definition = sink.define("/a", rid=5, qos=DeclaredQos(reliable=False))
     net.run(0.5)
     assert definition.status is ResultStatus.CONFLICT
     (event,) = source.conflicts
-    assert (event.first.told, event.second.told) == (Told(reliable=True), Told(reliable=False))
+    assert (event.first.qos, event.second.qos) == (DeclaredQos(reliable=True), DeclaredQos(reliable=False))
     assert not source.knows("/a")
 
 
 def test_an_own_use_contradicts_too(net, pair):
     _, sink = pair
     sink.publish(5)
-    assert sink.define("/a", rid=5, told=Told(reliable=False)).status is ResultStatus.CONFLICT
+    assert sink.define("/a", rid=5, qos=DeclaredQos(reliable=False)).status is ResultStatus.CONFLICT
     assert len(sink.conflicts) == 1
 
 
@@ -404,7 +406,7 @@ def test_late_joiners_get_the_history_first_then_what_is_fresh(net):
     source = Program(net, "source", lease=20.0)
     first = [source.define(f"/first/{number}", rid=number + 1) for number in range(300)]
     late = Program(net, "late", lease=20.0)
-    net.run_until(lambda: late.register.books)
+    net.run_until(lambda: late.register.remotes)
     source.define("/fresh", rid=1000)
     source.call("forget_resource", first[299].number)
     net.run_until(lambda: late.knows("/fresh"))
@@ -436,7 +438,7 @@ def test_switching_keeps_order_and_once_only(loss):
     other = two.received["/a"]
     assert other
     assert other == samples[samples.index(other[0]) :][: len(other)]
-    assert source.node.publisher(publisher).way.outlet.conduit.peer is not None
+    assert source.node.publisher(publisher).route.writer.conduit.peer is not None
 
 
 def test_while_one_subscribes_the_others_are_left_alone(net):
@@ -445,11 +447,11 @@ def test_while_one_subscribes_the_others_are_left_alone(net):
     one.subscribe("/a")
     publisher = source.publish("/a", switching=True)
     net.run_until(lambda: source.reaches(publisher))
-    before = source.node.transmission.outlet(0).conduit.window.next
+    before = source.node.transmission.writer(0).conduit.window.next
     source.write(publisher, *numbered(10))
     net.run(0.5)
     assert one.received["/a"] == numbered(10)
-    assert source.node.transmission.outlet(0).conduit.window.next == before
+    assert source.node.transmission.writer(0).conduit.window.next == before
 
 
 def test_a_unicast_resource_has_one_subscriber(net):
@@ -463,12 +465,12 @@ def test_a_unicast_resource_has_one_subscriber(net):
     two.subscribe("/a")
     two.subscribe("/*")
     net.run(0.5)
-    before = source.node.transmission.outlet(0).conduit.window.next
+    before = source.node.transmission.writer(0).conduit.window.next
     source.write(publisher, b"1")
     net.run(0.5)
     assert one.received["/a"] == [b"1"]
     assert two.deliveries == []
-    assert source.node.transmission.outlet(0).conduit.window.next == before
+    assert source.node.transmission.writer(0).conduit.window.next == before
     assert len(two.refusals) == 1
     assert "unicast" in two.refusals[0].reason
     assert len(source.refusals) == 2
@@ -488,7 +490,7 @@ def test_what_waits_for_its_way_is_dropped_with_its_publisher(net, pair):
 
 def test_with_a_resource_that_is_refused_its_publisher_goes(net):
     source = Program(net, "source", lease=20.0)
-    sink = Program(net, "sink", lease=20.0, declarations=DeclarationSettings(most_declarations=1))
+    sink = Program(net, "sink", lease=20.0, declarations=DeclarationSettings(max_declarations=1))
     meet(net, source, sink)
     source.define("/a")
     net.run(0.5)

@@ -2,10 +2,17 @@
 
 import pytest
 
-from forebay.conduit.core.declarations.declaration_sender import Chronicle, Entry
-from forebay.conduit.core.declarations.declared_qos import NOTHING, Told, contradict, properties_of, together, told_by
-from forebay.conduit.core.declarations.events import Meaning
-from forebay.conduit.core.declarations.resources import CHOSEN_RIDS, Resources
+from forebay.conduit.core.declarations.declaration_sender import DeclarationLog, Entry
+from forebay.conduit.core.declarations.declared_qos import (
+    UNSPECIFIED_QOS,
+    DeclaredQos,
+    declared_qos_properties,
+    merge_qos,
+    qos_conflict,
+    read_declared_qos,
+)
+from forebay.conduit.core.declarations.events import ResourceSpec
+from forebay.conduit.core.declarations.resources import CHOSEN_RIDS, ResourceTable
 from forebay.conduit.core.declarations.sample_buffer import opens_at
 from forebay.conduit.core.declarations.settings import DeclarationSettings
 from forebay.conduit.core.errors import SettingError
@@ -14,7 +21,7 @@ from forebay.conduit.core.wire.properties import Durability, PropertyId, number_
 
 
 def test_a_chronicle_is_read_in_order_and_without_what_was_struck_out():
-    chronicle = Chronicle()
+    chronicle = DeclarationLog()
     serials = [chronicle.add(PublisherDeclaration(rid)) for rid in range(100)]
     for serial in serials[10:]:
         chronicle.remove(serial)
@@ -43,36 +50,40 @@ def test_when_a_period_opens(period, now, opens):
 
 
 @pytest.mark.parametrize(
-    "told", [NOTHING, Told(reliable=True), Told(reliable=False, durability=Durability.TRANSIENT)], ids=str
+    "told",
+    [UNSPECIFIED_QOS, DeclaredQos(reliable=True), DeclaredQos(reliable=False, durability=Durability.TRANSIENT)],
+    ids=str,
 )
 def test_what_is_told_goes_to_properties_and_back(told):
-    assert told_by(properties_of(told)) == told
+    assert read_declared_qos(declared_qos_properties(told)) == told
 
 
 def test_a_wrong_value_tells_nothing():
-    assert told_by((number_property(PropertyId.DURABILITY, 9),)) is None
+    assert read_declared_qos((number_property(PropertyId.DURABILITY, 9),)) is None
 
 
 def test_what_is_absent_contradicts_nothing():
-    assert not contradict(Told(reliable=True), Told(durability=Durability.PERSISTENT))
-    assert contradict(Told(reliable=True), Told(reliable=False))
-    assert together(Told(reliable=True), Told(False, Durability.PERSISTENT)) == Told(True, Durability.PERSISTENT)
+    assert not qos_conflict(DeclaredQos(reliable=True), DeclaredQos(durability=Durability.PERSISTENT))
+    assert qos_conflict(DeclaredQos(reliable=True), DeclaredQos(reliable=False))
+    assert merge_qos(DeclaredQos(reliable=True), DeclaredQos(False, Durability.PERSISTENT)) == DeclaredQos(
+        True, Durability.PERSISTENT
+    )
 
 
 def test_ids_that_a_node_chooses():
-    resources, others = Resources(), Resources()
+    resources, others = ResourceTable(), ResourceTable()
     rid = resources.choose("/a", 0)
     assert rid == others.choose("/a", 0) <= CHOSEN_RIDS
-    resources.hold(0, rid, Meaning("/other", NOTHING))
+    resources.hold(0, rid, ResourceSpec("/other", UNSPECIFIED_QOS))
     assert resources.choose("/a", 0) == rid % CHOSEN_RIDS + 1
-    resources.hold(0, 9999, Meaning("/a", NOTHING))
+    resources.hold(0, 9999, ResourceSpec("/a", UNSPECIFIED_QOS))
     assert resources.choose("/a", 0) == 9999
 
 
 def test_ids_go_on_when_the_small_ones_are_used():
-    resources = Resources()
+    resources = ResourceTable()
     for rid in range(1, CHOSEN_RIDS + 1):
-        resources.hold(0, rid, Meaning(f"/{rid}", NOTHING))
+        resources.hold(0, rid, ResourceSpec(f"/{rid}", UNSPECIFIED_QOS))
     assert resources.choose("/a", 0) > CHOSEN_RIDS
 
 

@@ -5,8 +5,8 @@ from threading import Thread
 import pytest
 
 from forebay.conduit.core.conduits.publisher import PublisherSettings
-from forebay.conduit.core.declarations.declared_qos import NOTHING, Told
-from forebay.conduit.core.declarations.events import DeclarationChange, DeclarationKind, Meaning
+from forebay.conduit.core.declarations.declared_qos import UNSPECIFIED_QOS, DeclaredQos
+from forebay.conduit.core.declarations.events import DeclarationChange, DeclarationKind, ResourceSpec
 from forebay.conduit.core.session.peer import PeerState
 from forebay.conduit.core.wire.extras import NO_EXTRAS, unicast_property
 from forebay.conduit.core.wire.messages import (
@@ -79,12 +79,12 @@ def test_a_history_waits_for_room_and_what_is_fresh_for_the_history(make_site):
     site = make_site(batch=2)
     for rid in range(1, 6):
         site.publish(rid)
-    site.announcer.room = False
+    site.host.room = False
     site.meet(0)
     forgotten = site.publish(6)
     site.register.unpublish(forgotten, site.now)
     assert site.take() == []
-    site.announcer.room = True
+    site.host.room = True
     site.settle()
     assert site.take() == [(0, PublisherDeclaration(rid)) for rid in range(1, 6)]
 
@@ -93,7 +93,7 @@ def test_what_is_forgotten_in_the_middle_of_a_history_is_forgotten_by_those_who_
     site = make_site(batch=1)
     first, second = site.publish(1), site.publish(2)
     room = iter([True, False])
-    site.announcer.has_room = lambda _: next(room, False)
+    site.host.has_room = lambda _: next(room, False)
     site.meet(0)
     assert site.take() == [(0, PublisherDeclaration(1))]
     site.register.unpublish(first, site.now)
@@ -115,13 +115,13 @@ def test_samples_are_wanted_while_a_peer_subscribes(site):
 
 
 def test_who_has_not_acknowledged_its_history_is_reached_by_id_alone(site):
-    site.announcer.acked = False
-    site.register.own.define(5, Meaning("/a", NOTHING), site.now)
+    site.host.acked = False
+    site.register.own.define(5, ResourceSpec("/a", UNSPECIFIED_QOS), site.now)
     site.meet(0)
     site.hear(0, ResourceDeclaration(6, "/*"), SubscriberDeclaration(6))
     assert not site.register.subscribers(5)
     assert site.register.due(site.now) <= site.now + 0.01
-    site.announcer.acked = True
+    site.host.acked = True
     site.settle()
     assert site.register.subscribers(5) == {0}
     assert site.register.due(site.now) == float("inf")
@@ -130,7 +130,7 @@ def test_who_has_not_acknowledged_its_history_is_reached_by_id_alone(site):
 def test_a_subscription_before_its_definition(site):
     site.meet(0)
     site.hear(0, SubscriberDeclaration(6))
-    site.register.own.define(5, Meaning("/a", NOTHING), site.now)
+    site.register.own.define(5, ResourceSpec("/a", UNSPECIFIED_QOS), site.now)
     site.hear(0, Result(0, 0))
     assert not site.register.subscribers(5)
     site.hear(0, ResourceDeclaration(6, "/*"))
@@ -175,8 +175,8 @@ def test_all_of_a_peer_goes_with_it_and_nothing_else(site):
     assert site.register.subscribers(5) == {1}
     site.leave(1)
     assert site.uri(5) == ""
-    assert site.register.directory.names.uri(-1, {}) == ""
-    assert site.register.directory.uses.contradiction(5, Told(True)) is None
+    assert site.register.routing.names.uri(-1, {}) == ""
+    assert site.register.routing.uses.contradiction(5, DeclaredQos(True)) is None
 
 
 class TestTransactions:
@@ -221,7 +221,7 @@ class TestTransactions:
             TokenDeclaration(1, "/t"),
         ]
         assert asked(site, 0, *good, wrong) == (status, rid)
-        assert len(site.register.books[0]) == 0
+        assert len(site.register.remotes[0]) == 0
         assert site.uri(5) == ""
         assert asked(site, 0, *good)[0] is ResultStatus.OK
 
@@ -232,14 +232,14 @@ class TestTransactions:
         assert site.uri(5) == "/a"
 
     def test_too_large(self, make_site):
-        site = make_site(most_pending=2)
+        site = make_site(max_pending=2)
         site.meet(0)
         many = [PublisherDeclaration(rid) for rid in (4, 5, 6)]
         assert asked(site, 0, *many) == (ResultStatus.TRANSACTION_SIZE, 4)
         assert asked(site, 0, *many[:2])[0] is ResultStatus.OK
 
     def test_no_space(self, make_site):
-        site = make_site(most_declarations=2)
+        site = make_site(max_declarations=2)
         site.meet(0)
         assert asked(site, 0, *(PublisherDeclaration(rid) for rid in (4, 5, 6))) == (ResultStatus.NO_SPACE, 6)
 
@@ -273,7 +273,7 @@ class TestTransactions:
 
 class TestDefinitions:
     def define(self, site, rid=5, uri="/a"):
-        return site.register.own.define(rid, Meaning(uri, NOTHING), site.now)
+        return site.register.own.define(rid, ResourceSpec(uri, UNSPECIFIED_QOS), site.now)
 
     @pytest.mark.parametrize("status", [each for each in ResultStatus if each not in (0, ResultStatus.AGAIN)])
     def test_a_peer_may_refuse(self, site, status):
@@ -369,7 +369,7 @@ def asked_while_asking(site, declaration):
 
 class TestContradictions:
     def test_a_committed_definition_of_something_else_ends_the_session_of_a_zhe_program(self, site):
-        site.announcer.agreed = NO_EXTRAS
+        site.host.agreed = NO_EXTRAS
         site.meet(0)
         site.meet(1)
         site.hear(0, ResourceDeclaration(5, "/a"))
@@ -386,10 +386,10 @@ class TestContradictions:
         site.hear(0, PublisherDeclaration(5, UNRELIABLE))
         site.hear(1, ResourceDeclaration(5, "/a", (number_property(PropertyId.RELIABILITY, 1),)))
         assert site.peers[1].state is PeerState.ESTABLISHED
-        assert site.register.directory.names.resources.get(5).meaning == Meaning("/a", Told(reliable=False))
+        assert site.register.routing.names.resources.get(5).spec == ResourceSpec("/a", DeclaredQos(reliable=False))
         (event,) = [event for event in site.events() if event.change is DeclarationChange.CONFLICT]
         assert (event.kind, event.rid) == (DeclarationKind.RESOURCE, 5)
-        assert (event.first.told, event.second.told) == (Told(reliable=False), Told(reliable=True))
+        assert (event.first.qos, event.second.qos) == (DeclaredQos(reliable=False), DeclaredQos(reliable=True))
 
     def test_after_the_use_has_ended_there_is_none(self, site):
         site.meet(0)
@@ -414,16 +414,16 @@ def test_what_is_forgotten_twice_does_no_harm(site):
 
 def test_the_qualities_of_several_publishers(site):
     reliable, unreliable = site.publish(5), site.publish(5, reliable=False)
-    told = Told(reliable=False)
-    assert site.register.directory.uses.contradiction(5, told)
+    told = DeclaredQos(reliable=False)
+    assert site.register.routing.uses.contradiction(5, told)
     site.register.unpublish(reliable, site.now)
-    assert not site.register.directory.uses.contradiction(5, told)
+    assert not site.register.routing.uses.contradiction(5, told)
     site.register.unpublish(unreliable, site.now)
-    assert not site.register.directory.uses.contradiction(5, Told(reliable=True))
+    assert not site.register.routing.uses.contradiction(5, DeclaredQos(reliable=True))
 
 
 def test_what_a_peer_has_not_agreed_on_it_is_not_told(site):
-    site.announcer.agreed = NO_EXTRAS
+    site.host.agreed = NO_EXTRAS
     site.register.own.select("/s/*", globally=False)
     site.publish(1)
     site.meet(0)
@@ -439,7 +439,7 @@ def test_a_peer_that_speaks_before_it_is_welcomed_is_answered_then(site):
     site.hear(0, PublisherDeclaration(5), Commit(3), committed=False)
     assert site.take() == []
     peer.announced = True
-    site.register.welcome(peer, site.now)
+    site.register.add_peer(peer, site.now)
     assert site.take() == [(0, Result(3, 0))]
 
 
@@ -464,7 +464,7 @@ def test_resetting_a_peer_costs_as_much_as_it_has_declared(site, others):
     site.meet(1)
     site.hear(1, *(ResourceDeclaration(rid, f"/{rid}") for rid in range(100, 100 + others)))
     site.hear(0, *(ResourceDeclaration(rid, f"/{rid}") for rid in range(1, 11)))
-    resources = site.register.directory.names.resources
+    resources = site.register.routing.names.resources
     resources._by_rid = counting = Counting(resources._by_rid)
     site.leave(0)
     assert len(counting) == others
@@ -475,7 +475,7 @@ def test_a_look_up_is_remembered_until_something_changes(site, monkeypatch):
     site.meet(0)
     site.hear(0, SubscriberDeclaration(5))
     looked = []
-    directory = site.register.directory
+    directory = site.register.routing
     real = directory._remote.find
     monkeypatch.setattr(directory._remote, "find", lambda *key: looked.append(key) or real(*key))
     for _ in range(3):
@@ -512,6 +512,6 @@ def test_peers_are_heard_while_the_node_declares(site):
         thread.join()
     site.settle()
     assert not failures
-    assert all(len(book.resources) == 199 and not book.subscriptions for book in site.register.books.values())
+    assert all(len(book.resources) == 199 and not book.subscriptions for book in site.register.remotes.values())
     told = [(index, declaration) for index, declaration in site.take() if isinstance(declaration, PublisherDeclaration)]
     assert sorted(told) == [(index, PublisherDeclaration(rid)) for index in range(4) for rid in range(300, 400)]

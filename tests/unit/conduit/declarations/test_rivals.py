@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from forebay.conduit.core.declarations.declared_qos import Told
+from forebay.conduit.core.declarations.declared_qos import DeclaredQos
 from forebay.conduit.core.wire.messages import ResultStatus
 from support.common.environment import examples
 from support.conduit.simnet import SimNet, Weather
@@ -34,8 +34,8 @@ def test_the_lowest_id_wins_and_the_other_one_is_in_conflict(loss):
     settle(net, later, sooner)
     assert (sooner.status, later.status) == (ResultStatus.OK, ResultStatus.CONFLICT)
     assert later.tries
-    assert low.register.directory.names.resources.uri(5) == "/low"
-    assert high.register.directory.names.resources.uri(5) == "/low"
+    assert low.register.routing.names.resources.uri(5) == "/low"
+    assert high.register.routing.names.resources.uri(5) == "/low"
     (event,) = high.conflicts
     assert (event.first.uri, event.second.uri) == ("/low", "/high")
     assert len(low.sim.peers) == len(high.sim.peers) == 1
@@ -45,12 +45,12 @@ def test_the_lowest_id_wins_and_the_other_one_is_in_conflict(loss):
 def test_the_loser_tries_again_by_itself_and_agrees(loss):
     net = SimNet(32, Weather(loss, delay=(0.001, 0.01)))
     low, high = programs(net, "ab")
-    definitions = [each.define("/same", rid=5, told=Told(reliable=True)) for each in (high, low)]
+    definitions = [each.define("/same", rid=5, qos=DeclaredQos(reliable=True)) for each in (high, low)]
     settle(net, *definitions)
     assert [each.status for each in definitions] == [ResultStatus.OK] * 2
     assert definitions[0].tries >= 1
     for each in (low, high):
-        assert len(each.register.directory.names.resources.get(5).holders) == 2
+        assert len(each.register.routing.names.resources.get(5).holders) == 2
         assert each.conflicts == each.refusals == []
 
 
@@ -58,12 +58,12 @@ def test_the_loser_tries_again_by_itself_and_agrees(loss):
 def test_a_node_that_chose_the_id_takes_another_one(loss):
     net = SimNet(33, Weather(loss, delay=(0.001, 0.01)))
     low, high = programs(net, "ab")
-    chosen = high.register.directory.names.resources.choose("/chosen", 0)
+    chosen = high.register.routing.names.resources.choose("/chosen", 0)
     definitions = [high.define("/chosen"), low.define("/fixed", rid=chosen)]
     settle(net, *definitions)
     assert [each.status for each in definitions] == [ResultStatus.OK] * 2
     assert definitions[0].rid != chosen
-    assert high.register.directory.names.resources.uri(chosen) == "/fixed"
+    assert high.register.routing.names.resources.uri(chosen) == "/fixed"
 
 
 def test_what_others_know_and_the_node_does_not_is_avoided_too():
@@ -72,7 +72,7 @@ def test_what_others_know_and_the_node_does_not_is_avoided_too():
     hub = Program(net, "hub", lease=60.0, group=None)
     one, two = (Program(net, name, lease=60.0, group=None, peers=["hub"]) for name in ("one", "two"))
     net.run_until(lambda: len(hub.sim.peers) == 2)
-    chosen = two.register.directory.names.resources.choose("/two", 0)
+    chosen = two.register.routing.names.resources.choose("/two", 0)
     first = one.define("/one", rid=chosen)
     settle(net, first)
     second = two.define("/two")
@@ -106,7 +106,7 @@ def test_all_agree_in_the_end(seed, loss, longest, count, wishes):
     settle(net, *definitions)
     assert {each.status for each in definitions} <= {ResultStatus.OK, ResultStatus.CONFLICT}
     tables = [
-        {each.rid: (each.meaning.uri, len(each.holders)) for each in node.register.directory.names.resources}
+        {each.rid: (each.spec.uri, len(each.holders)) for each in node.register.routing.names.resources}
         for node in nodes
     ]
     assert all(table == tables[0] for table in tables)
@@ -130,7 +130,7 @@ def test_restarts_leave_nothing_behind(loss):
     net.run(31.0)
     assert stays.received == {f"/r/{turn}": [b"%d" % turn] for turn in range(4)}
     assert [each for each in stays.participant.known() if each.peer_id] == []
-    assert len(stays.register.directory.names.resources) == 1
+    assert len(stays.register.routing.names.resources) == 1
 
 
 @pytest.mark.parametrize("loss", LOSSES)

@@ -74,7 +74,7 @@ def test_the_first_one_keeps_the_place_but_at_the_same_moment_the_lowest(place, 
 
 
 def test_who_knows_no_extras_is_told_nothing_and_gets_the_place_when_it_is_free(place):
-    place.announcer.agreed = NO_EXTRAS
+    place.host.agreed = NO_EXTRAS
     for index in (2, 1):
         place.hear(index, SubscriberDeclaration(5))
     place.publish(5)
@@ -94,9 +94,9 @@ def test_a_pattern_is_passed_over_for_that_resource_alone(place):
     place.hear(1, SubscriberDeclaration(5))
     place.hear(0, ResourceDeclaration(9, "/*"))
     place.hear(2, SubscriberDeclaration(9))
-    for book in place.register.books.values():
+    for book in place.register.remotes.values():
         book.caught_up = True
-    place.register.directory.changed()
+    place.register.routing.changed()
     assert reached(place) == {1}
     assert place.register.subscribers(6) == {2}
     place.hear(1, ForgetSubscriber(5))
@@ -107,7 +107,7 @@ def test_after_the_last_publisher_the_place_is_open(place):
     settings = place.publish(5)
     place.hear(1, SubscriberDeclaration(5))
     place.register.unpublish(settings, place.now)
-    assert place.register.directory.places == {}
+    assert place.register.routing.unicast_slots == {}
 
 
 @pytest.mark.parametrize("loss", [0.0, 0.1, 0.3])

@@ -72,7 +72,7 @@ def test_without_pulling_peers_no_id_is_defined(net):
 
 def test_of_a_uri_that_peers_refuse_nothing_is_kept(net):
     source = Program(net, "source", lease=20.0)
-    sink = Program(net, "sink", lease=20.0, declarations=DeclarationSettings(most_declarations=1))
+    sink = Program(net, "sink", lease=20.0, declarations=DeclarationSettings(max_declarations=1))
     meet(net, source, sink)
     source.define("/other")
     subscriber = sink.subscribe("/a/*", mode=SubscriptionMode.PULL)

@@ -112,7 +112,7 @@ def test_a_sample_is_sent_again_when_its_synch_brings_a_request(publisher):
     assert publisher.wait(0.011) == [("peer", "ee0101")]
     assert publisher.hear("2f0000") == [(GROUP, "670002020135")]
     assert publisher.hear("0f01") == []
-    assert publisher.node.transmission.outlet(0).conduit.window.unacknowledged == 0
+    assert publisher.node.transmission.writer(0).conduit.window.unacknowledged == 0
 
 
 def test_after_the_lease_the_session_is_closed(publisher):
@@ -156,7 +156,7 @@ def test_a_transaction_is_answered(publisher):
     publisher.hear("b3ee0000")
     sent = publisher.hear("b30600020102022f610607")
     assert ("peer", "b3460001070700") in sent
-    assert publisher.node.declarations.directory.names.resources.uri(1) == "/a"
+    assert publisher.node.declarations.routing.names.resources.uri(1) == "/a"
 
 
 def test_a_definition_is_asked_for_and_then_confirmed(publisher):

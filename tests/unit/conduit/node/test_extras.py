@@ -208,7 +208,7 @@ def test_large_samples_that_were_laid_aside_for_peers_that_take_none_are_dropped
     samples = [*numbered(400), bytes(3000), b"after"]
     source.write(publisher, *samples)
     start(net, "c", Extras(), conduit=SMALL)
-    net.run_until(lambda: len(source.peers) == 2 and source.node.transmission.outlet(0).conduit.cutter.largest == 0)
+    net.run_until(lambda: len(source.peers) == 2 and source.node.transmission.writer(0).conduit.fragmenter.largest == 0)
     aside = source.listener.spilled[publisher]
 
     def unspill():
@@ -236,7 +236,7 @@ def test_an_unreliable_large_sample_comes_whole_or_not_at_all_and_its_loss_is_to
     assert received == [sample for sample in samples if sample in received]
     assert 50 < len(received) < 100
     losses = sink.listener.losses
-    assert len(losses) == sink.node.reception.pieces.broken >= 90 - len(received)
+    assert len(losses) == sink.node.reception.reassembly.broken >= 90 - len(received)
     assert {(loss.peer_id, loss.conduit, loss.reliable) for loss in losses} == {(source.peer_id, 0, False)}
 
 
@@ -266,14 +266,14 @@ def test_a_large_sample_that_its_subscriber_refuses_comes_again_whole():
     samples = large(net, 9000, 9000)
     source.write(source.publish(RID), *samples)
     net.run_until(lambda: sink.received[RID] == samples)
-    assert sink.node.reception.pieces.broken == 0
+    assert sink.node.reception.reassembly.broken == 0
 
 
 def test_a_peer_keeps_no_more_octets_than_it_may():
     """Samples over both conduits wait for each other, and come all the same."""
     net = SimNet(19, Weather(0.05, delay=ROUGH))
     source = start(net, "a", conduit=SMALL)
-    sink = start(net, "b", ALL._replace(largest_sample=30_000), conduit=SMALL, reassembly_octets=30_000)
+    sink = start(net, "b", ALL._replace(largest_sample=30_000), conduit=SMALL, reassembly_bytes=30_000)
     for rid in (1, 2):
         sink.subscribe(rid)
         wanted(net, source, rid)
@@ -293,14 +293,14 @@ def test_when_the_session_ends_within_a_large_sample_that_is_told():
     net.kill("a")
     net.run_until(lambda: sink.peers == set())
     (loss,) = sink.listener.losses
-    assert 0 < loss.received < loss.pieces
+    assert 0 < loss.received < loss.total
     assert sink.received[RID] == []
 
 
 def test_the_octets_of_a_peer_are_enough_for_its_largest_sample():
     session = SessionSettings(b"x", extras=ALL)
     with pytest.raises(SettingError, match="reassembly_octets is 1000: take largest_sample, which is 1048576, or more"):
-        NodeSettings(session, reassembly_octets=1000)
+        NodeSettings(session, reassembly_bytes=1000)
 
 
 def numbers_of(node, peer):
@@ -320,7 +320,7 @@ def test_long_numbers_are_those_of_the_conduit_to_one_peer_if_both_offer_them(th
     one, other = start(net, "a"), start(net, "b", theirs)
     meet(net, one, other)
     assert numbers_of(one, other) == numbers_of(other, one) == bits
-    assert one.node.transmission.outlet(0).conduit.numbers.bits == 14
+    assert one.node.transmission.writer(0).conduit.numbers.bits == 14
     samples = numbered(20_000)
     for rid, source, sink in ((1, one, other), (2, other, one)):
         sink.subscribe(rid)

@@ -14,7 +14,7 @@ from forebay.conduit.core.errors import SampleTooLargeError
 from forebay.conduit.core.sealing import Authentication
 from forebay.conduit.core.wire.encoder import conduit_marker, encode
 from forebay.conduit.core.wire.extras import Extra, Extras, extras_property
-from forebay.conduit.core.wire.header import OWN_IDS
+from forebay.conduit.core.wire.header import EXTENSION_IDS
 from forebay.conduit.core.wire.messages import VERSION, Data, Declare, Fragment, Open, Synch, WriteData
 from support.common.environment import SCALE, examples
 from support.conduit.simnet import GROUP, SimNet, Weather, numbered
@@ -119,7 +119,7 @@ def test_a_plain_peer_never_gets_what_it_knows_nothing_of():
     for node, begin in zip(own, since, strict=True):
         to_plain = [each.datagram for each in node.sent[begin:] if each.address in ("plain", GROUP)]
         assert to_plain
-        assert not any(first_octets(datagram) & 0x1F in OWN_IDS for datagram in to_plain)
+        assert not any(first_octets(datagram) & 0x1F in EXTENSION_IDS for datagram in to_plain)
         assert plain.by_peer[node.peer_id] == numbered(400)
     assert plain.listener.changes == ["connected"] * 3
 
@@ -195,6 +195,6 @@ def test_a_node_stands_whatever_it_is_sent():
     assert node.by_peer[friend.peer_id] == [b"%08d" % place for place in range(0, FUZZED, 50)]
     assert friend.peer_id in node.peers
     reception = node.node.reception
-    assert min(reception.refused, reception.pieces.broken, node.node.intake.malformed) > FUZZED // 400
+    assert min(reception.refused, reception.reassembly.broken, node.node.datagram_receiver.malformed) > FUZZED // 400
     assert peak < 40_000_000
     assert after - before < 2_000_000 + 200 * FUZZED // 50

@@ -368,7 +368,7 @@ def test_a_malformed_datagram_ends_the_session_of_its_sender():
     net.pump(source)
     assert source.listener.changes == ["connected", "disconnected"]
     assert source.sent[-1].datagram[-1] == 2
-    assert source.node.intake.malformed == 1
+    assert source.node.datagram_receiver.malformed == 1
     net.run(10.0)
     assert source.peers == {sink.peer_id}
 
@@ -378,7 +378,7 @@ def test_a_malformed_datagram_of_a_stranger_ends_nothing():
     source, sink = pair(net)
     assert source.node.receive(b"\x1f", "stranger", net.now) == []
     assert source.peers == {sink.peer_id}
-    assert source.node.intake.malformed == 1
+    assert source.node.datagram_receiver.malformed == 1
 
 
 def test_a_ping_of_a_peer_is_answered():
@@ -395,7 +395,7 @@ def test_samples_of_a_stranger_make_the_node_ask_for_a_session():
     (sent,) = node.node.receive(b"\x47\x00\x02\x01x", "stranger", net.now)
     assert (sent.address, sent.datagram[0] & header.ID_MASK) == ("stranger", header.OPEN)
     assert node.node.receive(b"\x47\x01\x02\x01x", "stranger", net.now) == []
-    assert node.node.intake.unexpected == 1
+    assert node.node.datagram_receiver.unexpected == 1
 
 
 def test_conduits_with_high_numbers_are_ignored():

@@ -105,7 +105,7 @@ def test_numbers_wrap(bits):
     source.write(publisher, *samples)
     net.run_until(lambda: len(sink.received[RID]) >= len(samples))
     assert sink.received[RID] == samples
-    assert source.node.transmission.outlet(0).conduit.window.next > 1 << bits
+    assert source.node.transmission.writer(0).conduit.window.next > 1 << bits
 
 
 @settings(max_examples=examples(100))

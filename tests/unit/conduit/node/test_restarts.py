@@ -176,7 +176,7 @@ def test_numbers_that_do_not_fit_the_session_make_a_node_remind_its_peer():
     flowing(net, source, sink)(b"x")
     net.run(0.1)
     reminder = ("source", b"\x10" + bytes((len(sink.peer_id),)) + sink.peer_id)
-    number = source.node.transmission.outlet(0).conduit.window.next
+    number = source.node.transmission.writer(0).conduit.window.next
     synch = Synch(0, True, False, (number + 50) % (1 << 14), 0)
     out = bytearray()
     encode(out, synch)
@@ -324,6 +324,6 @@ def test_sessions_that_end_before_they_were_told_of_leave_nothing():
         node.receive(bytes(out[:-3]), "a", net.now)
         node.receive(bytes(out[-3:]), "a", net.now)
         node.housekeep(net.now)
-    assert len(node.sessions.peers) == len(node.reception._conduits) == len(node.reception.pieces._peers) == 0
-    assert (node.declarations.books, node.transmission.outlet(0).conduit.cutter._takes) == ({}, {})
+    assert len(node.sessions.peers) == len(node.reception._conduits) == len(node.reception.reassembly._peers) == 0
+    assert (node.declarations.remotes, node.transmission.writer(0).conduit.fragmenter._takes) == ({}, {})
     assert len(node.reception._earlier) <= 256

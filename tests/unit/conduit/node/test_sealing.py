@@ -55,7 +55,7 @@ def test_nodes_with_a_key_speak_with_each_other(loss, group):
     source.write(source.publish(RID), *samples)
     net.run_until(lambda: sink.received[RID] == samples)
     sent = source.sent + sink.sent
-    assert all(each.datagram[0] & header.ID_MASK == header.SEALED for each in sent)
+    assert all(each.datagram[0] & header.ID_MASK == header.AUTHENTICATED for each in sent)
     assert max(len(each.datagram) for each in sent) <= 1472
     (peer,) = source.node.sessions.peers
     assert Extra.AUTHENTICATION in source.node.agreement(peer).offered
@@ -77,7 +77,7 @@ def test_what_is_not_sealed_is_refused_and_counted(spoofed):
     for address in ("a", "elsewhere"):
         assert sink.node.receive(spoofed(source.peer_id), address, net.now) == []
     net.pump(sink)
-    assert sink.node.sealing.refused == {"not sealed": 2}
+    assert sink.node.authenticator.refused == {"not sealed": 2}
     assert (sink.peers, sink.listener.changes) == ({source.peer_id}, ["connected"])
     assert sink.node.sessions.peers.by_id(source.peer_id).address == "a"
 
@@ -86,10 +86,10 @@ def test_a_close_under_another_key_is_refused_and_counted():
     net = SimNet(3)
     source, sink = pair(net)
     forger = start(SimNet(4), "a", Authentication({1: NEW}, 1, lambda: EPOCH + net.now))
-    forged = forger.node.sealing.seal(octets(Close(source.peer_id, 0)), sink.peer_id)
+    forged = forger.node.authenticator.sign(octets(Close(source.peer_id, 0)), sink.peer_id)
     assert sink.node.receive(forged, "a", net.now) == []
     net.pump(sink)
-    assert sink.node.sealing.refused == {"its hash is wrong": 1}
+    assert sink.node.authenticator.refused == {"its hash is wrong": 1}
     assert sink.peers == {source.peer_id}
 
 
@@ -117,7 +117,7 @@ def test_what_was_recorded_is_refused_when_it_comes_again():
     assert sink.node.receive(close, "a", net.now) == []
     net.run(60.0)
     assert sink.node.receive(close, "a", net.now) == []
-    assert sink.node.sealing.refused == {
+    assert sink.node.authenticator.refused == {
         "repeated, or far too late": 1,
         "its stamp is too far from this node's time": 1,
     }
@@ -130,14 +130,14 @@ def test_a_peer_without_a_key_gets_no_session(group):
     one, plain = start(net, "a", keys(net), group), start(net, "b", None, group)
     net.run(20.0)
     assert (one.peers, plain.peers) == (set(), set())
-    assert one.node.sealing.refused["not sealed"] >= 3
+    assert one.node.authenticator.refused["not sealed"] >= 3
 
 
 def test_what_a_node_hears_of_itself_is_not_taken_either():
     net = SimNet(8)
     node = start(net, "a", keys(net), peers=("a",))
     net.run(20.0)
-    assert (node.peers, len(node.node.sessions.peers), node.node.sealing.refused) == (set(), 0, {})
+    assert (node.peers, len(node.node.sessions.peers), node.node.authenticator.refused) == (set(), 0, {})
 
 
 @pytest.mark.parametrize("skew", [-29.0, 29.0])
@@ -152,7 +152,7 @@ def test_clocks_that_differ_by_more_are_told_by_the_reason():
     source, sink = start(net, "a", keys(net)), start(net, "b", keys(net, skew=11.0, tolerance=10.0))
     net.run(10.0)
     assert source.peers == set()
-    assert set(sink.node.sealing.refused) >= {"its stamp is too far from this node's time"}
+    assert set(sink.node.authenticator.refused) >= {"its stamp is too far from this node's time"}
 
 
 def test_the_key_is_changed_while_samples_flow():
@@ -166,7 +166,7 @@ def test_the_key_is_changed_while_samples_flow():
             net.run(0.05)
             node.node.rotate(held, seal)
     net.run_until(lambda: sink.received[RID] == samples)
-    assert sink.node.sealing.refused == {}
+    assert sink.node.authenticator.refused == {}
     assert source.listener.changes == ["connected"]
     since = len(source.sent)
     net.run(20.0)
@@ -227,14 +227,14 @@ def test_no_key_is_in_any_text():
     settings = NodeSettings(SessionSettings(b"x"), authentication=keys(net))
     with pytest.raises(SettingError) as caught:
         node.rotate({2: NEW}, 1)
-    texts = [repr(each) for each in (settings, settings.authentication, node, node.sealing, caught.value)]
+    texts = [repr(each) for each in (settings, settings.authentication, node, node.authenticator, caught.value)]
     assert not any(word in text for text in texts for word in ("secret", OLD.hex(), NEW.hex()))
 
 
 def test_a_seal_takes_room_in_a_datagram():
     net = SimNet(15)
     node = start(net, "a", keys(net)).node
-    assert node.transmission.outlet(0).conduit.settings.mtu == 1472 - OVERHEAD
+    assert node.transmission.writer(0).conduit.settings.mtu == 1472 - OVERHEAD
 
 
 def test_a_key_can_not_be_changed_where_there_is_none():

@@ -5,8 +5,8 @@ from random import Random
 import pytest
 
 from forebay.conduit.core.session.identity import with_session
-from forebay.conduit.core.session.session_housekeeper import Upkeep
-from forebay.conduit.core.session.session_manager import Sessions
+from forebay.conduit.core.session.session_housekeeper import SessionHousekeeper
+from forebay.conduit.core.session.session_manager import SessionManager
 from forebay.conduit.core.session.settings import SessionSettings
 from forebay.conduit.core.wire.messages import VERSION, Accept, Open
 
@@ -18,28 +18,28 @@ class House:
     """Sessions, their housekeeping, and what follows from it."""
 
     def __init__(self, number_bits=14, **options):
-        self.sessions = Sessions(SessionSettings(ME, **options), number_bits, Random(1))
-        self.upkeep = Upkeep(self.sessions, self)
+        self.sessions = SessionManager(SessionSettings(ME, **options), number_bits, Random(1))
+        self.upkeep = SessionHousekeeper(self.sessions, self)
         self.welcomed = []
         self.dismissed = []
         self.events = []
 
-    def welcome(self, peer, now):
+    def add_peer(self, peer, now):
         self.welcomed.append(peer)
 
-    def dismiss(self, peer, now):
+    def remove_peer(self, peer, now):
         self.dismissed.append(peer)
 
     def notify(self, event):
         self.events.append(event)
 
-    def opened(self, peer_id, source, now=0.0, session=1, lease=50):
+    def on_open(self, peer_id, source, now=0.0, session=1, lease=50):
         properties = PLAIN if session is None else with_session(PLAIN, session)
-        return self.sessions.opened(Open(VERSION, peer_id, lease, (), properties), source, now)
+        return self.sessions.on_open(Open(VERSION, peer_id, lease, (), properties), source, now)
 
     def accepted(self, peer_id, source, now=0.0, session=1, lease=50):
         properties = PLAIN if session is None else with_session(PLAIN, session)
-        return self.sessions.accepted(Accept(ME, peer_id, lease, properties), source, now)
+        return self.sessions.on_accept(Accept(ME, peer_id, lease, properties), source, now)
 
     @property
     def changes(self):

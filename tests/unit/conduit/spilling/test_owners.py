@@ -2,16 +2,16 @@
 
 import pytest
 
-from forebay.conduit.spilling.owners import Owner, parse_owner
+from forebay.conduit.spilling.owners import SpoolOwner, parse_owner
 
 
 @pytest.mark.parametrize(
     "owner",
     [
-        Owner("0", "/plant/press/force", 0, None, switching=False, mark="a1"),
-        Owner("3", "/plant/**", 2, True, switching=True, mark="b2"),
-        Owner("0", 77, 1, False, switching=False, mark="c3"),
-        Owner("0", -5, 0, None, switching=True, mark="d4"),
+        SpoolOwner("0", "/plant/press/force", 0, None, switching=False, mark="a1"),
+        SpoolOwner("3", "/plant/**", 2, True, switching=True, mark="b2"),
+        SpoolOwner("0", 77, 1, False, switching=False, mark="c3"),
+        SpoolOwner("0", -5, 0, None, switching=True, mark="d4"),
     ],
     ids=["uri", "pattern", "resource", "selection"],
 )
@@ -25,5 +25,5 @@ def test_other_names_are_passed_over(text):
 
 
 def test_marks_tell_publishers_apart():
-    owner = Owner("0", "/a")
-    assert str(owner.marked()) != str(owner.marked())
+    owner = SpoolOwner("0", "/a")
+    assert str(owner.with_nonce()) != str(owner.with_nonce())

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from forebay.conduit.spilling.publisher_spill_queue import Reserve
+from forebay.conduit.spilling.publisher_spill_queue import PublisherSpillQueue
 from forebay.spill.errors import SpillUnavailableError
 
 
@@ -106,7 +106,7 @@ class PlayedWindow:
         self.room = 0
         self.sent = []
         self.acknowledged = 0
-        self.wanted = True
+        self.has_subscribers = True
         self.endings = 0
 
     def send(self, samples):
@@ -130,7 +130,7 @@ async def round_with_room(reserve, window, room):
     """A round once the window has told that it has so much room."""
     window.room = room
     reserve.room()
-    await reserve.round()
+    await reserve.transfer()
 
 
 @pytest.fixture
@@ -145,12 +145,12 @@ def window():
 
 @pytest.fixture
 def reserve(spool, window):
-    return Reserve(window, spool, 1000, lambda: None)
+    return PublisherSpillQueue(window, spool, 1000, lambda: None)
 
 
 async def test_what_finds_no_room_goes_to_redis_and_comes_back_in_order(reserve, spool, window):
     reserve.put(numbered(10))
-    await reserve.round()
+    await reserve.transfer()
     assert [entry.data for entry in spool.kept] == numbered(10)
     reserve.put(numbered(5, 10))
     await round_with_room(reserve, window, 100)
@@ -164,20 +164,20 @@ async def test_what_finds_room_at_once_does_not_go_to_redis(reserve, spool, wind
     window.room = 100
     reserve.put(numbered(10))
     reserve.room()
-    await reserve.round()
+    await reserve.transfer()
     assert window.sent == numbered(10)
     assert spool.kept == []
 
 
 async def test_entries_leave_redis_once_they_are_acknowledged(reserve, spool, window):
     reserve.put(numbered(10))
-    await reserve.round()
+    await reserve.transfer()
     await round_with_room(reserve, window, 4)
     assert window.sent == numbered(4)
     assert len(spool.kept) == 10
     assert reserve.pending
     window.acknowledged = 4
-    await reserve.round()
+    await reserve.transfer()
     assert [entry.data for entry in spool.kept] == numbered(6, 4)
     assert not reserve.pending
 
@@ -185,25 +185,25 @@ async def test_entries_leave_redis_once_they_are_acknowledged(reserve, spool, wi
 async def test_what_was_written_later_waits_for_the_earlier_to_be_acknowledged(reserve, spool, window):
     """Until then Redis gives nothing of it, though the window has room; what is published next stays behind it."""
     reserve.put(numbered(3))
-    await reserve.round()
+    await reserve.transfer()
     await round_with_room(reserve, window, 2)
     reserve.put(numbered(3, 3))
-    await reserve.round()
+    await reserve.transfer()
     await round_with_room(reserve, window, 100)
     assert window.sent == numbered(3)
     assert reserve.busy
     assert not window.endings
     reserve.put(numbered(3, 6))
-    await reserve.round()
+    await reserve.transfer()
     assert window.sent == numbered(3)
     window.acknowledged = 3
-    await reserve.round()
+    await reserve.transfer()
     assert window.sent == numbered(9)
 
 
 async def test_what_redis_has_lost_is_waited_for_no_more(reserve, spool, window):
     reserve.put(numbered(3))
-    await reserve.round()
+    await reserve.transfer()
     spool.read = lambda count: asyncio.sleep(0, [])
     await round_with_room(reserve, window, 100)
     assert not reserve.busy
@@ -212,34 +212,34 @@ async def test_what_redis_has_lost_is_waited_for_no_more(reserve, spool, window)
 
 async def test_another_life_sends_again_what_was_not_acknowledged(reserve, spool, window):
     reserve.put(numbered(10))
-    await reserve.round()
+    await reserve.transfer()
     await round_with_room(reserve, window, 4)
-    another = Reserve(window, spool, 1000, lambda: None)
+    another = PublisherSpillQueue(window, spool, 1000, lambda: None)
     window.room, window.sent = 100, []
     another.resume()
     assert another.busy
-    await another.round()
+    await another.transfer()
     assert window.sent == numbered(10)
 
 
 async def test_after_another_run_of_redis_nothing_is_sent_twice(reserve, spool, window):
     reserve.put(numbered(10))
-    await reserve.round()
+    await reserve.transfer()
     await round_with_room(reserve, window, 4)
     reserve.lost()
     await round_with_room(reserve, window, 100)
-    await reserve.round()
+    await reserve.transfer()
     assert window.sent == numbered(10)
 
 
 async def test_nothing_is_sent_while_nobody_wants_it(reserve, spool, window):
     reserve.put(numbered(3))
-    window.room, window.wanted = 100, False
+    window.room, window.has_subscribers = 100, False
     reserve.room()
-    await reserve.round()
+    await reserve.transfer()
     assert window.sent == []
-    window.wanted = True
-    await reserve.round()
+    window.has_subscribers = True
+    await reserve.transfer()
     assert window.sent == numbered(3)
 
 
@@ -247,14 +247,14 @@ async def test_whoever_put_waits_until_it_is_stored_and_for_room_while_redis_is_
     spool.away = True
     reserve.put(numbered(3))
     with pytest.raises(SpillUnavailableError):
-        await reserve.round()
+        await reserve.transfer()
     reserve.failed()
     stored, room = asyncio.ensure_future(reserve.until_stored()), asyncio.ensure_future(reserve.until_room())
     await asyncio.sleep(0)
     assert not stored.done()
     assert not room.done()
     spool.away = False
-    await reserve.round()
+    await reserve.transfer()
     reserve.succeeded()
     await asyncio.gather(stored, room)
     assert reserve.waiting == 3
@@ -264,7 +264,7 @@ async def test_memory_is_bounded(reserve):
     assert reserve.has_room
     reserve.put([bytes(1000)])
     assert not reserve.has_room
-    await reserve.round()
+    await reserve.transfer()
     assert reserve.has_room
 
 
@@ -277,7 +277,7 @@ async def test_at_the_end_what_is_left_is_written_and_released(reserve, spool, w
 
 async def test_an_empty_one_is_deleted_at_the_end(reserve, spool, window):
     reserve.put(numbered(3))
-    await reserve.round()
+    await reserve.transfer()
     await round_with_room(reserve, window, 100)
     window.acknowledged = 3
     await reserve.close()

@@ -1,20 +1,20 @@
 """Which start of a node it is."""
 
-from forebay.conduit.transport.incarnation_counter import LATEST_LIFE, LIVES_A_SECOND, Lives
+from forebay.conduit.transport.incarnation_counter import INCARNATIONS_PER_SECOND, MAX_INCARNATION, IncarnationCounter
 
 
 def test_starts_at_one_moment_are_told_apart():
-    lives = Lives(lambda: 1000.0)
+    lives = IncarnationCounter(lambda: 1000.0)
     first = lives.begin()
     assert [lives.begin() for _ in range(3)] == [first + 1, first + 2, first + 3]
 
 
 def test_a_later_process_counts_on():
-    first = Lives(lambda: 1000.0).begin()
-    assert Lives(lambda: 1000.0 + 1 / LIVES_A_SECOND).begin() == first + 1
+    first = IncarnationCounter(lambda: 1000.0).begin()
+    assert IncarnationCounter(lambda: 1000.0 + 1 / INCARNATIONS_PER_SECOND).begin() == first + 1
 
 
 def test_numbers_wrap():
-    wraps = (LATEST_LIFE + 1) / LIVES_A_SECOND
-    assert Lives(lambda: wraps - 1 / LIVES_A_SECOND).begin() == LATEST_LIFE
-    assert Lives(lambda: wraps).begin() == 0
+    wraps = (MAX_INCARNATION + 1) / INCARNATIONS_PER_SECOND
+    assert IncarnationCounter(lambda: wraps - 1 / INCARNATIONS_PER_SECOND).begin() == MAX_INCARNATION
+    assert IncarnationCounter(lambda: wraps).begin() == 0

@@ -4,7 +4,7 @@ import asyncio
 import socket
 
 from forebay.conduit.core.wire.locators import Locator
-from forebay.conduit.transport.endpoints import Place, Resolver
+from forebay.conduit.transport.endpoints import Endpoint, Resolver
 
 
 async def test_name_stands_for_all_its_addresses_and_keeps_them_while_it_is_not_found(monkeypatch):
@@ -21,14 +21,14 @@ async def test_name_stands_for_all_its_addresses_and_keeps_them_while_it_is_not_
         return answer
 
     monkeypatch.setattr(asyncio.get_running_loop(), "getaddrinfo", getaddrinfo)
-    resolver = Resolver([Place("udp", "pods", 7)], 4)
+    resolver = Resolver([Endpoint("udp", "pods", 7)], 4)
     assert resolver.has_names
-    assert await resolver.look_up(1) == (("10.0.0.1", 7), ("10.0.0.2", 7))
-    assert await resolver.look_up(1) == (("10.0.0.1", 7), ("10.0.0.2", 7))
-    assert await resolver.look_up(1) == (("10.0.0.3", 7),)
+    assert await resolver.resolve(1) == (("10.0.0.1", 7), ("10.0.0.2", 7))
+    assert await resolver.resolve(1) == (("10.0.0.1", 7), ("10.0.0.2", 7))
+    assert await resolver.resolve(1) == (("10.0.0.3", 7),)
 
 
 async def test_streams_are_locators():
-    resolver = Resolver([Place("tcp", "127.0.0.1", 7)], 4)
+    resolver = Resolver([Endpoint("tcp", "127.0.0.1", 7)], 4)
     assert not resolver.has_names
-    assert await resolver.look_up(1) == (Locator("tcp", "127.0.0.1", 7),)
+    assert await resolver.resolve(1) == (Locator("tcp", "127.0.0.1", 7),)

@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from forebay.conduit.transport.udp import MOST_AT_ONCE, open_unicast
+from forebay.conduit.transport.udp import READ_BATCH, open_unicast
 
 
 @pytest.fixture
@@ -25,9 +25,9 @@ def test_one_read_takes_all_that_is_there(pair):
 
 def test_one_read_leaves_others_their_turn(pair):
     one, other = pair
-    for _ in range(MOST_AT_ONCE + 1):
+    for _ in range(READ_BATCH + 1):
         one.send(b"", other.address)
-    assert len(other.read()) == MOST_AT_ONCE
+    assert len(other.read()) == READ_BATCH
     assert len(other.read()) == 1
 
 

@@ -6,11 +6,11 @@ from itertools import product
 
 from hypothesis import strategies as st
 
-from forebay.conduit.core.uri import fault_of
+from forebay.conduit.core.uri import uri_error
 
-PATTERNS = st.text("ab/*?", max_size=6).map(lambda tail: "/" + tail).filter(lambda uri: fault_of(uri) is None)
-DEEP_PATTERNS = st.text("ab/*?", max_size=5).map(lambda tail: "**" + tail).filter(lambda uri: fault_of(uri) is None)
-URIS = st.text("ab/", min_size=1, max_size=6).map(lambda tail: "/" + tail).filter(lambda uri: fault_of(uri) is None)
+PATTERNS = st.text("ab/*?", max_size=6).map(lambda tail: "/" + tail).filter(lambda uri: uri_error(uri) is None)
+DEEP_PATTERNS = st.text("ab/*?", max_size=5).map(lambda tail: "**" + tail).filter(lambda uri: uri_error(uri) is None)
+URIS = st.text("ab/", min_size=1, max_size=6).map(lambda tail: "/" + tail).filter(lambda uri: uri_error(uri) is None)
 
 
 def matched_by(pattern: str, string: str) -> bool:

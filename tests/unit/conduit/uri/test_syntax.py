@@ -3,7 +3,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.conduit.core.errors import InvalidUriError
-from forebay.conduit.core.uri import MAX_URI, canonical, check_uri, fault_of, is_pattern
+from forebay.conduit.core.uri import MAX_URI, canonical, check_uri, is_pattern, uri_error
 
 from .strings import matched_by
 
@@ -29,7 +29,7 @@ from .strings import matched_by
     ],
 )
 def test_valid(uri: str):
-    assert fault_of(uri) is None
+    assert uri_error(uri) is None
 
 
 @pytest.mark.parametrize(
@@ -56,13 +56,13 @@ def test_valid(uri: str):
 def test_invalid(uri: str, fault: str):
     with pytest.raises(InvalidUriError) as caught:
         check_uri(uri)
-    assert caught.value.fault.startswith(fault)
+    assert caught.value.problem.startswith(fault)
     assert repr(uri) in str(caught.value)
 
 
 def test_the_limit_is_a_setting():
-    assert fault_of("/" + "x" * MAX_URI, MAX_URI + 1) is None
-    assert fault_of("/abc", 3) is not None
+    assert uri_error("/" + "x" * MAX_URI, MAX_URI + 1) is None
+    assert uri_error("/abc", 3) is not None
 
 
 @pytest.mark.parametrize(("uri", "pattern"), [("/a", False), ("/a*", True), ("/?", True), ("**", True)])
@@ -101,7 +101,7 @@ def test_the_canonical_form_matches_the_same(tail: str, strings: list[str]):
         form = canonical("/a" + tail)
     except InvalidUriError:
         return
-    assert fault_of(form) is None
+    assert uri_error(form) is None
     assert canonical(form) == form
     for string in strings:
         assert matched_by(form, "/a" + string) == matched_by("/a" + tail, "/a" + string)

@@ -10,11 +10,11 @@ from forebay.conduit.core.wire.extras import (
     Extras,
     agreed,
     check_agreed,
-    extras_of,
     extras_property,
-    history_of,
     history_property,
     needed_for,
+    read_extras,
+    read_history,
 )
 from forebay.conduit.core.wire.messages import (
     Data,
@@ -39,7 +39,7 @@ OURS = Extras(ALL, 28, 1 << 20, 2)
 
 def test_extras_travel_in_an_open():
     (message,) = decode(datagram(Open(1, b"x", 50, (), (extras_property(OURS),))), 14)[0]
-    assert extras_of(message.properties) == OURS
+    assert read_extras(message.properties) == OURS
 
 
 def test_the_value_is_as_it_is_written_down():
@@ -64,15 +64,15 @@ def test_zhe_passes_over_our_properties(key: int):
     ],
 )
 def test_what_is_not_ours_counts_as_nothing(value: bytes):
-    assert extras_of(((EXTRAS, value),)) == NO_EXTRAS
+    assert read_extras(((EXTRAS, value),)) == NO_EXTRAS
 
 
 def test_no_property_counts_as_nothing():
-    assert extras_of(()) == NO_EXTRAS
+    assert read_extras(()) == NO_EXTRAS
 
 
 def test_what_a_newer_release_adds_is_passed_over():
-    assert extras_of(((EXTRAS, b"\xfb\x01\xff\x01\x1c\x0a\x07\x07"),)) == Extras(ALL, 28, 10, 7)
+    assert read_extras(((EXTRAS, b"\xfb\x01\xff\x01\x1c\x0a\x07\x07"),)) == Extras(ALL, 28, 10, 7)
 
 
 def test_only_what_both_offer_is_agreed():
@@ -95,7 +95,7 @@ def test_nothing_is_agreed_with_a_peer_that_has_none():
 
 @pytest.mark.parametrize(("samples", "properties"), [(3, (history_property(3),)), (0, ()), (0, ((HISTORY, b"\x80"),))])
 def test_a_subscriber_asks_for_the_last_samples(samples: int, properties: tuple[tuple[int, bytes], ...]):
-    assert history_of(properties) == samples
+    assert read_history(properties) == samples
 
 
 def declare(*declarations: object, committed: bool = False) -> Declare:

@@ -1,6 +1,6 @@
 import pytest
 
-from forebay.conduit.core.wire.fragments import Lost, Reassembler, cut, marker_size
+from forebay.conduit.core.wire.fragments import IncompleteSample, Reassembler, marker_size, split_payload
 from forebay.conduit.core.wire.messages import Data, Fragment, WriteData
 from forebay.conduit.core.wire.vle import vle
 
@@ -13,7 +13,7 @@ class Channel:
     """A reassembler, and what it told."""
 
     def __init__(self, limit: int = 1000) -> None:
-        self.lost: list[Lost] = []
+        self.lost: list[IncompleteSample] = []
         self.reassembler = Reassembler(limit, BITS, self.lost.append)
 
     def add(self, fragments: list[Fragment]) -> list[Data | WriteData]:
@@ -21,7 +21,7 @@ class Channel:
 
 
 def fragments(base: int, payload: bytes = PAYLOAD, room: int = 100) -> list[Fragment]:
-    pieces = cut(payload, room)
+    pieces = split_payload(payload, room)
     return [
         Fragment(base, len(pieces), Data(0, True, False, (base + place) & MASK, 1, None, piece))
         for place, piece in enumerate(pieces)
@@ -37,7 +37,7 @@ def test_a_sample_is_put_together(room: int):
 
 
 def test_all_pieces_but_the_last_are_of_one_size():
-    assert [len(piece) for piece in cut(PAYLOAD, 100)] == [100, 100, 50]
+    assert [len(piece) for piece in split_payload(PAYLOAD, 100)] == [100, 100, 50]
 
 
 def test_a_sample_named_by_its_uri_is_put_together():
@@ -59,7 +59,7 @@ def test_without_one_piece_nothing_arrives_and_the_loss_is_told_once(missing: in
     channel, pieces = Channel(), fragments(5)
     del pieces[missing]
     assert [sample.number for sample in channel.add(pieces + fragments(8))] == [10]
-    assert [(lost.base, lost.pieces, lost.received) for lost in channel.lost] == [(5, 3, missing)]
+    assert [(lost.base, lost.total, lost.received) for lost in channel.lost] == [(5, 3, missing)]
 
 
 def test_two_losses_in_turn_are_two():
@@ -72,7 +72,7 @@ def test_something_else_on_the_channel_interrupts():
     channel = Channel()
     channel.add(fragments(5)[:2])
     channel.reassembler.interrupted()
-    assert channel.lost == [Lost(5, 3, 2, "its other pieces did not come")]
+    assert channel.lost == [IncompleteSample(5, 3, 2, "its other pieces did not come")]
     channel.reassembler.interrupted()
     assert channel.add(fragments(5)[2:]) == []
     assert len(channel.lost) == 1
@@ -88,7 +88,7 @@ def test_the_same_base_may_come_again():
 def test_a_sample_beyond_the_limit_is_given_up_at_its_first_piece():
     channel = Channel(limit=200)
     assert channel.add(fragments(5)) == []
-    assert channel.lost == [Lost(5, 3, 0, "it is larger than the 200 octets that this node takes")]
+    assert channel.lost == [IncompleteSample(5, 3, 0, "it is larger than the 200 octets that this node takes")]
 
 
 def test_a_sample_of_the_limit_passes():
@@ -105,7 +105,7 @@ def test_empty_pieces_do_not_add_up():
 def test_a_count_that_cannot_be_is_told(pieces: int):
     channel = Channel()
     assert channel.add([Fragment(5, pieces, Data(0, True, False, 5, 1, None, b"x"))]) == []
-    assert channel.lost == [Lost(5, pieces, 0, f"it is told to have {pieces} pieces")]
+    assert channel.lost == [IncompleteSample(5, pieces, 0, f"it is told to have {pieces} pieces")]
 
 
 @pytest.mark.parametrize(("size", "pieces"), [(101, 3), (99, 3), (100, 4)], ids=["larger", "smaller", "another count"])
@@ -113,7 +113,7 @@ def test_a_piece_that_does_not_fit_is_told(size: int, pieces: int):
     channel = Channel()
     wrong = Fragment(5, pieces, Data(0, True, False, 6, 1, None, bytes(size)))
     assert channel.add([fragments(5)[0], wrong]) == []
-    assert channel.lost == [Lost(5, 3, 1, "piece 1 does not fit to the first one")]
+    assert channel.lost == [IncompleteSample(5, 3, 1, "piece 1 does not fit to the first one")]
 
 
 @pytest.mark.parametrize("base", [0, 127, 128, 16383])

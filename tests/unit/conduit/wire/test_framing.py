@@ -31,9 +31,9 @@ def test_a_datagram_goes_behind_its_length(size: int):
 def test_a_wrong_length_ends_the_stream(octets: bytes):
     buffer = FrameBuffer()
     assert buffer.feed(frame(b"good") + octets) == [b"good"]
-    assert buffer.fault == (5, "a length of a datagram in the stream is not 1 to 65535")
+    assert buffer.problem == (5, "a length of a datagram in the stream is not 1 to 65535")
     assert buffer.feed(frame(b"late")) == []
-    assert buffer.end() == buffer.fault
+    assert buffer.end() == buffer.problem
 
 
 @pytest.mark.parametrize("cut", [1, 3], ids=["within the length", "within the datagram"])
@@ -46,4 +46,4 @@ def test_short_input_is_told(cut: int):
 def test_a_buffer_may_have_a_lower_limit():
     buffer = FrameBuffer(limit=10)
     assert buffer.feed(frame(bytes(10)) + frame(bytes(11))) == [bytes(10)]
-    assert buffer.fault is not None
+    assert buffer.problem is not None

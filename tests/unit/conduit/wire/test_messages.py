@@ -4,7 +4,7 @@ import pytest
 
 from forebay.conduit.core.wire.decoder import decode
 from forebay.conduit.core.wire.encoder import conduit_marker
-from forebay.conduit.core.wire.header import ID_MASK, OWN_IDS, SEALED
+from forebay.conduit.core.wire.header import AUTHENTICATED, EXTENSION_IDS, ID_MASK
 from forebay.conduit.core.wire.messages import (
     Accept,
     AckNack,
@@ -103,14 +103,14 @@ def test_session_messages_know_no_conduit():
 @pytest.mark.parametrize(("octets", "message"), [*CAPTURED.values(), *OTHERS.values()])
 def test_no_message_of_the_protocol_has_an_id_of_our_own(octets: str, message: Message):
     start = len(conduit_marker(getattr(message, "conduit", 0)))
-    assert bytes.fromhex(octets)[start] & ID_MASK not in OWN_IDS
+    assert bytes.fromhex(octets)[start] & ID_MASK not in EXTENSION_IDS
 
 
 def test_the_ids_of_our_own_are_all_used():
     starts = [(octets, len(conduit_marker(message.conduit))) for octets, message in OWN.values()]
     declare = 6
     used = {bytes.fromhex(octets)[start] & ID_MASK for octets, start in starts} - {declare}
-    assert used == OWN_IDS - {SEALED}
+    assert used == EXTENSION_IDS - {AUTHENTICATED}
 
 
 @pytest.mark.parametrize(("octets", "message"), [found for name, found in OWN.items() if found[1][0] is not None])

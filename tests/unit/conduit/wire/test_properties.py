@@ -1,15 +1,15 @@
 import pytest
 
 from forebay.conduit.core.wire.properties import (
-    DEFAULT_QUALITY,
+    DEFAULT_QOS,
     Durability,
     PropertyId,
-    Quality,
+    Qos,
     number_property,
     property_number,
     property_value,
-    quality_of,
-    quality_properties,
+    qos_properties,
+    read_qos,
 )
 
 
@@ -33,17 +33,17 @@ def test_a_value_that_is_no_number_is_told(value: bytes):
 @pytest.mark.parametrize("reliable", [True, False])
 @pytest.mark.parametrize("durability", Durability)
 def test_quality_goes_into_properties_and_back(reliable: bool, durability: Durability):
-    quality = Quality(reliable, durability)
-    assert quality_of(quality_properties(quality)) == quality
+    quality = Qos(reliable, durability)
+    assert read_qos(qos_properties(quality)) == quality
 
 
 def test_the_default_quality_takes_no_property():
-    assert quality_properties(DEFAULT_QUALITY) == ()
+    assert qos_properties(DEFAULT_QOS) == ()
 
 
 def test_what_properties_do_not_tell_is_from_the_default():
-    default = Quality(False, Durability.TRANSIENT)
-    assert quality_of((number_property(PropertyId.DURABILITY, 2),), default) == Quality(False, Durability.PERSISTENT)
+    default = Qos(False, Durability.TRANSIENT)
+    assert read_qos((number_property(PropertyId.DURABILITY, 2),), default) == Qos(False, Durability.PERSISTENT)
 
 
 @pytest.mark.parametrize(
@@ -52,4 +52,4 @@ def test_what_properties_do_not_tell_is_from_the_default():
     ids=["reliability 2", "no value", "durability 3", "cut"],
 )
 def test_a_quality_that_is_none_of_the_known_is_told(wrong: tuple[int, bytes]):
-    assert quality_of((wrong,)) is None
+    assert read_qos((wrong,)) is None

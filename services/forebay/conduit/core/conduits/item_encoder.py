@@ -12,7 +12,7 @@ from forebay.conduit.core.wire.vle import id_to_wire, vle_size
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from forebay.conduit.core.conduits.sequence_space import Numbers
+    from forebay.conduit.core.conduits.sequence_space import SequenceSpace
     from forebay.conduit.core.wire.messages import BatchData, ConduitClose, Declare, Migrate, Pull, Query, Reply
 
     Unnumbered: TypeAlias = BatchData | ConduitClose | Data | Declare | Migrate | Pull | Query | Reply | WriteData
@@ -21,10 +21,10 @@ if TYPE_CHECKING:
 T_contra = TypeVar("T_contra", contravariant=True)
 
 
-class Form(Protocol[T_contra]):
+class ItemEncoder(Protocol[T_contra]):
     """One kind of message. Its octets have to be the same each time but for those of the number."""
 
-    def encode(self, first: int, numbers: Numbers, items: Sequence[T_contra]) -> list[bytes]:
+    def encode(self, first: int, numbers: SequenceSpace, items: Sequence[T_contra]) -> list[bytes]:
         """One message for each item, with the numbers from `first` on, which is not wrapped."""
         ...
 
@@ -37,7 +37,7 @@ class Form(Protocol[T_contra]):
         ...
 
 
-class DataForm:
+class SampleEncoder:
     """Payloads of one resource or selection."""
 
     __slots__ = ("_overhead", "_reliable", "_rid")
@@ -47,7 +47,7 @@ class DataForm:
         self._reliable = reliable
         self._overhead = 1 + vle_size(id_to_wire(rid))
 
-    def encode(self, first: int, numbers: Numbers, items: Sequence[bytes]) -> list[bytes]:  # noqa: D102
+    def encode(self, first: int, numbers: SequenceSpace, items: Sequence[bytes]) -> list[bytes]:  # noqa: D102
         return encode_samples(numbers.encoded(first, len(items)), self._rid, items, reliable=self._reliable)
 
     def largest(self, items: Sequence[bytes], number: int) -> int:  # noqa: D102
@@ -61,13 +61,13 @@ class DataForm:
         return self._overhead + number + vle_size(payload) + payload
 
 
-class MessageForm:
+class MessageEncoder:
     """Messages that are complete but for their number."""
 
     __slots__ = ()
 
-    def encode(self, first: int, numbers: Numbers, items: Sequence[Unnumbered]) -> list[bytes]:  # noqa: D102
-        return [_encoded(item, first + place & numbers.mask) for place, item in enumerate(items)]
+    def encode(self, first: int, numbers: SequenceSpace, items: Sequence[Unnumbered]) -> list[bytes]:  # noqa: D102
+        return [_encoded(item, first + position & numbers.mask) for position, item in enumerate(items)]
 
     def largest(self, items: Sequence[Unnumbered], number: int) -> int:  # noqa: D102
         return max((len(_encoded(item, 0)) + number - 1 for item in items), default=0)
@@ -76,7 +76,7 @@ class MessageForm:
         return item if isinstance(item, (Data, WriteData)) else None
 
 
-MESSAGE_FORM = MessageForm()
+MESSAGE_ENCODER = MessageEncoder()
 """There is nothing in it that differs."""
 
 
@@ -86,12 +86,12 @@ def _encoded(message: Unnumbered, number: int) -> bytes:
     return bytes(out)
 
 
-def within(messages: list[bytes], octets: int) -> list[bytes]:
+def take_fitting(messages: list[bytes], nbytes: int) -> list[bytes]:
     """The first of the messages that fit into so many octets."""
-    if sum(map(len, messages)) <= octets:
+    if sum(map(len, messages)) <= nbytes:
         return messages
     for count, message in enumerate(messages):
-        octets -= len(message)
-        if octets < 0:
+        nbytes -= len(message)
+        if nbytes < 0:
             return messages[:count]
     return messages

@@ -77,7 +77,7 @@ class Packer:
         """From time to time the last sample asks; an unreliable one can't, its acknowledgement would say nothing."""
         self._unasked += self._size
         if self._unasked >= self._asking and self._ends_reliable:
-            self._parts[-1] = asking(self._parts[-1])
+            self._parts[-1] = with_ack_request(self._parts[-1])
             self._unasked = 0
 
     def _add(self, messages: Sequence[bytes], now: float, *, reliable: bool) -> None:
@@ -121,7 +121,7 @@ def pack(marker: bytes, messages: Iterable[bytes], mtu: int) -> list[bytes]:
     return [*packed, b"".join(parts)] if len(parts) > 1 else packed
 
 
-def asking(sample: bytes) -> bytes:
+def with_ack_request(sample: bytes) -> bytes:
     """The same reliable sample with the request to acknowledge it at once."""
     kind = sample[0] & header.ID_MASK
     if kind == header.MIGRATE:
@@ -130,11 +130,11 @@ def asking(sample: bytes) -> bytes:
     return sample[:at] + bytes((sample[at] | header.S,)) + sample[at + 1 :]
 
 
-def _behind_marker(piece: bytes) -> int:
+def _behind_marker(fragment: bytes) -> int:
     """Where the message begins that the marker of a fragment goes with: behind two numbers."""
     at = 1
     for _ in range(2):
-        while piece[at] & MORE:
+        while fragment[at] & MORE:
             at += 1
         at += 1
     return at

@@ -8,24 +8,24 @@ from enum import Enum
 from math import inf
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from forebay.conduit.core.conduits.item_encoder import DataForm
+from forebay.conduit.core.conduits.item_encoder import SampleEncoder
 from forebay.conduit.core.errors import SampleTooLargeError, WindowFullError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
-    from forebay.conduit.core.conduits.item_encoder import Form
+    from forebay.conduit.core.conduits.item_encoder import ItemEncoder
     from forebay.conduit.core.conduits.transmit import TransmitConduit
     from forebay.conduit.core.errors import ConduitError
 
 
 T = TypeVar("T")
 
-MOST_BLOCKED = 1024
+MAX_BLOCKED = 1024
 """Writes that may wait for one conduit; more of publishers are errors."""
 
 
-MOST_HELD = 1024
+MAX_HELD = 1024
 """Writes that may wait for a way; more are errors."""
 
 
@@ -64,13 +64,13 @@ class PublisherSettings:
 class Publisher:
     """A publisher and its accounts."""
 
-    __slots__ = ("dropped", "expired", "form", "number", "settings", "spilled", "spilling", "way", "written")
+    __slots__ = ("dropped", "encoder", "expired", "number", "route", "settings", "spilled", "spilling", "written")
 
     def __init__(self, number: int, settings: PublisherSettings) -> None:
         self.number = number
         self.settings = settings
-        self.form = DataForm(settings.rid, reliable=settings.reliable)
-        self.way = Way()
+        self.encoder = SampleEncoder(settings.rid, reliable=settings.reliable)
+        self.route = PublisherRoute()
         self.spilling = False
         """Earlier samples are laid aside, so later ones follow them."""
         self.written = 0
@@ -85,7 +85,7 @@ class Publisher:
     def name(self, rid: int) -> None:
         """Its resource has another id."""
         self.settings = replace(self.settings, rid=rid)
-        self.form = DataForm(rid, reliable=self.settings.reliable)
+        self.encoder = SampleEncoder(rid, reliable=self.settings.reliable)
 
     def congested(
         self, write: Write, rest: Sequence[bytes], conduit: int, spill: Callable[[Sequence[bytes]], None]
@@ -162,28 +162,28 @@ def ignore(_write: Write) -> None:
     """Nobody waits for it."""
 
 
-class Held(NamedTuple):
+class HeldWrite(NamedTuple):
     """A write that waits for the way."""
 
     write: Write
     samples: Sequence[bytes]
 
 
-class Way:
+class PublisherRoute:
     """One publisher's.
 
     A peer that gets samples by another conduit than before gets them only once it has acknowledged the earlier ones:
     what two conduits carry has no order.
     """
 
-    __slots__ = ("_last", "_mark", "held", "named", "outlet")
+    __slots__ = ("_last", "_mark", "held", "named", "writer")
 
     def __init__(self) -> None:
-        self.outlet: Outlet | None = None
+        self.writer: ConduitWriter | None = None
         """Where samples went last."""
         self.named = True
         """Whether the id of the resource is settled: before that nothing is written."""
-        self.held: deque[Held] = deque()
+        self.held: deque[HeldWrite] = deque()
         self._last: Write | None = None
         self._mark: int | None = None
 
@@ -192,18 +192,18 @@ class Way:
         self._last = write
         self._mark = None
 
-    def changes(self, outlet: Outlet, peers: Iterable[int], now: float) -> bool:
+    def must_wait_to_switch(self, writer: ConduitWriter, peers: Iterable[int], now: float) -> bool:
         """Go by another outlet, to these peers; whether that has to wait."""
-        old = self.outlet
-        if old is None or old is outlet:
-            self.outlet = outlet
+        old = self.writer
+        if old is None or old is writer:
+            self.writer = writer
             return False
         if not self._acknowledged(old, peers, now):
             return True
-        self.outlet, self._last, self._mark = outlet, None, None
+        self.writer, self._last, self._mark = writer, None, None
         return False
 
-    def _acknowledged(self, old: Outlet, peers: Iterable[int], now: float) -> bool:
+    def _acknowledged(self, old: ConduitWriter, peers: Iterable[int], now: float) -> bool:
         if self._last is not None and self._last.pending:
             return False
         if self._mark is None:
@@ -222,7 +222,7 @@ class _Blocked(NamedTuple):
     publisher: Publisher | None
 
 
-class Outlet:
+class ConduitWriter:
     """The writers of one conduit."""
 
     __slots__ = ("_blocked", "_full_at", "conduit")
@@ -236,7 +236,7 @@ class Outlet:
     @property
     def blocked(self) -> bool:
         """Whether writes wait for room."""
-        return bool(self._blocked) or self.conduit.cutter.unfinished
+        return bool(self._blocked) or self.conduit.fragmenter.unfinished
 
     @property
     def waiting(self) -> int:
@@ -252,10 +252,10 @@ class Outlet:
             return -inf
         return min(self.conduit.due, min((each.write.deadline for each in self._blocked), default=inf))
 
-    def has_room(self, samples: int, octets: int) -> bool:
+    def has_room(self, samples: int, nbytes: int) -> bool:
         """Whether that many would be written without having to wait."""
         window = self.conduit.window
-        return not self.blocked and samples <= window.free_samples and octets <= window.free_octets
+        return not self.blocked and samples <= window.free_samples and nbytes <= window.free_bytes
 
     def publish(
         self, publisher: Publisher, samples: Sequence[bytes], now: float, spill: Callable[[Sequence[bytes]], None]
@@ -265,17 +265,17 @@ class Outlet:
         Raises `SampleTooLargeError`, and `WindowFullError`.
         """
         settings = publisher.settings
-        large = self.check(publisher.form, samples)
+        large = self.check(publisher.encoder, samples)
         if not settings.reliable:
-            self.send(publisher.form, samples, now, large=large)
+            self.send(publisher.encoder, samples, now, large=large)
             return self._sent(publisher, samples)
         if settings.congestion is Congestion.BLOCK:
-            if len(self._blocked) >= MOST_BLOCKED:
+            if len(self._blocked) >= MAX_BLOCKED:
                 raise WindowFullError(self.conduit.conduit, 0, len(samples))
-            return self._write(publisher.form, samples, now, now + settings.deadline, publisher, large=large)
+            return self._write(publisher.encoder, samples, now, now + settings.deadline, publisher, large=large)
         write = Write(samples)
         if not publisher.spilling and not self.blocked:
-            write.written = self._put(publisher.form, samples, now, large=large)
+            write.written = self._put(publisher.encoder, samples, now, large=large)
             publisher.written += write.written
         if write.pending:
             publisher.congested(write, samples[write.written :], self.conduit.conduit, spill)
@@ -288,31 +288,33 @@ class Outlet:
         """
         if self.blocked:
             return 0
-        form, fitting = publisher.form, samples
-        if len(self.fitting(form, samples)) < len(samples):
-            fitting = samples[: next(place for place, each in enumerate(samples) if not self._can_go(form, each))]
-        written = self._put(form, fitting, now, large=self.check(form, fitting))
+        encoder, fitting = publisher.encoder, samples
+        if len(self.fitting(encoder, samples)) < len(samples):
+            fitting = samples[
+                : next(position for position, each in enumerate(samples) if not self._is_sendable(encoder, each))
+            ]
+        written = self._put(encoder, fitting, now, large=self.check(encoder, fitting))
         publisher.written += written
         if written < len(fitting) or len(fitting) == len(samples):
             return written
         publisher.dropped += 1
         return written + 1
 
-    def check(self, form: Form[T], items: Sequence[T]) -> bool:
+    def check(self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
         """Whether some of the items go in pieces. Raises `SampleTooLargeError` when one of them can never be sent."""
-        return self.conduit.cutter.is_large(form, items)
+        return self.conduit.fragmenter.is_large(encoder, items)
 
-    def write(self, form: Form[T], items: Sequence[T], now: float) -> Write:
+    def write(self, encoder: ItemEncoder[T], items: Sequence[T], now: float) -> Write:
         """Write what is no publisher's; it waits for room as long as it takes. Raises `SampleTooLargeError`."""
-        return self._write(form, items, now, inf, None, large=self.check(form, items))
+        return self._write(encoder, items, now, inf, None, large=self.check(encoder, items))
 
-    def send(self, form: Form[T], items: Sequence[T], now: float, *, large: bool) -> None:
+    def send(self, encoder: ItemEncoder[T], items: Sequence[T], now: float, *, large: bool) -> None:
         """Write what nobody acknowledges; `large`: what `check` says."""
         if not large:
-            self.conduit.send(form, items, now)
+            self.conduit.send(encoder, items, now)
             return
         for item in items:
-            self.conduit.send_one(form, item, now)
+            self.conduit.send_one(encoder, item, now)
 
     def resume(self, now: float) -> None:
         """Go on with the writes that wait, and give up those whose time has passed."""
@@ -324,8 +326,8 @@ class Outlet:
         for late in [each for each in blocked if each.write.deadline <= now]:
             blocked.remove(late)
             self._expire(late)
-        while blocked and not self.conduit.cutter.unfinished:
-            if self._go_on(blocked[0], now):
+        while blocked and not self.conduit.fragmenter.unfinished:
+            if self._continue_write(blocked[0], now):
                 return
             blocked.popleft()
 
@@ -336,7 +338,7 @@ class Outlet:
 
     def _write(
         self,
-        form: Form[T],
+        encoder: ItemEncoder[T],
         items: Sequence[T],
         now: float,
         deadline: float,
@@ -346,7 +348,7 @@ class Outlet:
     ) -> Write:
         write = Write(items, deadline)
         if not self.blocked:
-            write.written = self._put(form, items, now, large=large)
+            write.written = self._put(encoder, items, now, large=large)
         if publisher:
             publisher.written += write.written
         if write.pending:
@@ -354,22 +356,22 @@ class Outlet:
             def resume(later: float) -> int:
                 rest = items[write.written :]
                 # Peers that have joined since may not take it.
-                return self._put(form, rest, later, large=large and self.check(form, rest))
+                return self._put(encoder, rest, later, large=large and self.check(encoder, rest))
 
             self._full_at = self.conduit.window.base
             self._blocked.append(_Blocked(write, resume, publisher))
         return write
 
-    def _put(self, form: Form[T], items: Sequence[T], now: float, *, large: bool) -> int:
+    def _put(self, encoder: ItemEncoder[T], items: Sequence[T], now: float, *, large: bool) -> int:
         conduit = self.conduit
         if not large:
-            return conduit.write(form, items, now)
-        for place, item in enumerate(items):
-            if conduit.cutter.unfinished or not conduit.write_one(form, item, now):
-                return place
+            return conduit.write(encoder, items, now)
+        for position, item in enumerate(items):
+            if conduit.fragmenter.unfinished or not conduit.write_one(encoder, item, now):
+                return position
         return len(items)
 
-    def _go_on(self, blocked: _Blocked, now: float) -> bool:
+    def _continue_write(self, blocked: _Blocked, now: float) -> bool:
         """Whether the write still waits."""
         write, resume, publisher = blocked
         try:
@@ -385,17 +387,17 @@ class Outlet:
         write.done(write)
         return False
 
-    def fitting(self, form: Form[T], items: Sequence[T]) -> Sequence[T]:
+    def fitting(self, encoder: ItemEncoder[T], items: Sequence[T]) -> Sequence[T]:
         """Those of the items that can be sent."""
         try:
-            self.check(form, items)
+            self.check(encoder, items)
         except SampleTooLargeError:
-            return [item for item in items if self._can_go(form, item)]
+            return [item for item in items if self._is_sendable(encoder, item)]
         return items
 
-    def _can_go(self, form: Form[T], item: T) -> bool:
+    def _is_sendable(self, encoder: ItemEncoder[T], item: T) -> bool:
         try:
-            self.check(form, [item])
+            self.check(encoder, [item])
         except SampleTooLargeError:
             return False
         return True

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from forebay.conduit.core.conduits.sequence_space import Numbers
+    from forebay.conduit.core.conduits.sequence_space import SequenceSpace
 
 MASK_BITS = 32
 """The most samples that one request asks for beside the first one."""
-STRAY_SYNCHS = 5
+RESYNC_AFTER_SYNCHS = 5
 """So many SYNCHs in a row that do not agree with what was received mean that the receiver is astray,"""
-STRAY_SECONDS = 0.5
+RESYNC_AFTER_SECONDS = 0.5
 """if they come over such a time, which no datagram spends in the network."""
 
 
@@ -31,7 +31,7 @@ class Numbered(Protocol):
 T = TypeVar("T", bound=Numbered)
 
 
-class Answer(NamedTuple):
+class AckReply(NamedTuple):
     """What an ACKNACK says."""
 
     number: int
@@ -52,13 +52,13 @@ class ReceiveConduit:
         "_answered",
         "_answered_number",
         "_held",
-        "_most_held",
+        "_max_held",
+        "_mismatch_since",
+        "_mismatches",
         "_numbers",
         "_round_trip",
         "_seen",
         "_started",
-        "_stray",
-        "_stray_since",
         "_unreliable",
         "busy",
         "closed",
@@ -73,8 +73,8 @@ class ReceiveConduit:
         "taken",
     )
 
-    def __init__(self, numbers: Numbers, most_held: int, round_trip: float) -> None:
-        """`most_held`: samples kept that came too early; `round_trip` in seconds."""
+    def __init__(self, numbers: SequenceSpace, max_held: int, round_trip: float) -> None:
+        """`max_held`: samples kept that came too early; `round_trip` in seconds."""
         self.busy = Lock()
         self.synched = False
         """Whether the sender has said where its samples begin; those before it are ignored."""
@@ -97,13 +97,13 @@ class ReceiveConduit:
         self.nack_due = inf
         """When a request that was held back goes out."""
         self._numbers = numbers
-        self._most_held = most_held
+        self._max_held = max_held
         self._round_trip = round_trip
         self._held: dict[int, Numbered] = {}
         self._answered = -inf
         self._answered_number = -1
-        self._stray = 0
-        self._stray_since = 0.0
+        self._mismatches = 0
+        self._mismatch_since = 0.0
         self._unreliable: int | None = None
         self._seen: int | None = None
         """Up to which number the receiver has come before it began where it did last."""
@@ -117,11 +117,11 @@ class ReceiveConduit:
 
     def successor(self) -> ReceiveConduit:
         """For a new session with a sender that counts on: what was received before does not come twice."""
-        successor = ReceiveConduit(self._numbers, self._most_held, self._round_trip)
+        successor = ReceiveConduit(self._numbers, self._max_held, self._round_trip)
         successor._seen = self._reached()
         return successor
 
-    def has_come_to(self, number: int) -> bool:
+    def has_reached(self, number: int) -> bool:
         """Whether all before that number was received, or where the sender begins is not even known."""
         return not self.synched or self._numbers.distance(number, self.expected) <= 0
 
@@ -180,14 +180,14 @@ class ReceiveConduit:
             return True
         agrees = ahead >= 0 >= numbers.distance(base, self.expected)
         if agrees:
-            self._stray = 0
+            self._mismatches = 0
         else:
-            self._disagree(number, base, now)
+            self._on_mismatch(number, base, now)
         if ahead > numbers.distance(self.known, self.expected):
             self.known = number
         return agrees
 
-    def answer(self, now: float, *, asked: bool = False, synch: bool = False) -> Answer | None:
+    def answer(self, now: float, *, asked: bool = False, synch: bool = False) -> AckReply | None:
         """What to tell the sender now, if anything.
 
         `asked`: it wants an answer; `synch`: because of a SYNCH. Only that brings a refused sample again, since its
@@ -205,11 +205,11 @@ class ReceiveConduit:
             return self._answer(None, self._answered) if asked else None
         return self._answer(self._mask(), now)
 
-    def _answer(self, mask: int | None, now: float) -> Answer:
+    def _answer(self, mask: int | None, now: float) -> AckReply:
         if mask is not None:
             self._answered = now
             self._answered_number = self.expected
-        return Answer(self.expected, mask)
+        return AckReply(self.expected, mask)
 
     def _mask(self) -> int:
         expected, modulus = self.expected, self._numbers.mask
@@ -226,7 +226,7 @@ class ReceiveConduit:
         # No window reaches as far as that: it is a sample of a turn of the numbers ago.
         if not 0 < ahead < numbers.half - 1:
             return
-        if ahead <= self._most_held:
+        if ahead <= self._max_held:
             self._held[number] = sample
         if ahead >= numbers.distance(self.known, expected):
             self.known = (number + 1) & numbers.mask
@@ -253,16 +253,16 @@ class ReceiveConduit:
         """The number after the last sample that was received; None when none was."""
         return self._seen if not self.synched or self.expected == self._started else self.expected
 
-    def _disagree(self, number: int, base: int, now: float) -> None:
+    def _on_mismatch(self, number: int, base: int, now: float) -> None:
         """What the receiver waits for is beyond what the sender has, or before it.
 
         A SYNCH that was long on its way says so too, and one of an earlier session may have led the receiver astray.
         """
-        self._stray += 1
-        if self._stray == 1:
-            self._stray_since = now
-        elif self._stray >= STRAY_SYNCHS and now - self._stray_since >= STRAY_SECONDS:
-            self._stray = 0
+        self._mismatches += 1
+        if self._mismatches == 1:
+            self._mismatch_since = now
+        elif self._mismatches >= RESYNC_AFTER_SYNCHS and now - self._mismatch_since >= RESYNC_AFTER_SECONDS:
+            self._mismatches = 0
             self.resynchronised += 1
             reached = self._reached()
             self._begin(number, base, sure=True)

@@ -5,11 +5,11 @@ from __future__ import annotations
 from math import inf
 from typing import TYPE_CHECKING, Protocol, cast
 
-from forebay.conduit.core.conduits.reassembly import Pieces
-from forebay.conduit.core.conduits.receive import Answer, ReceiveConduit
-from forebay.conduit.core.conduits.sequence_space import Numbers
-from forebay.conduit.core.session.identity import life_of
-from forebay.conduit.core.subscribers import Delivery, hand_over
+from forebay.conduit.core.conduits.reassembly import ReassemblyManager
+from forebay.conduit.core.conduits.receive import AckReply, ReceiveConduit
+from forebay.conduit.core.conduits.sequence_space import SequenceSpace
+from forebay.conduit.core.session.identity import session_incarnation
+from forebay.conduit.core.subscribers import Delivery, deliver
 from forebay.conduit.core.wire.extras import LONG_NUMBER_BITS
 from forebay.conduit.core.wire.messages import (
     AckNack,
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from forebay.conduit.core.wire.messages import NumberedMessage, Synch
 
 
-class Declarations(Protocol):
+class MessageSink(Protocol):
     """Knows whom samples are for, and takes what is no sample."""
 
     def recipients(self, peer: Peer, sample: Data | WriteData) -> Recipients:
@@ -48,19 +48,19 @@ class Declarations(Protocol):
         ...
 
 
-class Reception:
+class ReceiveManager:
     """Conduits in by peer and number; they come into being as they are used."""
 
-    def __init__(self, settings: NodeSettings, declarations: Declarations, admits: Callable[[Guard], bool]) -> None:
+    def __init__(self, settings: NodeSettings, declarations: MessageSink, admits: Callable[[Guard], bool]) -> None:
         """`admits`: whether all that a guard names fits into the windows."""
         self.ignored = 0
         """Messages over conduits with numbers too high."""
         self.refused = 0
         """Samples that subscribers did not take."""
-        self.pieces = Pieces(settings)
+        self.reassembly = ReassemblyManager(settings)
         self._settings = settings
-        self._numbers = Numbers(settings.number_bits)
-        self._long_numbers = Numbers(LONG_NUMBER_BITS)
+        self._numbers = SequenceSpace(settings.number_bits)
+        self._long_numbers = SequenceSpace(LONG_NUMBER_BITS)
         self._declarations = declarations
         self._admits = admits
         self._conduits: dict[Peer, dict[int, ReceiveConduit]] = {}
@@ -109,7 +109,7 @@ class Reception:
 
     def housekeep(self, now: float) -> list[tuple[Peer, AckNack]]:
         """The requests that have been held back long enough."""
-        self.pieces.housekeep(now)
+        self.reassembly.housekeep(now)
         found = []
         for (peer, number), conduit in list(self._late.items()):
             if conduit.nack_due <= now:
@@ -120,18 +120,18 @@ class Reception:
     def due(self) -> float:
         """When `housekeep` has something to do."""
         late = min((conduit.nack_due for conduit in list(self._late.values())), default=inf)
-        return min(late, self.pieces.due())
+        return min(late, self.reassembly.due())
 
-    def dismiss(self, peer: Peer) -> None:
+    def remove_peer(self, peer: Peer) -> None:
         """The session has ended."""
         conduits = self._conduits.pop(peer, {})
         for number in conduits:
             self._late.pop((peer, number), None)
-        self.pieces.dismiss(peer)
+        self.reassembly.remove_peer(peer)
         self._remember(peer, conduits)
 
     def _conduit(self, peer: Peer, number: int) -> ReceiveConduit | None:
-        conduits = self._conduits.get(peer) or self._of(peer)
+        conduits = self._conduits.get(peer) or self._conduits_for(peer)
         conduit = conduits.get(number)
         if conduit is None and number < self._settings.conduits_in:
             unicast = self._settings.unicast
@@ -141,12 +141,12 @@ class Reception:
             self.ignored += 1
         return conduit
 
-    def _of(self, peer: Peer) -> dict[int, ReceiveConduit]:
+    def _conduits_for(self, peer: Peer) -> dict[int, ReceiveConduit]:
         if peer not in self._conduits:
             # A session that this one replaces may not have been dismissed yet.
             for before in [each for each in self._conduits if each.peer_id == peer.peer_id]:
                 self._remember(before, self._conduits[before])
-            self._conduits[peer] = self._earlier.pop((peer.peer_id, life_of(peer.remote_session)), {})
+            self._conduits[peer] = self._earlier.pop((peer.peer_id, session_incarnation(peer.remote_session)), {})
         return self._conduits[peer]
 
     def _remember(self, peer: Peer, conduits: dict[int, ReceiveConduit]) -> None:
@@ -155,21 +155,21 @@ class Reception:
         kept = {number: conduit.successor() for number, conduit in conduits.items() if number != unicast}
         while len(self._earlier) >= self._settings.session.max_peers:
             del self._earlier[next(iter(self._earlier))]
-        self._earlier[peer.peer_id, life_of(peer.remote_session)] = kept
+        self._earlier[peer.peer_id, session_incarnation(peer.remote_session)] = kept
 
-    def _answer(self, peer: Peer, number: int, conduit: ReceiveConduit, answer: Answer | None) -> list[AckNack]:
+    def _answer(self, peer: Peer, number: int, conduit: ReceiveConduit, answer: AckReply | None) -> list[AckNack]:
         if conduit.nack_due < inf:
             self._late[peer, number] = conduit
         return [] if answer is None else [AckNack(number, answer.number, answer.mask)]
 
     def _deliver(self, peer: Peer, conduit: ReceiveConduit, ready: Sequence[NumberedMessage], now: float) -> None:
-        place = 0
-        while place < len(ready):
-            run = _run(ready, place)
+        position = 0
+        while position < len(ready):
+            run = _run(ready, position)
             accepted = self._deliver_run(peer, conduit, run, conduit.taken, now)
             # At once: what has been delivered is not delivered again, even if the next handler fails.
             conduit.accept(len(run), accepted)
-            place += accepted
+            position += accepted
             if accepted < len(run):
                 self.refused += 1
                 return
@@ -178,19 +178,19 @@ class Reception:
         self, peer: Peer, conduit: ReceiveConduit, fresh: Sequence[NumberedMessage], now: float
     ) -> None:
         """What is not taken does not come again."""
-        place = 0
-        while place < len(fresh):
-            run = _run(fresh, place)
+        position = 0
+        while position < len(fresh):
+            run = _run(fresh, position)
             accepted = self._deliver_run(peer, conduit, run, set(), now)
             self.refused += accepted < len(run)
-            place += min(accepted + 1, len(run))
+            position += min(accepted + 1, len(run))
 
     def _deliver_run(
         self, peer: Peer, conduit: ReceiveConduit, run: Sequence[NumberedMessage], taken: set[int], now: float
     ) -> int:
         first = run[0]
         if not isinstance(first, Fragment):
-            self.pieces.interrupted(peer, first.conduit, reliable=first.reliable)
+            self.reassembly.interrupted(peer, first.conduit, reliable=first.reliable)
         if not isinstance(first, (Data, WriteData)):
             return self._deliver_other(peer, conduit, first, taken, now)
         return self._deliver_samples(peer, run, taken)
@@ -201,7 +201,7 @@ class Reception:
         if not subscriptions:
             return len(run)
         payloads = [sample.payload for sample in cast("Sequence[Data | WriteData]", run)]
-        return hand_over(Delivery(peer.peer_id, rid, uri, payloads), subscriptions, self._admits, taken)
+        return deliver(Delivery(peer.peer_id, rid, uri, payloads), subscriptions, self._admits, taken)
 
     def _deliver_other(
         self, peer: Peer, conduit: ReceiveConduit, message: NumberedMessage, taken: set[int], now: float
@@ -213,7 +213,7 @@ class Reception:
             return 0
         match message:
             case Fragment():
-                return self._deliver_piece(peer, message, taken, now)
+                return self._deliver_fragment(peer, message, taken, now)
             case BatchData():
                 return self._deliver_batch(peer, conduit, message, taken, now)
             case ConduitClose():
@@ -226,30 +226,30 @@ class Reception:
 
     def _deliver_batch(self, peer: Peer, conduit: ReceiveConduit, batch: BatchData, taken: set[int], now: float) -> int:
         """Its samples have one number, so none of them comes again before all have been refused or delivered."""
-        samples, place = _unpacked(batch), conduit.part if batch.reliable else 0
-        while place < len(samples):
-            run = _run(samples, place)
+        samples, position = _unpacked(batch), conduit.part if batch.reliable else 0
+        while position < len(samples):
+            run = _run(samples, position)
             accepted = self._deliver_run(peer, conduit, run, taken, now)
-            place += accepted
+            position += accepted
             if accepted == len(run):
                 continue
             if batch.reliable:
-                conduit.part = place
+                conduit.part = position
                 return 0
             taken.clear()
             self.refused += 1
-            place += 1
+            position += 1
         if batch.reliable:
             conduit.part = 0
         return 1
 
-    def _deliver_piece(self, peer: Peer, piece: Fragment, taken: set[int], now: float) -> int:
-        room, sample = self.pieces.add(peer, piece, now)
+    def _deliver_fragment(self, peer: Peer, fragment: Fragment, taken: set[int], now: float) -> int:
+        room, sample = self.reassembly.add(peer, fragment, now)
         if sample is None:
             return int(room)
         accepted = self._deliver_samples(peer, [sample], taken)
-        if accepted or not piece.reliable:
-            self.pieces.delivered(peer, piece)
+        if accepted or not fragment.reliable:
+            self.reassembly.delivered(peer, fragment)
         return accepted
 
     def _migrate(self, peer: Peer, message: Migrate) -> bool:
@@ -257,7 +257,7 @@ class Reception:
         old = self._conduits[peer].get(message.old)
         if old is None or message.old == message.conduit:
             return True
-        if not old.has_come_to(message.reliable_next):
+        if not old.has_reached(message.reliable_next):
             return False
         if message.rid is None:
             self._end(peer, message.old)
@@ -280,12 +280,12 @@ def _unpacked(batch: BatchData) -> Sequence[Data]:
     ]
 
 
-def _run(ready: Sequence[NumberedMessage], place: int) -> Sequence[NumberedMessage]:
+def _run(ready: Sequence[NumberedMessage], position: int) -> Sequence[NumberedMessage]:
     """The samples from there on that are of the same resource as the first one; any other message is alone."""
-    first = ready[place]
+    first = ready[position]
     if not isinstance(first, Data):
-        return ready[place : place + 1]
-    rid, prid, stop = first.rid, first.prid, place + 1
+        return ready[position : position + 1]
+    rid, prid, stop = first.rid, first.prid, position + 1
     while stop < len(ready) and isinstance(other := ready[stop], Data) and other.rid == rid and other.prid == prid:
         stop += 1
-    return ready[place:stop] if place or stop < len(ready) else ready
+    return ready[position:stop] if position or stop < len(ready) else ready

@@ -10,16 +10,16 @@ LOW_BITS = 14
 LOW_MASK = (1 << LOW_BITS) - 1
 
 
-class Numbers:
+class SequenceSpace:
     """Arithmetic with numbers of so many bits, and how runs of them look on the wire."""
 
-    __slots__ = ("bits", "half", "mask", "octets")
+    __slots__ = ("bits", "half", "mask", "nbytes")
 
     def __init__(self, bits: int) -> None:
         self.bits = bits
         self.mask = (1 << bits) - 1
         self.half = 1 << (bits - 1)
-        self.octets = vle_size(self.mask)
+        self.nbytes = vle_size(self.mask)
         """What a number takes at most."""
 
     def distance(self, number: int, origin: int) -> int:

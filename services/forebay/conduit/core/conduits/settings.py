@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from forebay.conduit.core.errors import SettingError
 
-HEADER_OCTETS = 12
+HEADER_BYTES = 12
 """The most that a sample's header takes."""
 
 
@@ -51,7 +51,7 @@ class ConduitSettings:
             )
         if self.window_octets < 1:
             raise SettingError(f"window_octets is {self.window_octets}: take 1 or more")
-        if self.mtu <= HEADER_OCTETS:
-            raise SettingError(f"mtu is {self.mtu}: take more than {HEADER_OCTETS} octets")
+        if self.mtu <= HEADER_BYTES:
+            raise SettingError(f"mtu is {self.mtu}: take more than {HEADER_BYTES} octets")
         if not 0.0 <= self.drain_to <= 1.0:
             raise SettingError(f"drain_to is {self.drain_to}: take 0 to 1")

@@ -6,10 +6,10 @@ from math import inf
 from threading import Lock
 from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
 
-from forebay.conduit.core.conduits.fragmenter import Cutter
-from forebay.conduit.core.conduits.item_encoder import Form, within
-from forebay.conduit.core.conduits.packer import Packer, asking, pack
-from forebay.conduit.core.conduits.sequence_space import Numbers
+from forebay.conduit.core.conduits.fragmenter import Fragmenter
+from forebay.conduit.core.conduits.item_encoder import ItemEncoder, take_fitting
+from forebay.conduit.core.conduits.packer import Packer, pack, with_ack_request
+from forebay.conduit.core.conduits.sequence_space import SequenceSpace
 from forebay.conduit.core.conduits.transmitwindow import TransmitWindow
 from forebay.conduit.core.wire.encoder import conduit_marker, encode_synch
 from forebay.conduit.core.wire.messages import Synch
@@ -25,14 +25,14 @@ K = TypeVar("K", bound="Hashable")
 
 T = TypeVar("T")
 
-ASKS_A_WINDOW = 4
+ACK_REQUESTS_PER_WINDOW = 4
 """How often an acknowledgement is asked for while one window's octets go out."""
-ENCODED_AT_ONCE = 256
+ENCODE_BATCH = 256
 SYNCH = -1
 """Stands for a SYNCH among the numbers of what was sent again."""
 
 
-class Outgoing(NamedTuple):
+class OutgoingDatagram(NamedTuple):
     """One of them."""
 
     peer: int | None
@@ -40,7 +40,7 @@ class Outgoing(NamedTuple):
     datagram: bytes
 
 
-class Members:
+class ConduitMembers:
     """Peers by the index of their slot. The window's floor is the lowest acknowledgement of any of them."""
 
     __slots__ = ("_acked",)
@@ -85,7 +85,7 @@ class Members:
         return [peer for peer, acked in self._acked.items() if acked < number]
 
 
-class Recent(Generic[K]):
+class RecentKeys(Generic[K]):
     """Keys of the last so many seconds; older ones are forgotten."""
 
     __slots__ = ("_at", "_seconds")
@@ -106,14 +106,14 @@ class Recent(Generic[K]):
 class SynchTimer:
     """The interval doubles with each SYNCH up to the longest; it is the first again once something was acknowledged."""
 
-    __slots__ = ("_first", "_interval", "_longest", "due")
+    __slots__ = ("_first", "_interval", "_maximum", "due")
 
-    def __init__(self, first: float, longest: float) -> None:
+    def __init__(self, first: float, maximum: float) -> None:
         """In seconds."""
         self.due = inf
         """When the next SYNCH goes out; infinity while everything is acknowledged."""
         self._first = first
-        self._longest = max(first, longest)
+        self._maximum = max(first, maximum)
         self._interval = first
 
     def start(self, now: float) -> None:
@@ -128,7 +128,7 @@ class SynchTimer:
 
     def sent(self, now: float) -> None:
         """A SYNCH went out."""
-        self._interval = min(self._longest, self._interval * 2)
+        self._interval = min(self._maximum, self._interval * 2)
         self.due = now + self._interval
 
     def stop(self) -> None:
@@ -160,24 +160,24 @@ class TransmitConduit:
         self.conduit = conduit
         self.peer = peer
         self.settings = settings
-        self.numbers = Numbers(settings.number_bits)
-        self.members = Members()
+        self.numbers = SequenceSpace(settings.number_bits)
+        self.members = ConduitMembers()
         self.window = TransmitWindow(settings.window_octets, settings.window_samples, first, settings.drain_to)
-        self.repeated = 0
+        self.retransmitted = 0
         """Samples that were sent again."""
         self.synchs = 0
         """SYNCHs that were sent because nobody answered, or because a window was full."""
         self._shared = shared
         self._marker = conduit_marker(conduit)
-        asks_every = settings.window_octets // ASKS_A_WINDOW
+        asks_every = settings.window_octets // ACK_REQUESTS_PER_WINDOW
         self._packer = Packer(self._marker, settings.mtu, settings.latency_budget, asks_every)
         self._timer = SynchTimer(settings.synch_interval, settings.synch_longest)
-        self._floor = Lock()
-        self._apart: list[Outgoing] = []
+        self._ack_lock = Lock()
+        self._copies: list[OutgoingDatagram] = []
         self._unreliable = first
-        self._recent: Recent[tuple[int | None, int]] = Recent(settings.round_trip)
+        self._recent: RecentKeys[tuple[int | None, int]] = RecentKeys(settings.round_trip)
         self._joining: dict[int, None] = {}
-        self.cutter = Cutter(settings, len(self._marker), self.numbers, largest, first)
+        self.fragmenter = Fragmenter(settings, len(self._marker), self.numbers, largest, first)
 
     @property
     def due(self) -> float:
@@ -187,22 +187,22 @@ class TransmitConduit:
     @property
     def idle(self) -> bool:
         """Whether nothing is to be sent, and nothing waits for acknowledgement."""
-        return not self.window.unacknowledged and self._packer.empty and not self._apart and not self._joining
+        return not self.window.unacknowledged and self._packer.empty and not self._copies and not self._joining
 
     @property
     def sent(self) -> int:
         """The number after the last reliable sample that went out."""
         return self.window.next - self._packer.unsent
 
-    def write(self, form: Form[T], items: Sequence[T], now: float) -> int:
+    def write(self, encoder: ItemEncoder[T], items: Sequence[T], now: float) -> int:
         """Send reliable samples; returns how many the window took. One that it did not take makes it drain."""
         if not self.members:
             return len(items)
         window, written = self.window, 0
         while written < len(items) and (room := window.free_samples):
             # Not all at once: what does not fit would be encoded for nothing.
-            some = items[written : written + min(room, ENCODED_AT_ONCE)]
-            messages = within(form.encode(window.next, self.numbers, some), window.free_octets)
+            some = items[written : written + min(room, ENCODE_BATCH)]
+            messages = take_fitting(encoder.encode(window.next, self.numbers, some), window.free_bytes)
             window.append(messages)
             self._packer.add_reliable(messages, now)
             written += len(messages)
@@ -214,50 +214,50 @@ class TransmitConduit:
             self._drain(now)
         return written
 
-    def write_one(self, form: Form[T], item: T, now: float) -> bool:
+    def write_one(self, encoder: ItemEncoder[T], item: T, now: float) -> bool:
         """Send one that may have to be cut; whether it was taken. It is when the first piece is, as one sample."""
-        message = None if self.cutter.fits(form, item) else form.message(item)
+        message = None if self.fragmenter.fits(encoder, item) else encoder.message(item)
         if message is None or not self.members:
-            return bool(self.write(form, [item], now))
+            return bool(self.write(encoder, [item], now))
         if not self.window.free_samples:
             self._drain(now)
             return False
-        self.cutter.begin(message, self.window.next)
+        self.fragmenter.begin(message, self.window.next)
         self.proceed(now)
         return True
 
     def proceed(self, now: float) -> None:
         """Go on with the sample that goes out in pieces; who had to wait for its end joins then."""
-        window, cutter = self.window, self.cutter
-        while messages := cutter.take(min(window.free_samples, ENCODED_AT_ONCE), window.free_octets):
+        window, fragmenter = self.window, self.fragmenter
+        while messages := fragmenter.take(min(window.free_samples, ENCODE_BATCH), window.free_bytes):
             window.append(messages)
             self._packer.add_reliable(messages, now)
         if self._packer.full:
             self._timer.start(now)
-        if cutter.unfinished:
+        if fragmenter.unfinished:
             self._drain(now)
         elif self._joining:
             self.flush(now)
-            self._set_apart()
+            self._copy_to_members()
             while self._joining:
                 self._admit(self._joining.popitem()[0])
 
-    def send(self, form: Form[T], items: Sequence[T], now: float) -> None:
+    def send(self, encoder: ItemEncoder[T], items: Sequence[T], now: float) -> None:
         """Send unreliable samples."""
         if self.members:
-            messages = form.encode(self._unreliable, self.numbers, items)
+            messages = encoder.encode(self._unreliable, self.numbers, items)
             self._unreliable += len(items)
             self._packer.add(messages, now)
 
-    def send_one(self, form: Form[T], item: T, now: float) -> None:
+    def send_one(self, encoder: ItemEncoder[T], item: T, now: float) -> None:
         """Send one that may have to be cut: all pieces go at once, and without one of them the sample is lost."""
-        message = None if self.cutter.fits(form, item) else form.message(item)
+        message = None if self.fragmenter.fits(encoder, item) else encoder.message(item)
         if message is None or not self.members:
-            self.send(form, [item], now)
+            self.send(encoder, [item], now)
             return
-        pieces = self.cutter.pieces(message, self._unreliable)
-        self._unreliable += len(pieces)
-        self._packer.add(pieces, now)
+        fragments = self.fragmenter.fragment_all(message, self._unreliable)
+        self._unreliable += len(fragments)
+        self._packer.add(fragments, now)
         # None waits in a datagram that somebody might get who has not agreed on pieces.
         self._packer.close()
 
@@ -267,24 +267,24 @@ class TransmitConduit:
         if self.window.unacknowledged:
             self._timer.start(now)
 
-    def take(self) -> list[Outgoing]:
+    def take(self) -> list[OutgoingDatagram]:
         """The datagrams that are to be sent now."""
         if self._joining:
-            self._set_apart()
+            self._copy_to_members()
         full, self._packer.full = self._packer.full, []
-        apart, self._apart = self._apart, []
-        return [*(Outgoing(self.peer, datagram) for datagram in full), *apart]
+        copies, self._copies = self._copies, []
+        return [*(OutgoingDatagram(self.peer, datagram) for datagram in full), *copies]
 
     def join(self, peer: int, now: float, largest: int = 0) -> None:
-        """The peer gets everything from now on, and is told so; `largest`: see `Cutter.join`.
+        """The peer gets everything from now on, and is told so; `largest`: see `Fragmenter.join`.
 
         Nobody joins within a sample that goes out in pieces: while one waits for its end, the others get copies.
         """
         self.flush(now)
-        if self.cutter.end > self.window.base:
-            self._set_apart()
-        self.cutter.join(peer, largest)
-        if self.cutter.unfinished:
+        if self.fragmenter.end > self.window.base:
+            self._copy_to_members()
+        self.fragmenter.join(peer, largest)
+        if self.fragmenter.unfinished:
             self._joining[peer] = None
         else:
             self._admit(peer)
@@ -292,14 +292,14 @@ class TransmitConduit:
     def leave(self, peer: int) -> None:
         """The peer gets nothing any more, and holds nothing up."""
         self._joining.pop(peer, None)
-        self.cutter.leave(peer)
-        with self._floor:
+        self.fragmenter.leave(peer)
+        with self._ack_lock:
             self.members.leave(peer)
             self._release()
         if not self.members:
-            self.cutter.give_up()
+            self.fragmenter.give_up()
 
-    def housekeep(self, now: float) -> list[Outgoing]:
+    def housekeep(self, now: float) -> list[OutgoingDatagram]:
         """Send what has waited long enough, and a SYNCH to whom owes an acknowledgement."""
         if now >= self._packer.due:
             self.flush(now)
@@ -310,10 +310,10 @@ class TransmitConduit:
             # An acknowledgement may have stopped the timer just when the next sample started it.
             self._timer.start(now)
         if now >= self._timer.due:
-            found += self._remind(now)
+            found += self._send_synch(now)
         return found
 
-    def acknowledge(self, peer: int, number: int, mask: int | None, now: float) -> list[Outgoing]:
+    def acknowledge(self, peer: int, number: int, mask: int | None, now: float) -> list[OutgoingDatagram]:
         """What to answer to an acknowledgement, or to a request for samples: the samples, or how far they go."""
         if peer not in self.members:
             return []
@@ -326,16 +326,16 @@ class TransmitConduit:
             return []
         if number > acked:
             self._progress(peer, number, now)
-        return [] if mask is None else self._repeat(peer, number, mask, now)
+        return [] if mask is None else self._retransmit(peer, number, mask, now)
 
-    def inform(self, peer: int, now: float) -> list[Outgoing]:
+    def inform(self, peer: int, now: float) -> list[OutgoingDatagram]:
         """Tell one peer how far the numbers go, at most once a round trip."""
         if not self._recent.new([(peer, SYNCH)], now):
             return []
-        return [Outgoing(peer, self._marker + self._synch_message(self.members.acked(peer)))]
+        return [OutgoingDatagram(peer, self._marker + self._synch_message(self.members.acked(peer)))]
 
     def _progress(self, peer: int, number: int, now: float) -> None:
-        with self._floor:
+        with self._ack_lock:
             self.members.acknowledge(peer, number)
             self._release()
         if self.window.unacknowledged:
@@ -349,24 +349,24 @@ class TransmitConduit:
         if not window.unacknowledged:
             self._timer.stop()
 
-    def _repeat(self, peer: int, number: int, mask: int, now: float) -> list[Outgoing]:
+    def _retransmit(self, peer: int, number: int, mask: int, now: float) -> list[OutgoingDatagram]:
         wanted = [number, *(number + 1 + bit for bit in range(mask.bit_length()) if mask >> bit & 1)]
         sent, base = self.sent, self.window.base
-        there = [each for each in wanted if base <= each < sent]
-        answer = self.inform(peer, now) if len(there) < len(wanted) else []
+        available = [each for each in wanted if base <= each < sent]
+        answer = self.inform(peer, now) if len(available) < len(wanted) else []
         # There may be pieces in the window, and a member that takes none, since it came after them.
-        shared = self._shared and (self.cutter.largest or self.cutter.end <= self.window.base)
+        shared = self._shared and (self.fragmenter.largest or self.fragmenter.end <= self.window.base)
         target = self.peer if self.peer is not None or shared else peer
-        new = self._recent.new([(target, each) for each in there], now)
+        new = self._recent.new([(target, each) for each in available], now)
         samples = [self.window.samples(each, each + 1) for _, each in new]
         if not samples:
             return answer
-        self.repeated += len(samples)
-        samples[-1] = asking(samples[-1])
+        self.retransmitted += len(samples)
+        samples[-1] = with_ack_request(samples[-1])
         packed = pack(self._marker, samples, self.settings.mtu)
-        return [*(Outgoing(target, datagram) for datagram in packed), *answer]
+        return [*(OutgoingDatagram(target, datagram) for datagram in packed), *answer]
 
-    def _remind(self, now: float) -> list[Outgoing]:
+    def _send_synch(self, now: float) -> list[OutgoingDatagram]:
         """A SYNCH to the one member that lags, or to all when several do."""
         lagging = self.members.lagging(self.sent)
         if not lagging:
@@ -377,17 +377,17 @@ class TransmitConduit:
         self.synchs += 1
         target = self.peer if self.peer is not None or len(lagging) != 1 else lagging[0]
         base = self.window.base if target is None else self.members.acked(lagging[0])
-        return [Outgoing(target, self._marker + self._synch_message(base))]
+        return [OutgoingDatagram(target, self._marker + self._synch_message(base))]
 
     def _admit(self, peer: int) -> None:
-        with self._floor:
+        with self._ack_lock:
             self.members.join(peer, self.window.next)
-        self._apart.append(Outgoing(peer, self._marker + self._synch_message(self.window.next)))
+        self._copies.append(OutgoingDatagram(peer, self._marker + self._synch_message(self.window.next)))
 
-    def _set_apart(self) -> None:
+    def _copy_to_members(self) -> None:
         """What is to be sent is for those who are members now, by a copy each."""
         full, self._packer.full = self._packer.full, []
-        self._apart += [Outgoing(member, datagram) for datagram in full for member in self.members]
+        self._copies += [OutgoingDatagram(member, datagram) for datagram in full for member in self.members]
 
     def _drain(self, now: float) -> None:
         """The window is full: ask for acknowledgements at once."""

@@ -17,9 +17,9 @@ class TransmitWindow:
     but grow beside a sender.
     """
 
-    __slots__ = ("_index", "_octets", "_ring", "_samples", "_settled", "base", "draining", "end", "next", "start")
+    __slots__ = ("_index", "_nbytes", "_resume_below", "_ring", "_samples", "base", "draining", "end", "next", "start")
 
-    def __init__(self, octets: int, samples: int, first: int, drain_to: float = 0.0) -> None:
+    def __init__(self, nbytes: int, samples: int, first: int, drain_to: float = 0.0) -> None:
         """`first` is the number of the first sample."""
         self.base = first
         """The first number that is not acknowledged."""
@@ -29,9 +29,9 @@ class TransmitWindow:
         self.end = 0
         self.draining = False
         """The window was full and takes nothing until it has drained."""
-        self._octets = octets
+        self._nbytes = nbytes
         self._samples = samples
-        self._settled = int(octets * drain_to)
+        self._resume_below = int(nbytes * drain_to)
         self._index = [0] * (samples + 1)
         # Most peers never get a sample by their own conduit: the ring comes with the first one.
         self._ring = bytearray()
@@ -52,14 +52,14 @@ class TransmitWindow:
         return 0 if self._drains() else self._samples - self.unacknowledged
 
     @property
-    def free_octets(self) -> int:
+    def free_bytes(self) -> int:
         """Octets that a sender may add; 0 while the window drains."""
-        return 0 if self._drains() else self._octets - self.used
+        return 0 if self._drains() else self._nbytes - self.used
 
     def append(self, samples: Sequence[bytes]) -> None:
         """Add samples that fit."""
         if not self._ring:
-            self._ring = bytearray(self._octets)
+            self._ring = bytearray(self._nbytes)
         index, slots, number, end = self._index, self._samples + 1, self.next, self.end
         index[number % slots] = end
         for sample in samples:
@@ -82,18 +82,18 @@ class TransmitWindow:
         return self._slice(self._index[first % slots], self._index[stop % slots])
 
     def _drains(self) -> bool:
-        if self.draining and self.used <= self._settled:
+        if self.draining and self.used <= self._resume_below:
             self.draining = False
         return self.draining
 
-    def _copy(self, octets: bytes) -> None:
-        at = self.end % self._octets
-        room = self._octets - at
-        self._ring[at : at + len(octets[:room])] = octets[:room]
-        if len(octets) > room:
-            self._ring[: len(octets) - room] = octets[room:]
+    def _copy(self, nbytes: bytes) -> None:
+        at = self.end % self._nbytes
+        room = self._nbytes - at
+        self._ring[at : at + len(nbytes[:room])] = nbytes[:room]
+        if len(nbytes) > room:
+            self._ring[: len(nbytes) - room] = nbytes[room:]
 
     def _slice(self, first: int, stop: int) -> bytes:
-        at, length = first % self._octets, stop - first
-        piece = bytes(self._ring[at : at + length])
-        return piece if len(piece) == length else piece + bytes(self._ring[: length - len(piece)])
+        at, length = first % self._nbytes, stop - first
+        chunk = bytes(self._ring[at : at + length])
+        return chunk if len(chunk) == length else chunk + bytes(self._ring[: length - len(chunk)])

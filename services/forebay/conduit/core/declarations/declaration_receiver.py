@@ -5,12 +5,12 @@ from __future__ import annotations
 from math import inf
 from typing import TYPE_CHECKING, TypeAlias
 
-from forebay.conduit.core.declarations.declared_qos import contradict, together, told_by
-from forebay.conduit.core.declarations.events import DeclarationChange, DeclarationEvent, DeclarationKind, Meaning
-from forebay.conduit.core.declarations.peer_declarations import PeerBook, RemoteSubscription
-from forebay.conduit.core.declarations.resources import Use
-from forebay.conduit.core.uri.syntax import fault_of
-from forebay.conduit.core.wire.extras import history_of, is_unicast
+from forebay.conduit.core.declarations.declared_qos import merge_qos, qos_conflict, read_declared_qos
+from forebay.conduit.core.declarations.events import DeclarationChange, DeclarationEvent, DeclarationKind, ResourceSpec
+from forebay.conduit.core.declarations.peer_declarations import PeerDeclarations, RemoteSubscription
+from forebay.conduit.core.declarations.resources import QosUser
+from forebay.conduit.core.uri.syntax import uri_error
+from forebay.conduit.core.wire.extras import is_unicast, read_history
 from forebay.conduit.core.wire.messages import (
     BindingDeclaration,
     CloseReason,
@@ -33,13 +33,13 @@ from forebay.conduit.core.wire.messages import (
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from forebay.conduit.core.declarations.deferred_actions import Errands
-    from forebay.conduit.core.declarations.history_manager import Histories
-    from forebay.conduit.core.declarations.resource_definer import Definer
-    from forebay.conduit.core.declarations.routing_table import Directory
-    from forebay.conduit.core.declarations.sample_buffer import Keeper
+    from forebay.conduit.core.declarations.deferred_actions import DeferredActions
+    from forebay.conduit.core.declarations.history_manager import HistoryManager
+    from forebay.conduit.core.declarations.resource_definer import ResourceDefiner
+    from forebay.conduit.core.declarations.routing_table import RoutingTable
+    from forebay.conduit.core.declarations.sample_buffer import SampleBuffer
     from forebay.conduit.core.declarations.settings import DeclarationSettings
-    from forebay.conduit.core.declarations.unicast_subscriber_slots import Places
+    from forebay.conduit.core.declarations.unicast_subscriber_slots import UnicastSubscriberSlots
     from forebay.conduit.core.wire.messages import Declaration, Declare
 
 DECLARING = (
@@ -54,305 +54,311 @@ Forget: TypeAlias = ForgetResource | ForgetPublisher | ForgetSubscriber | Forget
 _MODES = frozenset(SubscriptionMode)
 
 
-class Ledger:
+class DeclarationReceiver:
     """One declaration at a time. What was forgotten already may be forgotten once more."""
 
     def __init__(
         self,
         settings: DeclarationSettings,
-        directory: Directory,
-        definer: Definer,
-        keeper: Keeper,
-        histories: Histories,
-        errands: Errands,
-        places: Places,
+        routing: RoutingTable,
+        definer: ResourceDefiner,
+        sample_buffer: SampleBuffer,
+        histories: HistoryManager,
+        actions: DeferredActions,
+        unicast_slots: UnicastSubscriberSlots,
     ) -> None:
         self._settings = settings
-        self._directory = directory
+        self._routing = routing
         self._definer = definer
-        self._keeper = keeper
+        self._sample_buffer = sample_buffer
         self._histories = histories
-        self._errands = errands
-        self._places = places
+        self._actions = actions
+        self._unicast_slots = unicast_slots
 
-    def take(self, book: PeerBook, declaration: Declaration, now: float, *, committed: bool) -> ResultStatus:
+    def apply(self, remote: PeerDeclarations, declaration: Declaration, now: float, *, committed: bool) -> ResultStatus:
         """Take one declaration; `committed`: the peer does not ask."""
-        if isinstance(declaration, DECLARING) and len(book) >= self._settings.most_declarations:
+        if isinstance(declaration, DECLARING) and len(remote) >= self._settings.max_declarations:
             return ResultStatus.NO_SPACE
         match declaration:
             case ResourceDeclaration():
-                return self._resource(book, declaration, now, committed=committed)
+                return self._resource(remote, declaration, now, committed=committed)
             case PublisherDeclaration():
-                return self._publisher(book, declaration)
+                return self._publisher(remote, declaration)
             case SubscriberDeclaration():
-                return self._subscriber(book, declaration, now, committed=committed)
+                return self._subscriber(remote, declaration, now, committed=committed)
             case SelectionDeclaration(sid=sid, query=query, globally=globally):
-                return self._selection(book, sid, query, globally=globally)
+                return self._selection(remote, sid, query, globally=globally)
             case BindingDeclaration(old=old, new=new, globally=globally):
-                return self._selection(book, new, self._directory.names.uri(old, book.ids), globally=globally)
+                return self._selection(remote, new, self._routing.names.uri(old, remote.ids), globally=globally)
             case TokenDeclaration(token=token, uri=uri):
-                return self._token(book, token, uri)
+                return self._token(remote, token, uri)
             case ForgetResource() | ForgetPublisher() | ForgetSubscriber() | ForgetSelection() | ForgetToken():
-                self.forget(book, declaration)
+                self.forget(remote, declaration)
                 return ResultStatus.OK
             case _:
                 return ResultStatus.UNSUPPORTED
 
-    def forget(self, book: PeerBook, declaration: Forget) -> None:
+    def forget(self, remote: PeerDeclarations, declaration: Forget) -> None:
         """Take one back."""
         match declaration:
             case ForgetResource(rid=rid):
-                self._forget_resource(book, rid)
+                self._forget_resource(remote, rid)
             case ForgetPublisher(rid=rid):
-                self._forget_publisher(book, rid)
+                self._forget_publisher(remote, rid)
             case ForgetSubscriber(rid=rid):
-                self._forget_subscriber(book, rid)
+                self._forget_subscriber(remote, rid)
             case ForgetSelection(sid=sid):
-                self._forget_selection(book, sid)
+                self._forget_selection(remote, sid)
             case ForgetToken(token=token):
-                self._forget_token(book, token)
+                self._forget_token(remote, token)
 
-    def dismiss(self, book: PeerBook) -> None:
+    def remove_peer(self, remote: PeerDeclarations) -> None:
         """All that a peer has declared is void: as much work as that is, whatever others have declared."""
-        for rid in list(book.subscriptions):
-            self._forget_subscriber(book, rid)
-        for rid in list(book.publishers):
-            self._forget_publisher(book, rid)
-        for sid in list(book.ids):
-            self._forget_selection(book, sid)
-        for rid in list(book.resources):
-            self._forget_resource(book, rid)
-        for token in list(book.tokens):
-            self._forget_token(book, token)
+        for rid in list(remote.subscriptions):
+            self._forget_subscriber(remote, rid)
+        for rid in list(remote.publishers):
+            self._forget_publisher(remote, rid)
+        for sid in list(remote.ids):
+            self._forget_selection(remote, sid)
+        for rid in list(remote.resources):
+            self._forget_resource(remote, rid)
+        for token in list(remote.tokens):
+            self._forget_token(remote, token)
 
     def _resource(
-        self, book: PeerBook, declaration: ResourceDeclaration, now: float, *, committed: bool
+        self, remote: PeerDeclarations, declaration: ResourceDeclaration, now: float, *, committed: bool
     ) -> ResultStatus:
-        rid, told = declaration.rid, told_by(declaration.properties)
-        if rid <= 0 or told is None or fault_of(declaration.uri, self._settings.max_uri):
+        rid, qos = declaration.rid, read_declared_qos(declaration.properties)
+        if rid <= 0 or qos is None or uri_error(declaration.uri, self._settings.max_uri):
             return ResultStatus.INVALID
-        meaning = Meaning(declaration.uri, told, is_unicast(declaration.properties))
-        if not self._definer.rival(book.peer, rid, now, final=committed):
+        spec = ResourceSpec(declaration.uri, qos, is_unicast(declaration.properties))
+        if not self._definer.on_competing_definition(remote.peer, rid, now, final=committed):
             return ResultStatus.AGAIN
-        used = self._directory.uses.contradiction(rid, told)
+        used = self._routing.uses.contradiction(rid, qos)
         if used is not None:
-            self._conflict(book, rid, Meaning(self._directory.names.resources.uri(rid), used), meaning)
+            self._conflict(remote, rid, ResourceSpec(self._routing.names.resources.uri(rid), used), spec)
             if not committed:
                 return ResultStatus.CONFLICT
-            meaning = meaning._replace(told=together(used, told))
-        known = self._directory.names.resources.get(rid)
-        if known is not None and not known.agrees(meaning):
+            spec = spec._replace(qos=merge_qos(used, qos))
+        known = self._routing.names.resources.get(rid)
+        if known is not None and not known.agrees(spec):
             if known.tentative(now) and not committed:
                 return ResultStatus.AGAIN
             if used is None:
-                self._conflict(book, rid, known.meaning, meaning)
+                self._conflict(remote, rid, known.spec, spec)
             if not committed:
                 return ResultStatus.CONFLICT
-            if known.meaning.uri != meaning.uri:
-                return self._keep_apart(book, rid, meaning.uri)
-        self._hold(book, rid, meaning, -inf if committed else now + self._settings.tentative_for)
+            if known.spec.uri != spec.uri:
+                return self._bind_peer_local(remote, rid, spec.uri)
+        self._hold(remote, rid, spec, -inf if committed else now + self._settings.tentative_for)
         return ResultStatus.OK
 
-    def _keep_apart(self, book: PeerBook, rid: int, uri: str) -> ResultStatus:
+    def _bind_peer_local(self, remote: PeerDeclarations, rid: int, uri: str) -> ResultStatus:
         """It was defined before they met: with each node it stands for what that one says. A zhe program parts."""
-        if not self._errands.knows_selections(book.peer):
+        if not self._actions.knows_selections(remote.peer):
             return ResultStatus.CONFLICT
-        if rid not in book.ids:
-            self._tell(DeclarationChange.DECLARED, DeclarationKind.RESOURCE, book, rid, uri)
-        book.ids[rid] = uri
-        self._directory.changed()
-        subscription = book.subscriptions.get(rid)
-        if subscription is not None and not subscription.apart:
-            self._directory.remove_remote(subscription)
-            subscription.apart = True
-            self._directory.add_remote(subscription, uri)
+        if rid not in remote.ids:
+            self._emit(DeclarationChange.DECLARED, DeclarationKind.RESOURCE, remote, rid, uri)
+        remote.ids[rid] = uri
+        self._routing.changed()
+        subscription = remote.subscriptions.get(rid)
+        if subscription is not None and not subscription.peer_local:
+            self._routing.remove_remote(subscription)
+            subscription.peer_local = True
+            self._routing.add_remote(subscription, uri)
         return ResultStatus.OK
 
-    def _hold(self, book: PeerBook, rid: int, meaning: Meaning, until: float) -> None:
-        self._directory.hold(book.peer.index, rid, meaning, until)
-        self._errands.do(lambda now: self._places.settle([rid], now))
-        if rid not in book.resources:
-            book.resources.add(rid)
-            self._tell(DeclarationChange.DECLARED, DeclarationKind.RESOURCE, book, rid, meaning.uri)
+    def _hold(self, remote: PeerDeclarations, rid: int, spec: ResourceSpec, until: float) -> None:
+        self._routing.hold(remote.peer.index, rid, spec, until)
+        self._actions.defer(lambda now: self._unicast_slots.settle([rid], now))
+        if rid not in remote.resources:
+            remote.resources.add(rid)
+            self._emit(DeclarationChange.DECLARED, DeclarationKind.RESOURCE, remote, rid, spec.uri)
 
-    def _publisher(self, book: PeerBook, declaration: PublisherDeclaration) -> ResultStatus:
-        rid, told = declaration.rid, told_by(declaration.properties)
-        uri = self._directory.names.uri(rid, book.ids)
-        if told is None or (rid < 0 and not uri):
+    def _publisher(self, remote: PeerDeclarations, declaration: PublisherDeclaration) -> ResultStatus:
+        rid, qos = declaration.rid, read_declared_qos(declaration.properties)
+        uri = self._routing.names.uri(rid, remote.ids)
+        if qos is None or (rid < 0 and not uri):
             return ResultStatus.INVALID
-        self._use(book, DeclarationKind.PUBLISHER, rid, Meaning(uri, told))
-        if rid not in book.publishers:
-            self._tell(DeclarationChange.DECLARED, DeclarationKind.PUBLISHER, book, rid, uri)
-        book.publishers[rid] = told
+        self._use(remote, DeclarationKind.PUBLISHER, rid, ResourceSpec(uri, qos))
+        if rid not in remote.publishers:
+            self._emit(DeclarationChange.DECLARED, DeclarationKind.PUBLISHER, remote, rid, uri)
+        remote.publishers[rid] = qos
         return ResultStatus.OK
 
     def _subscriber(
-        self, book: PeerBook, declaration: SubscriberDeclaration, now: float, *, committed: bool
+        self, remote: PeerDeclarations, declaration: SubscriberDeclaration, now: float, *, committed: bool
     ) -> ResultStatus:
-        rid, told = declaration.rid, told_by(declaration.properties)
-        uri = self._directory.names.uri(rid, book.ids)
-        if told is None or declaration.mode not in _MODES or (rid < 0 and not uri):
+        rid, qos = declaration.rid, read_declared_qos(declaration.properties)
+        uri = self._routing.names.uri(rid, remote.ids)
+        if qos is None or declaration.mode not in _MODES or (rid < 0 and not uri):
             return ResultStatus.INVALID
-        mode, period, history = declaration.mode, declaration.period, history_of(declaration.properties)
+        mode, period, history = declaration.mode, declaration.period, read_history(declaration.properties)
         kept = self._settings.kept_samples
-        subscription = RemoteSubscription(book.peer, rid, mode, period, told, now, kept, history)
-        subscription.apart = rid >= 0 and rid in book.ids
-        holder = None if subscription.apart else self._places.holder(subscription, uri, now)
+        subscription = RemoteSubscription(remote.peer, rid, mode, period, qos, now, kept, history)
+        subscription.peer_local = rid >= 0 and rid in remote.ids
+        holder = None if subscription.peer_local else self._unicast_slots.holder(subscription, uri, now)
         if holder is not None:
-            self._places.refuse(rid, uri, subscription, holder, told=not committed)
+            self._unicast_slots.refuse(rid, uri, subscription, holder, answered=not committed)
             return ResultStatus.OTHER
-        again = book.subscriptions.get(rid)
+        again = remote.subscriptions.get(rid)
         if again is not None:
-            self._remove(book, again)
-        book.subscriptions[rid] = subscription
-        self._use(book, DeclarationKind.SUBSCRIBER, rid, Meaning(uri, told))
+            self._remove(remote, again)
+        remote.subscriptions[rid] = subscription
+        self._use(remote, DeclarationKind.SUBSCRIBER, rid, ResourceSpec(uri, qos))
         self._histories.begin(subscription, again)
-        self._directory.add_remote(subscription, uri)
-        self._places.changed(rid, uri, now)
+        self._routing.add_remote(subscription, uri)
+        self._unicast_slots.changed(rid, uri, now)
         if again is None:
-            self._tell(DeclarationChange.DECLARED, DeclarationKind.SUBSCRIBER, book, rid, uri)
+            self._emit(DeclarationChange.DECLARED, DeclarationKind.SUBSCRIBER, remote, rid, uri)
         return ResultStatus.OK
 
-    def _selection(self, book: PeerBook, sid: int, query: str, *, globally: bool) -> ResultStatus:
-        if not query or fault_of(query, self._settings.max_uri) or book.ids.get(sid, query) != query:
+    def _selection(self, remote: PeerDeclarations, sid: int, query: str, *, globally: bool) -> ResultStatus:
+        if not query or uri_error(query, self._settings.max_uri) or remote.ids.get(sid, query) != query:
             return ResultStatus.INVALID
-        if sid in book.ids:
+        if sid in remote.ids:
             return ResultStatus.OK
-        book.ids[sid] = query
+        remote.ids[sid] = query
         if globally:
-            book.globals.add(sid)
-            self._directory.names.share(sid, query)
-        self._directory.changed()
-        self._tell(DeclarationChange.DECLARED, DeclarationKind.SELECTION, book, sid, query)
+            remote.globals.add(sid)
+            self._routing.names.share(sid, query)
+        self._routing.changed()
+        self._emit(DeclarationChange.DECLARED, DeclarationKind.SELECTION, remote, sid, query)
         return ResultStatus.OK
 
-    def _token(self, book: PeerBook, token: int, uri: str) -> ResultStatus:
-        if fault_of(uri, self._settings.max_uri) or book.tokens.get(token, uri) != uri:
+    def _token(self, remote: PeerDeclarations, token: int, uri: str) -> ResultStatus:
+        if uri_error(uri, self._settings.max_uri) or remote.tokens.get(token, uri) != uri:
             return ResultStatus.INVALID
-        if token not in book.tokens:
-            book.tokens[token] = uri
-            self._tell(DeclarationChange.DECLARED, DeclarationKind.LIVELINESS, book, token, uri)
+        if token not in remote.tokens:
+            remote.tokens[token] = uri
+            self._emit(DeclarationChange.DECLARED, DeclarationKind.LIVELINESS, remote, token, uri)
         return ResultStatus.OK
 
-    def _forget_token(self, book: PeerBook, token: int) -> None:
-        uri = book.tokens.pop(token, None)
+    def _forget_token(self, remote: PeerDeclarations, token: int) -> None:
+        uri = remote.tokens.pop(token, None)
         if uri is not None:
-            self._tell(DeclarationChange.FORGOTTEN, DeclarationKind.LIVELINESS, book, token, uri)
+            self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.LIVELINESS, remote, token, uri)
 
-    def _forget_resource(self, book: PeerBook, rid: int) -> None:
-        if rid in book.ids:
-            self._forget_selection(book, rid)
-        elif rid in book.resources:
-            book.resources.discard(rid)
-            uri = self._directory.names.resources.uri(rid)
-            self._directory.release(book.peer.index, rid)
-            self._tell(DeclarationChange.FORGOTTEN, DeclarationKind.RESOURCE, book, rid, uri)
+    def _forget_resource(self, remote: PeerDeclarations, rid: int) -> None:
+        if rid in remote.ids:
+            self._forget_selection(remote, rid)
+        elif rid in remote.resources:
+            remote.resources.discard(rid)
+            uri = self._routing.names.resources.uri(rid)
+            self._routing.release(remote.peer.index, rid)
+            self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.RESOURCE, remote, rid, uri)
 
-    def _forget_publisher(self, book: PeerBook, rid: int) -> None:
-        if book.publishers.pop(rid, None) is not None:
-            self._directory.uses.remove(rid, Use(book.peer.index, DeclarationKind.PUBLISHER))
-            uri = self._directory.names.uri(rid, book.ids)
-            self._tell(DeclarationChange.FORGOTTEN, DeclarationKind.PUBLISHER, book, rid, uri)
+    def _forget_publisher(self, remote: PeerDeclarations, rid: int) -> None:
+        if remote.publishers.pop(rid, None) is not None:
+            self._routing.uses.remove(rid, QosUser(remote.peer.index, DeclarationKind.PUBLISHER))
+            uri = self._routing.names.uri(rid, remote.ids)
+            self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.PUBLISHER, remote, rid, uri)
 
-    def _forget_subscriber(self, book: PeerBook, rid: int) -> None:
-        subscription = book.subscriptions.pop(rid, None)
+    def _forget_subscriber(self, remote: PeerDeclarations, rid: int) -> None:
+        subscription = remote.subscriptions.pop(rid, None)
         if subscription is not None:
-            uri = self._directory.names.uri(rid, book.ids)
-            self._remove(book, subscription)
-            self._errands.do(lambda now: self._places.changed(rid, uri, now))
-            self._tell(DeclarationChange.FORGOTTEN, DeclarationKind.SUBSCRIBER, book, rid, uri)
+            uri = self._routing.names.uri(rid, remote.ids)
+            self._remove(remote, subscription)
+            self._actions.defer(lambda now: self._unicast_slots.changed(rid, uri, now))
+            self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.SUBSCRIBER, remote, rid, uri)
 
-    def _remove(self, book: PeerBook, subscription: RemoteSubscription) -> None:
-        self._directory.uses.remove(subscription.rid, Use(book.peer.index, DeclarationKind.SUBSCRIBER))
-        self._directory.remove_remote(subscription)
-        self._keeper.forget(subscription)
+    def _remove(self, remote: PeerDeclarations, subscription: RemoteSubscription) -> None:
+        self._routing.uses.remove(subscription.rid, QosUser(remote.peer.index, DeclarationKind.SUBSCRIBER))
+        self._routing.remove_remote(subscription)
+        self._sample_buffer.forget(subscription)
         self._histories.forget(subscription)
 
-    def _forget_selection(self, book: PeerBook, sid: int) -> None:
-        query = book.ids.pop(sid, None)
+    def _forget_selection(self, remote: PeerDeclarations, sid: int) -> None:
+        query = remote.ids.pop(sid, None)
         if query is None:
             return
-        if sid in book.globals:
-            book.globals.discard(sid)
-            self._directory.names.unshare(sid, query)
-        self._directory.changed()
+        if sid in remote.globals:
+            remote.globals.discard(sid)
+            self._routing.names.unshare(sid, query)
+        self._routing.changed()
         kind = DeclarationKind.RESOURCE if sid >= 0 else DeclarationKind.SELECTION
-        self._tell(DeclarationChange.FORGOTTEN, kind, book, sid, query)
+        self._emit(DeclarationChange.FORGOTTEN, kind, remote, sid, query)
 
-    def _use(self, book: PeerBook, kind: DeclarationKind, rid: int, use: Meaning) -> None:
+    def _use(self, remote: PeerDeclarations, kind: DeclarationKind, rid: int, use: ResourceSpec) -> None:
         """Who uses a resource otherwise than it was defined is told of; the definition stays."""
-        if rid >= 0 and rid in book.ids:
+        if rid >= 0 and rid in remote.ids:
             return
-        self._directory.uses.add(rid, Use(book.peer.index, kind), use.told)
-        known = self._directory.names.resources.get(rid)
-        if known is not None and contradict(known.meaning.told, use.told):
-            self._conflict(book, rid, known.meaning, use)
+        self._routing.uses.add(rid, QosUser(remote.peer.index, kind), use.qos)
+        known = self._routing.names.resources.get(rid)
+        if known is not None and qos_conflict(known.spec.qos, use.qos):
+            self._conflict(remote, rid, known.spec, use)
 
-    def _conflict(self, book: PeerBook, rid: int, first: Meaning, second: Meaning) -> None:
+    def _conflict(self, remote: PeerDeclarations, rid: int, first: ResourceSpec, second: ResourceSpec) -> None:
         reason = "it contradicts what was declared before, which stays"
-        change, kind, peer = DeclarationChange.CONFLICT, DeclarationKind.RESOURCE, book.peer.peer_id
-        self._errands.note(DeclarationEvent(change, kind, peer, rid, second.uri, reason, first, second))
+        change, kind, peer = DeclarationChange.CONFLICT, DeclarationKind.RESOURCE, remote.peer.peer_id
+        self._actions.emit(DeclarationEvent(change, kind, peer, rid, second.uri, reason, first, second))
 
-    def _tell(
-        self, change: DeclarationChange, kind: DeclarationKind, book: PeerBook, rid: int, uri: str, reason: str = ""
+    def _emit(
+        self,
+        change: DeclarationChange,
+        kind: DeclarationKind,
+        remote: PeerDeclarations,
+        rid: int,
+        uri: str,
+        reason: str = "",
     ) -> None:
-        self._errands.note(DeclarationEvent(change, kind, book.peer.peer_id, rid, uri, reason))
+        self._actions.emit(DeclarationEvent(change, kind, remote.peer.peer_id, rid, uri, reason))
 
 
-class Transactions:
+class TransactionReceiver:
     """Keeps what waits for a commit, and answers it."""
 
     def __init__(
         self,
         settings: DeclarationSettings,
-        ledger: Ledger,
-        errands: Errands,
-        answered: Callable[[PeerBook, Result, float], None],
+        receiver: DeclarationReceiver,
+        actions: DeferredActions,
+        answered: Callable[[PeerDeclarations, Result, float], None],
     ) -> None:
         """`answered` is called when a peer answers a commit of the node."""
         self._settings = settings
-        self._ledger = ledger
-        self._errands = errands
+        self._receiver = receiver
+        self._actions = actions
         self._answered = answered
 
-    def receive(self, book: PeerBook, message: Declare, now: float) -> None:
+    def receive(self, remote: PeerDeclarations, message: Declare, now: float) -> None:
         """Take a DECLARE."""
         for declaration in message.declarations:
             if isinstance(declaration, Result):
-                self._answered(book, declaration, now)
+                self._answered(remote, declaration, now)
             elif isinstance(declaration, Commit):
-                self._commit(book, declaration.commit_id, now)
+                self._commit(remote, declaration.commit_id, now)
             elif message.committed:
-                self._take(book, declaration, now)
-            elif len(book.pending) < self._settings.most_pending:
-                book.pending.append(_bounded(declaration, self._settings.max_uri))
+                self._apply_committed(remote, declaration, now)
+            elif len(remote.pending) < self._settings.max_pending:
+                remote.pending.append(_bounded(declaration, self._settings.max_uri))
             else:
-                book.overflown = True
+                remote.overflowed = True
 
-    def _take(self, book: PeerBook, declaration: Declaration, now: float) -> None:
-        status = self._ledger.take(book, declaration, now, committed=True)
+    def _apply_committed(self, remote: PeerDeclarations, declaration: Declaration, now: float) -> None:
+        status = self._receiver.apply(remote, declaration, now, committed=True)
         if status is ResultStatus.CONFLICT:
-            reason = f"it has defined resource {_id_of(declaration)} as something else"
-            book.peer.expire(reason, CloseReason.INCOMPATIBLE_DECLARATION)
+            reason = f"it has defined resource {_declaration_id(declaration)} as something else"
+            remote.peer.expire(reason, CloseReason.INCOMPATIBLE_DECLARATION)
 
-    def _commit(self, book: PeerBook, commit_id: int, now: float) -> None:
-        pending, book.pending = book.pending, []
-        if book.overflown:
-            book.overflown = False
-            result = Result(commit_id, ResultStatus.TRANSACTION_SIZE, _id_of(pending[0]))
+    def _commit(self, remote: PeerDeclarations, commit_id: int, now: float) -> None:
+        pending, remote.pending = remote.pending, []
+        if remote.overflowed:
+            remote.overflowed = False
+            result = Result(commit_id, ResultStatus.TRANSACTION_SIZE, _declaration_id(pending[0]))
         else:
-            result = self._take_all(book, commit_id, pending, now)
-        self._errands.declare(book.peer, [result])
+            result = self._apply_all(remote, commit_id, pending, now)
+        self._actions.declare(remote.peer, [result])
 
-    def _take_all(self, book: PeerBook, commit_id: int, pending: list[Declaration], now: float) -> Result:
+    def _apply_all(self, remote: PeerDeclarations, commit_id: int, pending: list[Declaration], now: float) -> Result:
         done: list[Forget] = []
         for declaration in pending:
-            forget = _undo(book, declaration)
-            status = self._ledger.take(book, declaration, now, committed=False)
+            forget = _undo(remote, declaration)
+            status = self._receiver.apply(remote, declaration, now, committed=False)
             if status is not ResultStatus.OK:
                 for each in reversed(done):
-                    self._ledger.forget(book, each)
-                return Result(commit_id, status, _id_of(declaration))
+                    self._receiver.forget(remote, each)
+                return Result(commit_id, status, _declaration_id(declaration))
             done += forget
         return Result(commit_id, ResultStatus.OK)
 
@@ -366,24 +372,24 @@ def _bounded(declaration: Declaration, max_uri: int) -> Declaration:
     return declaration
 
 
-def _undo(book: PeerBook, declaration: Declaration) -> list[Forget]:
+def _undo(remote: PeerDeclarations, declaration: Declaration) -> list[Forget]:
     """What takes a declaration back, unless the peer had made it before."""
     match declaration:
-        case ResourceDeclaration(rid=rid) if rid not in book.resources:
+        case ResourceDeclaration(rid=rid) if rid not in remote.resources:
             return [ForgetResource(rid)]
-        case PublisherDeclaration(rid=rid) if rid not in book.publishers:
+        case PublisherDeclaration(rid=rid) if rid not in remote.publishers:
             return [ForgetPublisher(rid)]
-        case SubscriberDeclaration(rid=rid) if rid not in book.subscriptions:
+        case SubscriberDeclaration(rid=rid) if rid not in remote.subscriptions:
             return [ForgetSubscriber(rid)]
-        case SelectionDeclaration(sid=sid) | BindingDeclaration(new=sid) if sid not in book.ids:
+        case SelectionDeclaration(sid=sid) | BindingDeclaration(new=sid) if sid not in remote.ids:
             return [ForgetSelection(sid)]
-        case TokenDeclaration(token=token) if token not in book.tokens:
+        case TokenDeclaration(token=token) if token not in remote.tokens:
             return [ForgetToken(token)]
         case _:
             return []
 
 
-def _id_of(declaration: Declaration) -> int:
+def _declaration_id(declaration: Declaration) -> int:
     """The resource or selection that it is about."""
     for name in ("rid", "sid", "new", "token"):
         found: int | None = getattr(declaration, name, None)

@@ -13,24 +13,24 @@ from forebay.conduit.core.wire.messages import Commit, Declare, SubscriberDeclar
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from forebay.conduit.core.declarations.deferred_actions import Announcer, Errands
-    from forebay.conduit.core.declarations.peer_declarations import PeerBook
-    from forebay.conduit.core.declarations.routing_table import Directory
+    from forebay.conduit.core.declarations.deferred_actions import DeclarationHost, DeferredActions
+    from forebay.conduit.core.declarations.peer_declarations import PeerDeclarations
+    from forebay.conduit.core.declarations.routing_table import RoutingTable
     from forebay.conduit.core.declarations.settings import DeclarationSettings
     from forebay.conduit.core.wire.messages import Declaration
 
-LOOK_AGAIN = 0.005
+POLL_INTERVAL = 0.005
 """Seconds between two looks whether a late joiner has acknowledged its history."""
 
 
-class Entry(NamedTuple):
+class LogEntry(NamedTuple):
     """One declaration."""
 
     serial: int
     declaration: Declaration
 
 
-class Chronicle:
+class DeclarationLog:
     """Entries by serial numbers, from 1 on. One that was forgotten is told to nobody who has not read as far.
 
     Serials of forgotten entries are dropped from the order once they are the greater part of it.
@@ -58,25 +58,25 @@ class Chronicle:
         if len(self._order) > 2 * len(self._entries) + 16:
             self._order = list(self._entries)
 
-    def after(self, serial: int, count: int) -> list[Entry]:
+    def after(self, serial: int, count: int) -> list[LogEntry]:
         """The next so many entries behind that one."""
         order, entries = self._order, self._entries
-        there = (order[place] for place in range(bisect_right(order, serial), len(order)))
-        return list(islice((Entry(each, entries[each]) for each in there if each in entries), count))
+        serials = (order[position] for position in range(bisect_right(order, serial), len(order)))
+        return list(islice((LogEntry(each, entries[each]) for each in serials if each in entries), count))
 
 
-class Teller:
+class DeclarationSender:
     """Each peer reads the chronicle at its own pace: no more of it is sent than the peer's window takes."""
 
     def __init__(
-        self, settings: DeclarationSettings, directory: Directory, announcer: Announcer, errands: Errands
+        self, settings: DeclarationSettings, routing: RoutingTable, host: DeclarationHost, actions: DeferredActions
     ) -> None:
-        self.chronicle = Chronicle()
+        self.log = DeclarationLog()
         self._settings = settings
-        self._directory = directory
-        self._books: Mapping[int, PeerBook] = directory.books
-        self._announcer = announcer
-        self._errands = errands
+        self._routing = routing
+        self._remotes: Mapping[int, PeerDeclarations] = routing.remotes
+        self._host = host
+        self._actions = actions
         self._behind: dict[int, None] = {}
         """Peers that have not been told all."""
         self._catching_up: dict[int, None] = {}
@@ -84,73 +84,71 @@ class Teller:
 
     def add(self, declaration: Declaration) -> int:
         """Something for all peers, now and later; returns its serial."""
-        serial = self.chronicle.add(declaration)
-        self._behind.update((index, None) for index, book in self._books.items() if book.peer.announced)
-        self._errands.do(self.advance)
+        serial = self.log.add(declaration)
+        self._behind.update((index, None) for index, remote in self._remotes.items() if remote.peer.announced)
+        self._actions.defer(self.advance)
         return serial
 
     def remove(self, serial: int, forget: Declaration) -> None:
         """It holds no more: those who have been told are told that too."""
-        self.chronicle.remove(serial)
-        for book in self._books.values():
-            if book.cursor >= serial:
-                self._errands.declare(book.peer, [forget])
+        self.log.remove(serial)
+        for remote in self._remotes.values():
+            if remote.cursor >= serial:
+                self._actions.declare(remote.peer, [forget])
 
     def replace(self, serial: int) -> None:
         """What is added next takes its place, also at those who have been told."""
-        self.chronicle.remove(serial)
+        self.log.remove(serial)
 
-    def welcome(self, book: PeerBook) -> None:
+    def add_peer(self, remote: PeerDeclarations) -> None:
         """A peer that knows nothing yet."""
-        self._behind[book.peer.index] = None
-        self._catching_up[book.peer.index] = None
-        self._errands.do(self.advance)
+        self._behind[remote.peer.index] = None
+        self._catching_up[remote.peer.index] = None
+        self._actions.defer(self.advance)
 
-    def dismiss(self, book: PeerBook) -> None:
+    def remove_peer(self, remote: PeerDeclarations) -> None:
         """It is gone."""
-        self._behind.pop(book.peer.index, None)
-        self._catching_up.pop(book.peer.index, None)
+        self._behind.pop(remote.peer.index, None)
+        self._catching_up.pop(remote.peer.index, None)
 
     def due(self, now: float) -> float:
         """When to look again."""
-        return now + LOOK_AGAIN if self._catching_up else inf
+        return now + POLL_INTERVAL if self._catching_up else inf
 
     def advance(self, now: float) -> None:
         """Go on with those peers that have room."""
-        with self._directory.changing:
+        with self._routing.lock:
             self._advance(now)
 
     def _advance(self, now: float) -> None:
         for index in list(self._behind):
-            if self._tell(self._books[index], now):
+            if self._send(self._remotes[index], now):
                 del self._behind[index]
         for index in [each for each in self._catching_up if each not in self._behind]:
-            book = self._books[index]
-            if self._announcer.acknowledged(book.peer):
-                book.caught_up = True
+            remote = self._remotes[index]
+            if self._host.acknowledged(remote.peer):
+                remote.caught_up = True
                 del self._catching_up[index]
-                self._directory.changed()
+                self._routing.changed()
 
-    def _tell(self, book: PeerBook, now: float) -> bool:
+    def _send(self, remote: PeerDeclarations, now: float) -> bool:
         """Whether the peer has been told all there is."""
-        while self._announcer.has_room(book.peer):
-            entries = self.chronicle.after(book.cursor, self._settings.batch)
+        while self._host.has_room(remote.peer):
+            entries = self.log.after(remote.cursor, self._settings.batch)
             if not entries:
-                book.cursor = self.chronicle.last
+                remote.cursor = self.log.last
                 return True
-            offered = self._announcer.agreement(book.peer).offered
-            messages = [self._message(book, entry.declaration) for entry in entries]
-            self._announcer.tell(
-                book.peer, [message for message in messages if not needed_for(message) & ~offered], now
-            )
-            book.cursor = entries[-1].serial
+            offered = self._host.agreement(remote.peer).offered
+            messages = [self._message(remote, entry.declaration) for entry in entries]
+            self._host.send(remote.peer, [message for message in messages if not needed_for(message) & ~offered], now)
+            remote.cursor = entries[-1].serial
         return False
 
-    def _message(self, book: PeerBook, declaration: Declaration) -> Declare:
+    def _message(self, remote: PeerDeclarations, declaration: Declaration) -> Declare:
         if isinstance(declaration, SubscriberDeclaration) and self._may_be_refused(declaration.rid):
-            return Declare(0, False, False, 0, (declaration, Commit(book.commit(declaration.rid))))
+            return Declare(0, False, False, 0, (declaration, Commit(remote.commit(declaration.rid))))
         return Declare(0, False, True, 0, (declaration,))
 
     def _may_be_refused(self, rid: int) -> bool:
-        resource = self._directory.names.resources.get(rid)
-        return resource is not None and resource.meaning.unicast
+        resource = self._routing.names.resources.get(rid)
+        return resource is not None and resource.spec.unicast

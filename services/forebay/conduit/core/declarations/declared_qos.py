@@ -9,52 +9,52 @@ from forebay.conduit.core.wire.properties import (
     PropertyId,
     number_property,
     property_value,
-    quality_of,
+    read_qos,
 )
 
 if TYPE_CHECKING:
     from forebay.conduit.core.wire.messages import Properties
 
 
-class Told(NamedTuple):
+class DeclaredQos(NamedTuple):
     """What was told about the quality of a resource, a publisher or a subscriber; None: nothing."""
 
     reliable: bool | None = None
     durability: Durability | None = None
 
 
-NOTHING = Told()
+UNSPECIFIED_QOS = DeclaredQos()
 
 
-def told_by(properties: Properties) -> Told | None:
+def read_declared_qos(properties: Properties) -> DeclaredQos | None:
     """What properties tell; None when one of them has a value that is none of the known."""
-    quality = quality_of(properties)
+    quality = read_qos(properties)
     if quality is None:
         return None
-    return Told(
+    return DeclaredQos(
         None if property_value(properties, PropertyId.RELIABILITY) is None else quality.reliable,
         None if property_value(properties, PropertyId.DURABILITY) is None else quality.durability,
     )
 
 
-def properties_of(told: Told) -> Properties:
+def declared_qos_properties(qos: DeclaredQos) -> Properties:
     """Properties that tell it."""
     found = []
-    if told.reliable is not None:
-        found.append(number_property(PropertyId.RELIABILITY, int(told.reliable)))
-    if told.durability is not None:
-        found.append(number_property(PropertyId.DURABILITY, told.durability))
+    if qos.reliable is not None:
+        found.append(number_property(PropertyId.RELIABILITY, int(qos.reliable)))
+    if qos.durability is not None:
+        found.append(number_property(PropertyId.DURABILITY, qos.durability))
     return tuple(found)
 
 
-def contradict(first: Told, second: Told) -> bool:
+def qos_conflict(first: DeclaredQos, second: DeclaredQos) -> bool:
     """Whether both tell one thing, and differ in it."""
     return any(one is not None and other is not None and one != other for one, other in zip(first, second, strict=True))
 
 
-def together(first: Told, second: Told) -> Told:
+def merge_qos(first: DeclaredQos, second: DeclaredQos) -> DeclaredQos:
     """What both tell; where they differ, what the first tells."""
-    return Told(
+    return DeclaredQos(
         second.reliable if first.reliable is None else first.reliable,
         second.durability if first.durability is None else first.durability,
     )

@@ -19,10 +19,10 @@ if TYPE_CHECKING:
     from forebay.conduit.core.wire.messages import Declaration, Message
 
 
-class Announcer(Protocol):
+class DeclarationHost(Protocol):
     """What the declarations need of a node. All but `wake` is called by the thread that keeps house."""
 
-    def tell(self, peer: Peer, messages: Sequence[Unnumbered], now: float) -> None:
+    def send(self, peer: Peer, messages: Sequence[Unnumbered], now: float) -> None:
         """Send messages to one peer, by its own conduit, in order after all that it was told before."""
         ...
 
@@ -50,7 +50,7 @@ class Announcer(Protocol):
         """Which extras were agreed with the peer; on any thread."""
         ...
 
-    def note(self, event: DeclarationEvent) -> None:
+    def emit(self, event: DeclarationEvent) -> None:
         """Tell the owner."""
         ...
 
@@ -59,64 +59,64 @@ class Announcer(Protocol):
         ...
 
 
-class Errands:
+class DeferredActions:
     """Done in their order."""
 
-    def __init__(self, announcer: Announcer) -> None:
-        self._announcer = announcer
+    def __init__(self, host: DeclarationHost) -> None:
+        self._host = host
         self._todo: deque[Callable[[float], None]] = deque()
         self._early: list[Callable[[float], None]] = []
 
-    def tell(self, peer: Peer, *messages: Unnumbered) -> bool:
+    def send(self, peer: Peer, *messages: Unnumbered) -> bool:
         """Messages for one peer; whether it takes such, by what was agreed with it: if not, none is sent."""
         if not self.agrees(peer, *messages):
             return False
-        self.do(lambda now: self._tell(peer, messages, now))
+        self.defer(lambda now: self._send(peer, messages, now))
         return True
 
     def agrees(self, peer: Peer, *messages: Message) -> bool:
         """Whether such messages were agreed on with a peer."""
-        offered = self._announcer.agreement(peer).offered
+        offered = self._host.agreement(peer).offered
         return not any(needed_for(message) & ~offered for message in messages)
 
     def knows_selections(self, peer: Peer) -> bool:
         """Whether an id may stand for something else with that peer than with others, in both directions."""
-        return Extra.QUERIES in self._announcer.agreement(peer).offered
+        return Extra.QUERIES in self._host.agreement(peer).offered
 
     def declare(self, peer: Peer, declarations: Iterable[Declaration], *, committed: bool = True) -> bool:
         """Declarations for one peer, in one message; whether it takes them."""
-        return self.tell(peer, Declare(0, False, committed, 0, tuple(declarations)))
+        return self.send(peer, Declare(0, False, committed, 0, tuple(declarations)))
 
     def check(self, peer: Peer, message: Unnumbered) -> None:
         """Raises `SampleTooLargeError` when the peer can't be told that."""
-        self._announcer.check(peer, message)
+        self._host.check(peer, message)
 
-    def note(self, event: DeclarationEvent) -> None:
+    def emit(self, event: DeclarationEvent) -> None:
         """Something for the owner."""
-        self.do(lambda _: self._announcer.note(event))
+        self.defer(lambda _: self._host.emit(event))
 
-    def do(self, errand: Callable[[float], None]) -> None:
+    def defer(self, action: Callable[[float], None]) -> None:
         """Anything else."""
-        self._todo.append(errand)
-        self._announcer.wake()
+        self._todo.append(action)
+        self._host.wake()
 
     def wake(self) -> None:
         """Times have changed at which there is something to do."""
-        self._announcer.wake()
+        self._host.wake()
 
     def run(self, now: float) -> None:
         """Do all of them."""
         while self._todo:
             self._todo.popleft()(now)
         early, self._early = self._early, []
-        for errand in early:
-            self.do(errand)
+        for action in early:
+            self.defer(action)
 
-    def _tell(self, peer: Peer, messages: Sequence[Unnumbered], now: float) -> None:
+    def _send(self, peer: Peer, messages: Sequence[Unnumbered], now: float) -> None:
         if peer.state is not PeerState.ESTABLISHED:
             return
         if peer.announced:
-            self._announcer.tell(peer, messages, now)
+            self._host.send(peer, messages, now)
         else:
             # It said something before the node has begun to speak to it.
-            self._early.append(lambda later: self._tell(peer, messages, later))
+            self._early.append(lambda later: self._send(peer, messages, later))

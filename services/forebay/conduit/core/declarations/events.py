@@ -6,7 +6,7 @@ from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from forebay.conduit.core.declarations.declared_qos import Told
+    from forebay.conduit.core.declarations.declared_qos import DeclaredQos
 
 
 class DeclarationChange(Enum):
@@ -31,12 +31,12 @@ class DeclarationKind(Enum):
     """Its id is the number of the token."""
 
 
-class Meaning(NamedTuple):
+class ResourceSpec(NamedTuple):
     """What an id stands for."""
 
     uri: str
     """Empty: nobody has defined it."""
-    told: Told
+    qos: DeclaredQos
     """The quality of service that was told with it."""
     unicast: bool = False
     """It has one subscriber at most."""
@@ -53,7 +53,7 @@ class DeclarationEvent(NamedTuple):
     uri: str = ""
     reason: str = ""
     """CONFLICT and REFUSED: why, for people."""
-    first: Meaning | None = None
+    first: ResourceSpec | None = None
     """CONFLICT: the one that stays."""
-    second: Meaning | None = None
+    second: ResourceSpec | None = None
     """CONFLICT: the one that came later."""

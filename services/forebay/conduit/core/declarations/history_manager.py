@@ -18,61 +18,61 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from forebay.conduit.core.conduits.publisher import PublisherSettings
-    from forebay.conduit.core.declarations.deferred_actions import Announcer, Errands
+    from forebay.conduit.core.declarations.deferred_actions import DeclarationHost, DeferredActions
     from forebay.conduit.core.declarations.peer_declarations import RemoteSubscription
-    from forebay.conduit.core.declarations.routing_table import Directory
+    from forebay.conduit.core.declarations.routing_table import RoutingTable
 
-LOOK_AGAIN = 0.002
+POLL_INTERVAL = 0.002
 """Seconds between two looks whether a peer has acknowledged what it has to."""
 
 
-class History:
+class SampleHistory:
     """The last samples of one resource, at most so many and of so many octets together."""
 
-    def __init__(self, most_octets: int) -> None:
+    def __init__(self, max_bytes: int) -> None:
         self.publishers: Counter[int] = Counter()
         """By how many samples they keep."""
         self.samples: deque[bytes] = deque()
-        self._most_octets = most_octets
-        self._octets = 0
+        self._max_bytes = max_bytes
+        self._nbytes = 0
 
     def keep(self, samples: Sequence[bytes]) -> None:
         """Samples were written."""
-        most = max(self.publishers)
-        latest = samples[-most:]
+        limit = max(self.publishers)
+        latest = samples[-limit:]
         self.samples += latest
-        self._octets += sum(map(len, latest))
-        while len(self.samples) > most or self._octets > self._most_octets:
-            self._octets -= len(self.samples.popleft())
+        self._nbytes += sum(map(len, latest))
+        while len(self.samples) > limit or self._nbytes > self._max_bytes:
+            self._nbytes -= len(self.samples.popleft())
 
 
-class _CatchingUp:
+class _ReplayState:
     """How far a subscription is."""
 
-    __slots__ = ("marks", "told")
+    __slots__ = ("marks", "sent")
 
     def __init__(self) -> None:
         self.marks: tuple[int, ...] | None = None
         """What the peer has to acknowledge next."""
-        self.told = False
+        self.sent = False
         """Whether the samples are on their way."""
 
 
-class Histories:
+class HistoryManager:
     """By the id of the resource."""
 
-    def __init__(self, most_octets: int, directory: Directory, errands: Errands, announcer: Announcer) -> None:
-        self._most_octets = most_octets
-        self._directory = directory
-        self._errands = errands
-        self._announcer = announcer
-        self._histories: dict[int, History] = {}
-        self._catching_up: dict[RemoteSubscription, _CatchingUp] = {}
+    def __init__(self, max_bytes: int, routing: RoutingTable, actions: DeferredActions, host: DeclarationHost) -> None:
+        self._max_bytes = max_bytes
+        self._routing = routing
+        self._actions = actions
+        self._host = host
+        self._histories: dict[int, SampleHistory] = {}
+        self._catching_up: dict[RemoteSubscription, _ReplayState] = {}
 
     def publish(self, settings: PublisherSettings) -> None:
         """There is a publisher."""
         if settings.history:
-            history = self._histories.setdefault(settings.rid, History(self._most_octets))
+            history = self._histories.setdefault(settings.rid, SampleHistory(self._max_bytes))
             history.publishers[settings.history] += 1
 
     def unpublish(self, settings: PublisherSettings) -> None:
@@ -92,11 +92,11 @@ class Histories:
     def begin(self, subscription: RemoteSubscription, before: RemoteSubscription | None) -> None:
         """A peer subscribes, in place of another subscription if it had one, which may have had what it asked for."""
         served = before is not None and before.history and not before.catching_up
-        agreed = Extra.HISTORY in self._announcer.agreement(subscription.peer).offered
+        agreed = Extra.HISTORY in self._host.agreement(subscription.peer).offered
         if subscription.history and subscription.pushed and agreed and not served:
             subscription.catching_up = True
-            self._catching_up[subscription] = _CatchingUp()
-            self._errands.wake()
+            self._catching_up[subscription] = _ReplayState()
+            self._actions.wake()
 
     def forget(self, subscription: RemoteSubscription) -> None:
         """There is no such subscription any more."""
@@ -107,34 +107,34 @@ class Histories:
         for subscription, catching in list(self._catching_up.items()):
             if catching.marks is None:
                 catching.marks = self._mark(subscription, now)
-            elif not self._announcer.passed(subscription.peer, catching.marks):
+            elif not self._host.passed(subscription.peer, catching.marks):
                 continue
-            elif catching.told:
+            elif catching.sent:
                 del self._catching_up[subscription]
                 subscription.catching_up = False
-                self._directory.changed()
+                self._routing.changed()
             else:
-                self._tell(subscription)
-                catching.told, catching.marks = True, None
+                self._send_history(subscription)
+                catching.sent, catching.marks = True, None
 
     def due(self, now: float) -> float:
         """When `housekeep` has something to do."""
-        return now + LOOK_AGAIN if self._catching_up else inf
+        return now + POLL_INTERVAL if self._catching_up else inf
 
     def _mark(self, subscription: RemoteSubscription, now: float) -> tuple[int, ...] | None:
         # It has to know what the ids stand for.
-        book = self._directory.books[subscription.peer.index]
-        return self._announcer.mark(subscription.peer, now) if book.caught_up else None
+        remote = self._routing.remotes[subscription.peer.index]
+        return self._host.mark(subscription.peer, now) if remote.caught_up else None
 
-    def _tell(self, subscription: RemoteSubscription) -> None:
-        book, names = self._directory.books[subscription.peer.index], self._directory.names
-        uri = names.uri(subscription.rid, book.ids)
+    def _send_history(self, subscription: RemoteSubscription) -> None:
+        remote, names = self._routing.remotes[subscription.peer.index], self._routing.names
+        uri = names.uri(subscription.rid, remote.ids)
         matching = {subscription.rid, *(names.resources.matching(uri) if uri else ())}
         kept = ((rid, self._histories[rid]) for rid in sorted(matching) if rid in self._histories)
         for rid, history in kept:
             latest = list(history.samples)[-subscription.history :]
-            self._errands.tell(subscription.peer, *(_sample(subscription.rid, rid, each) for each in latest))
-        self._errands.tell(subscription.peer, _sample(subscription.rid, 0, b""))
+            self._actions.send(subscription.peer, *(_sample(subscription.rid, rid, each) for each in latest))
+        self._actions.send(subscription.peer, _sample(subscription.rid, 0, b""))
 
 
 def _sample(rid: int, prid: int, payload: bytes) -> Data:

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from forebay.conduit.core.declarations.settings import DeclarationSettings
 
 
-class Unnamed:
+class ImplicitResources:
     """Defines the resources of such URIs; kept samples tell it by its id, so as long as there are some it stays.
 
     Of other ones so many stay that a program which writes the same URIs again and again defines none of them twice. If
@@ -28,9 +28,9 @@ class Unnamed:
         keep: Callable[[str, int, Sequence[bytes], float], None],
     ) -> None:
         """`kept` gives the ids that samples are kept of; `keep` gets the URI, its id, the samples, and the time."""
-        self._most = settings.most_named
-        self._limit = settings.most_named
-        self._most_kept = settings.kept_samples
+        self._capacity = settings.max_implicit
+        self._limit = settings.max_implicit
+        self._max_kept = settings.kept_samples
         self._own = own
         self._kept = kept
         self._keep = keep
@@ -47,12 +47,12 @@ class Unnamed:
             if rid is not None:
                 self._touch(uri)
                 return rid
-            if len(self._waiting) >= self._most:
+            if len(self._waiting) >= self._capacity:
                 return None
             definition = self._define(uri, now)
             if definition.status is not None:
                 return None if definition.status else definition.rid
-            waiting = self._waiting[uri] = deque(maxlen=self._most_kept)
+            waiting = self._waiting[uri] = deque(maxlen=self._max_kept)
             then = self._own.waiting.setdefault(definition, [])
             then.append(lambda at: self._settled(definition, at))
         waiting.extend(samples)
@@ -62,7 +62,7 @@ class Unnamed:
         if (before := self._defined.pop(uri, None)) is not None:
             self._own.undefine(before.number)
         self._forget()
-        definition = self._defined[uri] = self._own.define(None, self._own.meaning(uri), now)
+        definition = self._defined[uri] = self._own.define(None, self._own.spec(uri), now)
         return definition
 
     def _touch(self, uri: str) -> None:
@@ -75,10 +75,10 @@ class Unnamed:
             return
         kept = self._kept()
         spare = [uri for uri, each in self._defined.items() if each.rid not in kept and uri not in self._waiting]
-        for uri in spare[: max(0, len(self._defined) - self._most // 2)]:
+        for uri in spare[: max(0, len(self._defined) - self._capacity // 2)]:
             self._own.undefine(self._defined.pop(uri).number)
         # Not to look again soon where most have to stay.
-        self._limit = max(self._most, 2 * len(self._defined))
+        self._limit = max(self._capacity, 2 * len(self._defined))
 
     def _settled(self, definition: Definition, now: float) -> None:
         samples = self._waiting.pop(definition.uri)

@@ -6,15 +6,15 @@ from collections import Counter
 from itertools import count
 from typing import TYPE_CHECKING
 
-from forebay.conduit.core.declarations.declared_qos import NOTHING, Told, properties_of
+from forebay.conduit.core.declarations.declared_qos import UNSPECIFIED_QOS, DeclaredQos, declared_qos_properties
 from forebay.conduit.core.declarations.events import (
     DeclarationChange,
     DeclarationEvent,
     DeclarationKind,
-    Meaning,
+    ResourceSpec,
 )
 from forebay.conduit.core.declarations.resource_definer import Definition
-from forebay.conduit.core.declarations.resources import OWN, Use
+from forebay.conduit.core.declarations.resources import OWN, QosUser
 from forebay.conduit.core.errors import SettingError, UnknownDeclarationError
 from forebay.conduit.core.wire.extras import history_property
 from forebay.conduit.core.wire.messages import (
@@ -34,10 +34,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from forebay.conduit.core.conduits.publisher import PublisherSettings
-    from forebay.conduit.core.declarations.declaration_sender import Teller
-    from forebay.conduit.core.declarations.deferred_actions import Errands
-    from forebay.conduit.core.declarations.resource_definer import Definer
-    from forebay.conduit.core.declarations.routing_table import Directory, Reach
+    from forebay.conduit.core.declarations.declaration_sender import DeclarationSender
+    from forebay.conduit.core.declarations.deferred_actions import DeferredActions
+    from forebay.conduit.core.declarations.resource_definer import ResourceDefiner
+    from forebay.conduit.core.declarations.routing_table import RoutingTable, SampleTargets
     from forebay.conduit.core.subscribers import Subscription
     from forebay.conduit.core.wire.messages import Declaration, Period, SubscriptionMode
 
@@ -45,10 +45,10 @@ if TYPE_CHECKING:
 class OwnDeclarations:
     """Several publishers, or subscribers in one mode, of one resource are one to peers."""
 
-    definer: Definer
+    definer: ResourceDefiner
     """Set once: it needs this one to say what was settled."""
 
-    def __init__(self, directory: Directory, teller: Teller, errands: Errands) -> None:
+    def __init__(self, routing: RoutingTable, sender: DeclarationSender, actions: DeferredActions) -> None:
         self.ids: dict[int, str] = {}
         """Selections, and what they stand for."""
         self.subscriptions: dict[int, Subscription] = {}
@@ -57,9 +57,9 @@ class OwnDeclarations:
         """By number."""
         self.waiting: dict[Definition, list[Callable[[float], None]]] = {}
         """What is to be done once a definition is settled."""
-        self._directory = directory
-        self._teller = teller
-        self._errands = errands
+        self._routing = routing
+        self._sender = sender
+        self._actions = actions
         self._numbers = count()
         self.tokens: dict[int, str] = {}
         """What of the node is alive, by number."""
@@ -74,16 +74,16 @@ class OwnDeclarations:
         self._subscribed_at: dict[int, int] = {}
         self._by_uri: dict[str, Definition] = {}
 
-    def define(self, rid: int | None, meaning: Meaning, now: float) -> Definition:
+    def define(self, rid: int | None, spec: ResourceSpec, now: float) -> Definition:
         """Define a resource; one that the node has defined alike already has one user more."""
-        known = self._by_uri.get(meaning.uri)
-        if known is not None and known.status in (None, 0) and known.meaning == meaning and rid in (None, known.rid):
+        known = self._by_uri.get(spec.uri)
+        if known is not None and known.status in (None, 0) and known.spec == spec and rid in (None, known.rid):
             known.users += 1
             return known
-        definition = Definition(next(self._numbers), rid, meaning)
+        definition = Definition(next(self._numbers), rid, spec)
         definition.users = 1
         self.definitions[definition.number] = definition
-        self._by_uri[meaning.uri] = definition
+        self._by_uri[spec.uri] = definition
         self.definer.begin(definition, now)
         return definition
 
@@ -102,35 +102,35 @@ class OwnDeclarations:
         if definition.status is None:
             self.definer.give_up(definition)
         elif definition.serial:
-            self._directory.release(OWN, definition.rid)
-            self._teller.remove(definition.serial, ForgetResource(definition.rid))
-            self._tell(DeclarationChange.FORGOTTEN, DeclarationKind.RESOURCE, definition.rid, definition.uri)
+            self._routing.release(OWN, definition.rid)
+            self._sender.remove(definition.serial, ForgetResource(definition.rid))
+            self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.RESOURCE, definition.rid, definition.uri)
 
-    def meaning(self, uri: str) -> Meaning:
+    def spec(self, uri: str) -> ResourceSpec:
         """What a program means by a URI alone: the resource as it is known, or as the node has begun to define it."""
         known = self._by_uri.get(uri)
         if known is not None and not known.status:
-            return known.meaning
-        for rid in self._directory.names.resources.exactly(uri):
-            resource = self._directory.names.resources.get(rid)
+            return known.spec
+        for rid in self._routing.names.resources.exactly(uri):
+            resource = self._routing.names.resources.get(rid)
             if resource is not None:
-                return resource.meaning
-        return Meaning(uri, NOTHING)
+                return resource.spec
+        return ResourceSpec(uri, UNSPECIFIED_QOS)
 
     def rid(self, uri: str) -> int | None:
         """The id of a URI; None when it has none that is settled."""
         known = self._by_uri.get(uri)
         pending = known is not None and known.status is None
-        return None if pending else next(iter(self._directory.names.resources.exactly(uri)), None)
+        return None if pending else next(iter(self._routing.names.resources.exactly(uri)), None)
 
     def settled(self, definition: Definition) -> None:
         """A definition holds, or has failed."""
         if not definition.status:
-            definition.serial = self._teller.add(definition.declaration())
-            self._tell(DeclarationChange.DECLARED, DeclarationKind.RESOURCE, definition.rid, definition.uri)
+            definition.serial = self._sender.add(definition.declaration())
+            self._emit(DeclarationChange.DECLARED, DeclarationKind.RESOURCE, definition.rid, definition.uri)
         for each in self.waiting.pop(definition, ()):
-            self._errands.do(each)
-        self._errands.do(lambda _: definition.done(definition))
+            self._actions.defer(each)
+        self._actions.defer(lambda _: definition.done(definition))
 
     def select(self, query: str, *, globally: bool) -> int:
         """Declare a selection; returns its id."""
@@ -151,38 +151,38 @@ class OwnDeclarations:
         """Forget a selection. Raises `UnknownDeclarationError`."""
         if sid not in self._selections:
             raise UnknownDeclarationError(f"there is no selection {sid}: declare one")
-        self._teller.remove(self._selections.pop(sid), ForgetSelection(sid))
+        self._sender.remove(self._selections.pop(sid), ForgetSelection(sid))
         if sid in self._globals:
             self._globals.discard(sid)
-            self._directory.names.unshare(sid, self.ids[sid])
-        self._tell(DeclarationChange.FORGOTTEN, DeclarationKind.SELECTION, sid, self.ids.pop(sid))
-        self._directory.changed()
+            self._routing.names.unshare(sid, self.ids[sid])
+        self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.SELECTION, sid, self.ids.pop(sid))
+        self._routing.changed()
 
     def declare_token(self, uri: str) -> int:
         """Something of the node is alive from now on; returns a number."""
         token = next(self._numbers)
         self.tokens[token] = uri
-        self._tokens_at[token] = self._teller.add(TokenDeclaration(token, uri))
-        self._tell(DeclarationChange.DECLARED, DeclarationKind.LIVELINESS, token, uri)
+        self._tokens_at[token] = self._sender.add(TokenDeclaration(token, uri))
+        self._emit(DeclarationChange.DECLARED, DeclarationKind.LIVELINESS, token, uri)
         return token
 
     def forget_token(self, token: int) -> None:
         """It is no more. Raises `UnknownDeclarationError`."""
         if token not in self.tokens:
             raise UnknownDeclarationError(f"there is no token {token}: declare one")
-        self._teller.remove(self._tokens_at.pop(token), ForgetToken(token))
-        self._tell(DeclarationChange.FORGOTTEN, DeclarationKind.LIVELINESS, token, self.tokens.pop(token))
+        self._sender.remove(self._tokens_at.pop(token), ForgetToken(token))
+        self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.LIVELINESS, token, self.tokens.pop(token))
 
     def publish(self, settings: PublisherSettings) -> None:
         """The node has a publisher."""
         rid = settings.rid
-        self._directory.uses.add(rid, _use(settings), Told(settings.reliable))
+        self._routing.uses.add(rid, _use(settings), DeclaredQos(settings.reliable))
         self._qualities[rid, settings.reliable] += 1
         self.published[rid] += 1
         if self.published[rid] == 1:
-            told = NOTHING if settings.reliable else Told(reliable=False)
-            self._published_at[rid] = self._teller.add(PublisherDeclaration(rid, properties_of(told)))
-            self._tell(DeclarationChange.DECLARED, DeclarationKind.PUBLISHER, rid, self.uri(rid))
+            qos = UNSPECIFIED_QOS if settings.reliable else DeclaredQos(reliable=False)
+            self._published_at[rid] = self._sender.add(PublisherDeclaration(rid, declared_qos_properties(qos)))
+            self._emit(DeclarationChange.DECLARED, DeclarationKind.PUBLISHER, rid, self.uri(rid))
 
     def unpublish(self, settings: PublisherSettings) -> None:
         """It has it no more."""
@@ -191,11 +191,11 @@ class OwnDeclarations:
         self._qualities[rid, settings.reliable] -= 1
         if not self._qualities[rid, settings.reliable]:
             del self._qualities[rid, settings.reliable]
-            self._directory.uses.remove(rid, _use(settings))
+            self._routing.uses.remove(rid, _use(settings))
         if not self.published[rid]:
             del self.published[rid]
-            self._teller.remove(self._published_at.pop(rid), ForgetPublisher(rid))
-            self._tell(DeclarationChange.FORGOTTEN, DeclarationKind.PUBLISHER, rid, self.uri(rid))
+            self._sender.remove(self._published_at.pop(rid), ForgetPublisher(rid))
+            self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.PUBLISHER, rid, self.uri(rid))
 
     def check_mode(self, rid: int, mode: SubscriptionMode, period: Period | None) -> None:
         """Raises `SettingError` when the node subscribes to that resource in another mode: peers know one."""
@@ -211,18 +211,18 @@ class OwnDeclarations:
         rid = subscription.rid
         self.check_mode(rid, subscription.mode, subscription.period)
         self.subscriptions[subscription.number] = subscription
-        self._directory.add_own(subscription, self.uri(rid))
+        self._routing.add_own(subscription, self.uri(rid))
         others = self._subscribed.setdefault(rid, [])
         others.append(subscription)
         if len(others) == 1:
-            self._tell(DeclarationChange.DECLARED, DeclarationKind.SUBSCRIBER, rid, self.uri(rid))
+            self._emit(DeclarationChange.DECLARED, DeclarationKind.SUBSCRIBER, rid, self.uri(rid))
         self._announce(rid, others, others[:-1])
 
     def unsubscribe(self, subscription: Subscription) -> None:
         """It has it no more."""
         rid = subscription.rid
         del self.subscriptions[subscription.number]
-        self._directory.remove_own(subscription)
+        self._routing.remove_own(subscription)
         rest = self._subscribed[rid]
         before = list(rest)
         rest.remove(subscription)
@@ -230,33 +230,33 @@ class OwnDeclarations:
             self._announce(rid, rest, before)
         else:
             del self._subscribed[rid]
-            self._directory.close(rid)
+            self._routing.close(rid)
             self.withdraw(rid)
-            self._tell(DeclarationChange.FORGOTTEN, DeclarationKind.SUBSCRIBER, rid, self.uri(rid))
+            self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.SUBSCRIBER, rid, self.uri(rid))
 
     def uri(self, rid: int) -> str:
         """What an id stands for; empty when nobody has defined it."""
-        return self._directory.names.uri(rid, self.ids)
+        return self._routing.names.uri(rid, self.ids)
 
-    def reach(self, rid: int) -> Reach:
+    def targets(self, rid: int) -> SampleTargets:
         """Whom samples of a resource of the node are for."""
-        return self._directory.reach(rid, self.ids)
+        return self._routing.targets(rid, self.ids)
 
     def is_reliable(self, rid: int) -> bool:
         """What the resource's definition says; reliable, if it says nothing."""
-        resource = self._directory.names.resources.get(rid)
-        return resource is None or resource.meaning.told.reliable is not False
+        resource = self._routing.names.resources.get(rid)
+        return resource is None or resource.spec.qos.reliable is not False
 
     def is_unicast(self, rid: int) -> bool:
         """Whether the resource has one subscriber at most."""
-        resource = self._directory.names.resources.get(rid)
-        return resource is not None and resource.meaning.unicast
+        resource = self._routing.names.resources.get(rid)
+        return resource is not None and resource.spec.unicast
 
     def withdraw(self, rid: int) -> bool:
         """Peers need not take the node for a subscriber any more; whether they did."""
         serial = self._subscribed_at.pop(rid, None)
         if serial is not None:
-            self._teller.remove(serial, ForgetSubscriber(rid))
+            self._sender.remove(serial, ForgetSubscriber(rid))
         return serial is not None
 
     def _free_id(self) -> int:
@@ -269,10 +269,10 @@ class OwnDeclarations:
         self.ids[sid] = query
         if globally:
             self._globals.add(sid)
-            self._directory.names.share(sid, query)
-        self._selections[sid] = self._teller.add(declaration)
-        self._directory.changed()
-        self._tell(DeclarationChange.DECLARED, DeclarationKind.SELECTION, sid, query)
+            self._routing.names.share(sid, query)
+        self._selections[sid] = self._sender.add(declaration)
+        self._routing.changed()
+        self._emit(DeclarationChange.DECLARED, DeclarationKind.SELECTION, sid, query)
 
     def _announce(self, rid: int, subscriptions: list[Subscription], before: list[Subscription]) -> None:
         """Tell peers, unless what they know says the same."""
@@ -281,15 +281,15 @@ class OwnDeclarations:
             return
         if rid in self._subscribed_at:
             # The new one takes the place of the old one at those who have been told.
-            self._teller.replace(self._subscribed_at[rid])
-        self._subscribed_at[rid] = self._teller.add(declaration)
+            self._sender.replace(self._subscribed_at[rid])
+        self._subscribed_at[rid] = self._sender.add(declaration)
 
-    def _tell(self, change: DeclarationChange, kind: DeclarationKind, rid: int, uri: str) -> None:
-        self._errands.note(DeclarationEvent(change, kind, b"", rid, uri))
+    def _emit(self, change: DeclarationChange, kind: DeclarationKind, rid: int, uri: str) -> None:
+        self._actions.emit(DeclarationEvent(change, kind, b"", rid, uri))
 
 
-def _use(settings: PublisherSettings) -> Use:
-    return Use(OWN, DeclarationKind.PUBLISHER, settings.reliable)
+def _use(settings: PublisherSettings) -> QosUser:
+    return QosUser(OWN, DeclarationKind.PUBLISHER, settings.reliable)
 
 
 def _declaration(rid: int, subscriptions: list[Subscription]) -> SubscriberDeclaration:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from forebay.conduit.core.wire.messages import PERIODIC, Period, SubscriptionMode
 
 if TYPE_CHECKING:
-    from forebay.conduit.core.declarations.declared_qos import Told
+    from forebay.conduit.core.declarations.declared_qos import DeclaredQos
     from forebay.conduit.core.session.peer import Peer
     from forebay.conduit.core.wire.messages import Declaration
 
@@ -26,7 +26,19 @@ LATE_COMMIT = 2 * SUBSCRIPTION_COMMITS - 1
 class RemoteSubscription:
     """A peer's subscription, with the samples that are kept for it."""
 
-    __slots__ = ("apart", "asked", "catching_up", "history", "kept", "mode", "peer", "period", "rid", "since", "told")
+    __slots__ = (
+        "asked",
+        "catching_up",
+        "history",
+        "kept",
+        "mode",
+        "peer",
+        "peer_local",
+        "period",
+        "qos",
+        "rid",
+        "since",
+    )
 
     def __init__(
         self,
@@ -34,23 +46,23 @@ class RemoteSubscription:
         rid: int,
         mode: int,
         period: Period | None,
-        told: Told,
+        qos: DeclaredQos,
         since: float,
-        most_kept: int,
+        max_kept: int,
         history: int,
     ) -> None:
         self.peer = peer
         self.rid = rid
         self.mode = mode
         self.period = period if mode in PERIODIC else None
-        self.told = told
+        self.qos = qos
         self.since = since
         """When it was declared: its period counts from there."""
-        self.kept: deque[tuple[int, bytes]] = deque(maxlen=most_kept)
+        self.kept: deque[tuple[int, bytes]] = deque(maxlen=max_kept)
         """Resources and payloads."""
         self.history = history
         """So many of the last samples of each resource it asks for at first."""
-        self.apart = False
+        self.peer_local = False
         """Its id stands with its peer for something else than with others."""
         self.catching_up = False
         """It has not got them yet."""
@@ -68,7 +80,7 @@ class RemoteSubscription:
         return self.mode != SubscriptionMode.PUSH
 
 
-class PeerBook:
+class PeerDeclarations:
     """One peer."""
 
     __slots__ = (
@@ -80,7 +92,7 @@ class PeerBook:
         "globals",
         "ids",
         "opened",
-        "overflown",
+        "overflowed",
         "peer",
         "pending",
         "publishers",
@@ -96,7 +108,7 @@ class PeerBook:
         self.opened: set[int] = set()
         """Subscriptions of the node, by resource, that have got them."""
         self.resources: set[int] = set()
-        self.publishers: dict[int, Told] = {}
+        self.publishers: dict[int, DeclaredQos] = {}
         self.subscriptions: dict[int, RemoteSubscription] = {}
         self.ids: dict[int, str] = {}
         """Its selections and bindings, and what each stands for; also ids of resources that others have defined as
@@ -107,7 +119,7 @@ class PeerBook:
         """Those of them that are valid for all nodes."""
         self.pending: list[Declaration] = []
         """What waits for a commit."""
-        self.overflown = False
+        self.overflowed = False
         """There was more than may wait."""
         self.cursor = 0
         """Serial of the last entry of the chronicle that it has been told."""

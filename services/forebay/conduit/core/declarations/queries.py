@@ -13,12 +13,12 @@ from forebay.conduit.core.wire.messages import Query, Reply
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
-    from forebay.conduit.core.declarations.deferred_actions import Errands
-    from forebay.conduit.core.declarations.peer_declarations import PeerBook
+    from forebay.conduit.core.declarations.deferred_actions import DeferredActions
+    from forebay.conduit.core.declarations.peer_declarations import PeerDeclarations
     from forebay.conduit.core.session.peer import Peer
 
 
-class Asked(NamedTuple):
+class IncomingQuery(NamedTuple):
     """A peer's query."""
 
     peer: Peer
@@ -28,7 +28,7 @@ class Asked(NamedTuple):
     payload: bytes
 
 
-class Answered(NamedTuple):
+class QueryReply(NamedTuple):
     """An answer to a query of the node, or the end of them."""
 
     query: int
@@ -46,12 +46,12 @@ Answers = tuple[tuple[str, bytes], ...]
 """URIs and payloads."""
 
 
-class _Open:
+class _OpenQuery:
     """A query that waits for answers."""
 
     __slots__ = ("awaited", "deadline", "on_reply", "silent")
 
-    def __init__(self, on_reply: Callable[[Answered], None], deadline: float) -> None:
+    def __init__(self, on_reply: Callable[[QueryReply], None], deadline: float) -> None:
         self.on_reply = on_reply
         self.deadline = deadline
         self.awaited: dict[int, bytes] = {}
@@ -63,21 +63,23 @@ class Queryable:
 
     __slots__ = ("answer", "number", "uri")
 
-    def __init__(self, number: int, uri: str, answer: Callable[[Asked], Iterable[tuple[str, bytes]] | None]) -> None:
+    def __init__(
+        self, number: int, uri: str, answer: Callable[[IncomingQuery], Iterable[tuple[str, bytes]] | None]
+    ) -> None:
         self.number = number
         self.uri = uri
         self.answer = answer
         """Returns its answers; None: it gives them later."""
 
 
-class Queries:
+class QueryManager:
     """Handlers are called by the thread that keeps house."""
 
-    def __init__(self, most_open: int, errands: Errands, books: Mapping[int, PeerBook]) -> None:
-        self._most_open = most_open
-        self._errands = errands
-        self._books = books
-        self._open: dict[int, _Open] = {}
+    def __init__(self, max_open: int, actions: DeferredActions, remotes: Mapping[int, PeerDeclarations]) -> None:
+        self._max_open = max_open
+        self._actions = actions
+        self._remotes = remotes
+        self._open: dict[int, _OpenQuery] = {}
         self._numbers = count(1)
         self._queryables: UriIndex[Queryable] = UriIndex()
         self._unfinished: dict[Peer, dict[int, int]] = {}
@@ -91,28 +93,28 @@ class Queries:
         """It does no more."""
         self._queryables.remove(queryable.uri, queryable)
 
-    def ask(self, uri: str, payload: bytes, on_reply: Callable[[Answered], None], deadline: float) -> int:
+    def ask(self, uri: str, payload: bytes, on_reply: Callable[[QueryReply], None], deadline: float) -> int:
         """Ask all peers; returns the query's id.
 
         Raises `NotAgreedError`, `TooManyQueriesError`, `SampleTooLargeError`.
         """
-        if len(self._open) >= self._most_open:
-            raise TooManyQueriesError(self._most_open)
+        if len(self._open) >= self._max_open:
+            raise TooManyQueriesError(self._max_open)
         number = next(self._numbers)
         query = Query(0, False, 0, number, uri, payload)
-        for book in self._books.values():
-            self._errands.check(book.peer, query)
-        entry = _Open(on_reply, deadline)
-        for index, book in self._books.items():
-            if self._errands.tell(book.peer, query):
-                entry.awaited[index] = book.peer.peer_id
-        if self._books and not entry.awaited:
+        for remote in self._remotes.values():
+            self._actions.check(remote.peer, query)
+        entry = _OpenQuery(on_reply, deadline)
+        for index, remote in self._remotes.items():
+            if self._actions.send(remote.peer, query):
+                entry.awaited[index] = remote.peer.peer_id
+        if self._remotes and not entry.awaited:
             raise NotAgreedError("Query", "queries")
         self._open[number] = entry
         self._conclude(number, entry)
         return number
 
-    def replied(self, peer: Peer, reply: Reply) -> None:
+    def on_reply_received(self, peer: Peer, reply: Reply) -> None:
         """A peer answers."""
         entry = self._open.get(reply.query)
         if entry is None or peer.index not in entry.awaited:
@@ -124,16 +126,16 @@ class Queries:
                 entry.silent.append(peer.peer_id)
             self._conclude(reply.query, entry)
         else:
-            answered = Answered(reply.query, peer.peer_id, reply.uri, reply.payload)
-            self._errands.do(lambda _: entry.on_reply(answered))
+            answered = QueryReply(reply.query, peer.peer_id, reply.uri, reply.payload)
+            self._actions.defer(lambda _: entry.on_reply(answered))
 
-    def asked(self, peer: Peer, query: Query) -> None:
+    def on_query_received(self, peer: Peer, query: Query) -> None:
         """A peer asks."""
-        self._errands.do(lambda _: self._answer(Asked(peer, query.query, query.uri, query.payload)))
+        self._actions.defer(lambda _: self._answer(IncomingQuery(peer, query.query, query.uri, query.payload)))
 
-    def answer(self, asked: Asked, answers: Iterable[tuple[str, bytes]]) -> None:
+    def answer(self, asked: IncomingQuery, answers: Iterable[tuple[str, bytes]]) -> None:
         """A program that had put it off gives its answers. Raises `SampleTooLargeError`."""
-        self._give(asked, tuple(answers))
+        self._send_replies(asked, tuple(answers))
         of_peer = self._unfinished.get(asked.peer, {})
         left = of_peer.get(asked.query, 0) - 1
         if left > 0:
@@ -141,7 +143,7 @@ class Queries:
         elif of_peer.pop(asked.query, None):
             self._end(asked)
 
-    def dismiss(self, peer: Peer) -> None:
+    def remove_peer(self, peer: Peer) -> None:
         """A peer is gone: it answers no more, and needs no answers."""
         self._unfinished.pop(peer, None)
         for number, entry in list(self._open.items()):
@@ -161,37 +163,37 @@ class Queries:
         """When `housekeep` has something to do."""
         return min((entry.deadline for entry in self._open.values()), default=inf)
 
-    def _conclude(self, number: int, entry: _Open) -> None:
+    def _conclude(self, number: int, entry: _OpenQuery) -> None:
         if not entry.awaited:
             del self._open[number]
-            end = Answered(number, b"", "", b"", final=True, unanswered=tuple(entry.silent))
-            self._errands.do(lambda _: entry.on_reply(end))
+            end = QueryReply(number, b"", "", b"", final=True, unanswered=tuple(entry.silent))
+            self._actions.defer(lambda _: entry.on_reply(end))
 
-    def _answer(self, asked: Asked) -> None:
-        if len(self._unfinished.get(asked.peer, ())) >= self._most_open:
-            self._end(asked, f"{self._most_open} of your queries wait for answers: ask again later")
+    def _answer(self, asked: IncomingQuery) -> None:
+        if len(self._unfinished.get(asked.peer, ())) >= self._max_open:
+            self._end(asked, f"{self._max_open} of your queries wait for answers: ask again later")
             return
-        later, fault = 0, ""
+        later, problem = 0, ""
         for queryable in self._queryables.matching(asked.uri):
             answers = queryable.answer(asked)
             if answers is None:
                 later += 1
                 continue
             try:
-                self._give(asked, tuple(answers))
+                self._send_replies(asked, tuple(answers))
             except SampleTooLargeError as error:
-                fault = str(error)
+                problem = str(error)
         if later:
             self._unfinished.setdefault(asked.peer, {})[asked.query] = later
         else:
-            self._end(asked, fault)
+            self._end(asked, problem)
 
-    def _give(self, asked: Asked, answers: Answers) -> None:
+    def _send_replies(self, asked: IncomingQuery, answers: Answers) -> None:
         replies = [Reply(0, False, False, 0, asked.query, uri, payload) for uri, payload in answers]
         for reply in replies:
-            self._errands.check(asked.peer, reply)
+            self._actions.check(asked.peer, reply)
         if replies:
-            self._errands.tell(asked.peer, *replies)
+            self._actions.send(asked.peer, *replies)
 
-    def _end(self, asked: Asked, fault: str = "") -> None:
-        self._errands.tell(asked.peer, Reply(0, False, True, 0, asked.query, "", fault.encode()))
+    def _end(self, asked: IncomingQuery, problem: str = "") -> None:
+        self._actions.send(asked.peer, Reply(0, False, True, 0, asked.query, "", problem.encode()))

@@ -11,8 +11,8 @@ from itertools import count
 from math import inf
 from typing import TYPE_CHECKING
 
-from forebay.conduit.core.declarations.declared_qos import properties_of
-from forebay.conduit.core.declarations.events import DeclarationChange, DeclarationEvent, DeclarationKind, Meaning
+from forebay.conduit.core.declarations.declared_qos import declared_qos_properties
+from forebay.conduit.core.declarations.events import DeclarationChange, DeclarationEvent, DeclarationKind, ResourceSpec
 from forebay.conduit.core.declarations.resources import OWN
 from forebay.conduit.core.wire.extras import unicast_property
 from forebay.conduit.core.wire.messages import Commit, ForgetResource, ResourceDeclaration, ResultStatus
@@ -21,16 +21,16 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
     from random import Random
 
-    from forebay.conduit.core.declarations.deferred_actions import Errands
-    from forebay.conduit.core.declarations.routing_table import Directory
+    from forebay.conduit.core.declarations.deferred_actions import DeferredActions
+    from forebay.conduit.core.declarations.routing_table import RoutingTable
     from forebay.conduit.core.declarations.settings import DeclarationSettings
     from forebay.conduit.core.session.peer import Peer
 
-COMMITS = 128
+MAX_COMMITS = 128
 """Transactions that are under way at once at most, by their ids."""
-LEFT_OVER = 64
+MAX_STALE_TIMERS = 64
 """Times that no longer hold are dropped once they are so many more than those that do."""
-MOST_TRIES_ELSEWHERE = 64
+MAX_ID_COLLISIONS = 64
 """Ids that the node tries when peers have defined one after the other as something else."""
 
 
@@ -45,23 +45,23 @@ class Definition:
         "deadline",
         "done",
         "elsewhere",
-        "meaning",
         "number",
         "reason",
         "retry_at",
         "rid",
         "serial",
+        "spec",
         "status",
         "tries",
         "users",
     )
 
-    def __init__(self, number: int, rid: int | None, meaning: Meaning) -> None:
+    def __init__(self, number: int, rid: int | None, spec: ResourceSpec) -> None:
         self.number = number
         self.rid = 0 if rid is None else rid
         """May change until it is done, if the node has chosen it."""
         self.chosen = rid is None
-        self.meaning = meaning
+        self.spec = spec
         self.status: ResultStatus | None = None
         """None while peers are asked, or another try is to come."""
         self.reason = ""
@@ -88,7 +88,7 @@ class Definition:
     @property
     def uri(self) -> str:
         """What it defines."""
-        return self.meaning.uri
+        return self.spec.uri
 
     @property
     def asking(self) -> bool:
@@ -102,9 +102,9 @@ class Definition:
 
     def declaration(self) -> ResourceDeclaration:
         """As it goes to peers."""
-        properties = properties_of(self.meaning.told)
+        properties = declared_qos_properties(self.spec.qos)
         return ResourceDeclaration(
-            self.rid, self.meaning.uri, (*properties, unicast_property()) if self.meaning.unicast else properties
+            self.rid, self.spec.uri, (*properties, unicast_property()) if self.spec.unicast else properties
         )
 
 
@@ -112,7 +112,7 @@ def ignore(_definition: Definition) -> None:
     """Nobody waits for it."""
 
 
-class Definer:
+class ResourceDefiner:
     """All definitions of the node that are not settled."""
 
     def __init__(
@@ -120,15 +120,15 @@ class Definer:
         own_id: bytes,
         settings: DeclarationSettings,
         random: Random,
-        directory: Directory,
-        errands: Errands,
+        routing: RoutingTable,
+        actions: DeferredActions,
         settled: Callable[[Definition], None],
     ) -> None:
         self._own_id = own_id
         self._settings = settings
         self._random = random
-        self._directory = directory
-        self._errands = errands
+        self._routing = routing
+        self._actions = actions
         self._settled = settled
         self._next_commit = 0
         self._order = count()
@@ -163,14 +163,14 @@ class Definer:
             self._conclude(definition)
         elif status == ResultStatus.AGAIN:
             self._lose(definition, now)
-        elif status == ResultStatus.CONFLICT and self._elsewhere(definition):
+        elif status == ResultStatus.CONFLICT and self._try_other_id(definition):
             self._withdraw(definition)
             self._attempt(definition, now)
         else:
             known = ResultStatus(status) if status in set(ResultStatus) else ResultStatus.OTHER
             self._fail(definition, known, f"peer {peer.peer_id.hex()} answered {known.name}")
 
-    def rival(self, peer: Peer, rid: int, now: float, *, final: bool) -> bool:
+    def on_competing_definition(self, peer: Peer, rid: int, now: float, *, final: bool) -> bool:
         """A peer defines a resource too; whether it may. `final`: it does not ask."""
         definition = self._by_rid.get(rid)
         if definition is None:
@@ -181,12 +181,12 @@ class Definer:
             self._lose(definition, now)
         return True
 
-    def welcome(self, peer: Peer, now: float) -> None:
+    def add_peer(self, peer: Peer, now: float) -> None:
         """One more to ask."""
         for definition in list(self._asking.values()):
             self._ask(definition, peer)
 
-    def dismiss(self, peer: Peer) -> None:
+    def remove_peer(self, peer: Peer) -> None:
         """One less."""
         for definition in list(self._asking.values()):
             definition.asked.pop(peer.index, None)
@@ -211,52 +211,52 @@ class Definer:
         return due[0][0] if due else inf
 
     def _attempt(self, definition: Definition, now: float) -> None:
-        if len(self._asking) >= COMMITS:
+        if len(self._asking) >= MAX_COMMITS:
             self._queued[definition] = None
             definition.retry_at = inf
             return
-        resources, meaning = self._directory.names.resources, definition.meaning
+        resources, spec = self._routing.names.resources, definition.spec
         if definition.chosen:
             self._unlist(definition)
-            definition.rid = resources.choose(meaning.uri, definition.elsewhere)
+            definition.rid = resources.choose(spec.uri, definition.elsewhere)
         self._by_rid.setdefault(definition.rid, definition)
-        used = self._directory.uses.contradiction(definition.rid, meaning.told)
+        used = self._routing.uses.contradiction(definition.rid, spec.qos)
         if used is not None:
-            self._conflict(definition, Meaning(resources.uri(definition.rid), used))
+            self._conflict(definition, ResourceSpec(resources.uri(definition.rid), used))
             return
         known = resources.get(definition.rid)
-        if known is not None and not known.agrees(meaning):
+        if known is not None and not known.agrees(spec):
             if known.tentative(now):
                 self._wait(definition, now)
             else:
-                self._conflict(definition, known.meaning)
+                self._conflict(definition, known.spec)
             return
-        self._directory.hold(OWN, definition.rid, meaning, inf)
+        self._routing.hold(OWN, definition.rid, spec, inf)
         self._ask_all(definition, now)
 
     def _ask_all(self, definition: Definition, now: float) -> None:
         while self._next_commit in self._asking:
-            self._next_commit = (self._next_commit + 1) % COMMITS
+            self._next_commit = (self._next_commit + 1) % MAX_COMMITS
         definition.commit_id = self._next_commit
-        self._next_commit = (self._next_commit + 1) % COMMITS
-        definition.deadline = now + self._settings.answer_within
+        self._next_commit = (self._next_commit + 1) % MAX_COMMITS
+        definition.deadline = now + self._settings.answer_timeout
         self._schedule(definition)
         self._asking[definition.commit_id] = definition
-        for book in self._directory.books.values():
-            if book.peer.announced:
-                self._ask(definition, book.peer)
+        for remote in self._routing.remotes.values():
+            if remote.peer.announced:
+                self._ask(definition, remote.peer)
         self._conclude(definition)
 
     def _ask(self, definition: Definition, peer: Peer) -> None:
         definition.asked[peer.index] = peer
         definition.awaited.add(peer.index)
-        self._errands.declare(peer, (definition.declaration(), Commit(definition.commit_id)), committed=False)
+        self._actions.declare(peer, (definition.declaration(), Commit(definition.commit_id)), committed=False)
 
     def _conclude(self, definition: Definition) -> None:
         if definition.awaited:
             return
         self._forget_commit(definition)
-        self._directory.hold(OWN, definition.rid, definition.meaning, -inf)
+        self._routing.hold(OWN, definition.rid, definition.spec, -inf)
         self._settle(definition, ResultStatus.OK)
 
     def _lose(self, definition: Definition, now: float) -> None:
@@ -266,21 +266,21 @@ class Definer:
     def _wait(self, definition: Definition, now: float) -> None:
         settings = self._settings
         definition.tries += 1
-        pause = min(settings.retry_first * 2 ** min(definition.tries - 1, 16), settings.retry_longest)
+        pause = min(settings.retry_first * 2 ** min(definition.tries - 1, 16), settings.retry_max)
         definition.retry_at = now + pause * (0.5 + self._random.random())
         self._schedule(definition)
 
     def _schedule(self, definition: Definition) -> None:
-        if len(self._due) > 2 * len(self._trying) + LEFT_OVER:
+        if len(self._due) > 2 * len(self._trying) + MAX_STALE_TIMERS:
             self._due = [each for each in self._due if each[2].due == each[0] and each[2] in self._trying]
             heapify(self._due)
         heappush(self._due, (definition.due, next(self._order), definition))
-        self._errands.wake()
+        self._actions.wake()
 
-    def _go_on(self, now: float) -> None:
+    def _start_queued(self, now: float) -> None:
         """An id of a transaction is free again."""
-        with self._directory.changing:
-            while self._queued and len(self._asking) < COMMITS:
+        with self._routing.lock:
+            while self._queued and len(self._asking) < MAX_COMMITS:
                 definition = next(iter(self._queued))
                 del self._queued[definition]
                 self._attempt(definition, now)
@@ -298,29 +298,29 @@ class Definer:
         """Take back what peers were asked for."""
         if definition.asking:
             for peer in definition.asked.values():
-                self._errands.declare(peer, [ForgetResource(definition.rid)])
+                self._actions.declare(peer, [ForgetResource(definition.rid)])
             self._forget_commit(definition)
-            self._directory.release(OWN, definition.rid)
+            self._routing.release(OWN, definition.rid)
 
     def _forget_commit(self, definition: Definition) -> None:
         del self._asking[definition.commit_id]
         definition.commit_id = -1
         if self._queued:
-            self._errands.do(self._go_on)
+            self._actions.defer(self._start_queued)
         definition.retry_at = inf
         definition.asked.clear()
         definition.awaited.clear()
 
-    def _elsewhere(self, definition: Definition) -> bool:
+    def _try_other_id(self, definition: Definition) -> bool:
         """Whether there is another id to try."""
-        known: Iterable[int] = self._directory.names.resources.exactly(definition.uri)
+        known: Iterable[int] = self._routing.names.resources.exactly(definition.uri)
         if not definition.chosen or any(rid != definition.rid for rid in known):
             return False
         definition.elsewhere += 1
-        return definition.elsewhere <= MOST_TRIES_ELSEWHERE
+        return definition.elsewhere <= MAX_ID_COLLISIONS
 
-    def _conflict(self, definition: Definition, first: Meaning) -> None:
-        self._errands.note(
+    def _conflict(self, definition: Definition, first: ResourceSpec) -> None:
+        self._actions.emit(
             DeclarationEvent(
                 DeclarationChange.CONFLICT,
                 DeclarationKind.RESOURCE,
@@ -329,14 +329,14 @@ class Definer:
                 definition.uri,
                 "it contradicts what is known of the resource: define it alike, or take another id",
                 first,
-                definition.meaning,
+                definition.spec,
             )
         )
         self._settle(definition, ResultStatus.CONFLICT, "it contradicts what is known of the resource")
 
     def _fail(self, definition: Definition, status: ResultStatus, reason: str) -> None:
         self._withdraw(definition)
-        self._errands.note(
+        self._actions.emit(
             DeclarationEvent(
                 DeclarationChange.REFUSED, DeclarationKind.RESOURCE, b"", definition.rid, definition.uri, reason
             )

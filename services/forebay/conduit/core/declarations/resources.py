@@ -6,13 +6,13 @@ from binascii import crc32
 from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
-from forebay.conduit.core.declarations.declared_qos import NOTHING, Told, contradict, together
+from forebay.conduit.core.declarations.declared_qos import UNSPECIFIED_QOS, DeclaredQos, merge_qos, qos_conflict
 from forebay.conduit.core.uri.index import UriIndex
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterator, Mapping
 
-    from forebay.conduit.core.declarations.events import DeclarationKind, Meaning
+    from forebay.conduit.core.declarations.events import DeclarationKind, ResourceSpec
 
 OWN = -1
 """The node itself, where others are named by the index of their slot."""
@@ -23,11 +23,11 @@ CHOSEN_RIDS = 8191
 class Resource:
     """One id and what it stands for."""
 
-    __slots__ = ("holders", "meaning", "rid")
+    __slots__ = ("holders", "rid", "spec")
 
-    def __init__(self, rid: int, meaning: Meaning) -> None:
+    def __init__(self, rid: int, spec: ResourceSpec) -> None:
         self.rid = rid
-        self.meaning = meaning
+        self.spec = spec
         self.holders: dict[int, float] = {}
         """Who defined it, and until when it was tentative of each; infinity while the node's own is."""
 
@@ -35,13 +35,13 @@ class Resource:
         """Whether nobody's definition is final yet."""
         return all(until > now for until in self.holders.values())
 
-    def agrees(self, meaning: Meaning) -> bool:
+    def agrees(self, spec: ResourceSpec) -> bool:
         """Whether another definition says the same."""
-        mine = self.meaning
-        return mine.uri == meaning.uri and mine.unicast == meaning.unicast and not contradict(mine.told, meaning.told)
+        mine = self.spec
+        return mine.uri == spec.uri and mine.unicast == spec.unicast and not qos_conflict(mine.qos, spec.qos)
 
 
-class Resources:
+class ResourceTable:
     """By id, and by URI or pattern."""
 
     def __init__(self) -> None:
@@ -61,7 +61,7 @@ class Resources:
     def uri(self, rid: int) -> str:
         """What the id stands for; empty when nobody has defined it."""
         found = self._by_rid.get(rid)
-        return found.meaning.uri if found else ""
+        return found.spec.uri if found else ""
 
     def exactly(self, uri: str) -> list[int]:
         """The ids of that very URI or pattern."""
@@ -71,26 +71,26 @@ class Resources:
         """The ids of every URI and pattern that matches."""
         return self._by_uri.matching(uri)
 
-    def hold(self, owner: int, rid: int, meaning: Meaning, until: float = -inf) -> bool:
+    def hold(self, owner: int, rid: int, spec: ResourceSpec, until: float = -inf) -> bool:
         """One more defines it, who agrees with the others; whether it is new. `until`: it is tentative as long."""
         resource = self._by_rid.get(rid)
         new = resource is None
         if resource is None:
-            resource = self._by_rid[rid] = Resource(rid, meaning)
-            self._by_uri.add(meaning.uri, rid)
-        elif resource.meaning.told != meaning.told:
-            resource.meaning = resource.meaning._replace(told=together(resource.meaning.told, meaning.told))
+            resource = self._by_rid[rid] = Resource(rid, spec)
+            self._by_uri.add(spec.uri, rid)
+        elif resource.spec.qos != spec.qos:
+            resource.spec = resource.spec._replace(qos=merge_qos(resource.spec.qos, spec.qos))
         resource.holders[owner] = min(until, resource.holders.get(owner, inf))
         return new
 
-    def release(self, owner: int, rid: int) -> Meaning | None:
+    def release(self, owner: int, rid: int) -> ResourceSpec | None:
         """One less defines it; what it stood for, if that was the last one."""
         resource = self._by_rid.get(rid)
         if resource is None or resource.holders.pop(owner, None) is None or resource.holders:
             return None
         del self._by_rid[rid]
-        self._by_uri.remove(resource.meaning.uri, rid)
-        return resource.meaning
+        self._by_uri.remove(resource.spec.uri, rid)
+        return resource.spec
 
     def choose(self, uri: str, attempt: int) -> int:
         """An id for a URI: one that it has, or else one that is free; `attempt`: so many were taken elsewhere.
@@ -107,11 +107,11 @@ class Resources:
         return rid + 1
 
 
-class Names:
+class IdResolver:
     """The ids of resources, and those that were declared for all nodes."""
 
     def __init__(self) -> None:
-        self.resources = Resources()
+        self.resources = ResourceTable()
         self._globals: dict[int, list[str]] = {}
 
     def uri(self, rid: int, ids: Mapping[int, str]) -> str:
@@ -128,13 +128,13 @@ class Names:
 
     def unshare(self, rid: int, uri: str) -> None:
         """It is no more."""
-        meanings = self._globals[rid]
-        meanings.remove(uri)
-        if not meanings:
+        uris = self._globals[rid]
+        uris.remove(uri)
+        if not uris:
             del self._globals[rid]
 
 
-class Use(NamedTuple):
+class QosUser(NamedTuple):
     """Who uses an id, and what as."""
 
     owner: int
@@ -144,24 +144,24 @@ class Use(NamedTuple):
     """Tells several of one owner apart."""
 
 
-class Uses:
+class QosUsage:
     """By id. Those that tell nothing about quality contradict nothing, and are not kept."""
 
     def __init__(self) -> None:
-        self._told: dict[int, dict[Use, Told]] = {}
+        self._qos: dict[int, dict[QosUser, DeclaredQos]] = {}
 
-    def add(self, rid: int, use: Use, told: Told) -> None:
+    def add(self, rid: int, use: QosUser, qos: DeclaredQos) -> None:
         """An id is used."""
-        if told != NOTHING:
-            self._told.setdefault(rid, {})[use] = told
+        if qos != UNSPECIFIED_QOS:
+            self._qos.setdefault(rid, {})[use] = qos
 
-    def remove(self, rid: int, use: Use) -> None:
+    def remove(self, rid: int, use: QosUser) -> None:
         """It is used so no more."""
-        uses = self._told.get(rid)
+        uses = self._qos.get(rid)
         if uses and uses.pop(use, None) and not uses:
-            del self._told[rid]
+            del self._qos[rid]
 
-    def contradiction(self, rid: int, told: Told) -> Told | None:
+    def contradiction(self, rid: int, qos: DeclaredQos) -> DeclaredQos | None:
         """What one that uses the id has told, and a definition contradicts."""
-        uses = self._told.get(rid, {})
-        return next((used for used in uses.values() if contradict(used, told)), None)
+        uses = self._qos.get(rid, {})
+        return next((used for used in uses.values() if qos_conflict(used, qos)), None)

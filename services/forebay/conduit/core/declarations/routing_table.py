@@ -6,22 +6,22 @@ from threading import RLock
 from typing import TYPE_CHECKING, Generic, NamedTuple, Protocol, TypeVar
 
 from forebay.conduit.core.declarations.peer_declarations import PUSHING
-from forebay.conduit.core.declarations.resources import Names, Uses
+from forebay.conduit.core.declarations.resources import IdResolver, QosUsage
 from forebay.conduit.core.subscribers import Recipients
 from forebay.conduit.core.uri.index import UriIndex
-from forebay.conduit.core.uri.syntax import fault_of
+from forebay.conduit.core.uri.syntax import uri_error
 from forebay.conduit.core.wire.messages import Data, SubscriptionMode
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from forebay.conduit.core.declarations.events import Meaning
-    from forebay.conduit.core.declarations.peer_declarations import PeerBook, RemoteSubscription
+    from forebay.conduit.core.declarations.events import ResourceSpec
+    from forebay.conduit.core.declarations.peer_declarations import PeerDeclarations, RemoteSubscription
     from forebay.conduit.core.subscribers import Subscription
     from forebay.conduit.core.wire.messages import WriteData
 
 
-class Subscribing(Protocol):
+class HasResourceId(Protocol):
     """Something that subscribes to a resource or selection."""
 
     @property
@@ -30,7 +30,7 @@ class Subscribing(Protocol):
         ...
 
 
-S = TypeVar("S", bound=Subscribing)
+S = TypeVar("S", bound=HasResourceId)
 
 
 class MatchIndex(Generic[S]):
@@ -45,38 +45,38 @@ class MatchIndex(Generic[S]):
         self._selected: dict[S, str] = {}
         """URIs of those that subscribe to selections, or to ids that stand for them with one peer alone."""
 
-    def add(self, subscribing: S, uri: str, *, apart: bool = False) -> None:
-        """`uri`: what its id stands for, empty when that is not known; `apart`: with its peer alone."""
-        if subscribing.rid >= 0 and not apart:
-            self._by_rid.setdefault(subscribing.rid, []).append(subscribing)
+    def add(self, subscription: S, uri: str, *, peer_local: bool = False) -> None:
+        """`uri`: what its id stands for, empty when that is not known; `peer_local`: with its peer alone."""
+        if subscription.rid >= 0 and not peer_local:
+            self._by_rid.setdefault(subscription.rid, []).append(subscription)
         else:
-            self._selected[subscribing] = uri
+            self._selected[subscription] = uri
         if uri:
-            self._by_uri.add(uri, subscribing)
+            self._by_uri.add(uri, subscription)
 
-    def remove(self, subscribing: S, uri: str) -> None:
+    def remove(self, subscription: S, uri: str) -> None:
         """Take it away again."""
-        if subscribing not in self._selected:
-            rest = self._by_rid[subscribing.rid]
-            rest.remove(subscribing)
+        if subscription not in self._selected:
+            rest = self._by_rid[subscription.rid]
+            rest.remove(subscription)
             if not rest:
-                del self._by_rid[subscribing.rid]
+                del self._by_rid[subscription.rid]
         else:
-            uri = self._selected.pop(subscribing)
+            uri = self._selected.pop(subscription)
         if uri:
-            self._by_uri.remove(uri, subscribing)
+            self._by_uri.remove(uri, subscription)
 
     def defined(self, rid: int, uri: str) -> None:
         """An id has got a meaning."""
-        for subscribing in self._by_rid.get(rid, ()):
-            self._by_uri.add(uri, subscribing)
+        for subscription in self._by_rid.get(rid, ()):
+            self._by_uri.add(uri, subscription)
 
     def undefined(self, rid: int, uri: str) -> None:
         """It has it no more."""
-        for subscribing in self._by_rid.get(rid, ()):
-            self._by_uri.remove(uri, subscribing)
+        for subscription in self._by_rid.get(rid, ()):
+            self._by_uri.remove(uri, subscription)
 
-    def of(self, rid: int) -> Sequence[S]:
+    def for_id(self, rid: int) -> Sequence[S]:
         """What subscribes to that very id."""
         return self._by_rid.get(rid, ()) if rid >= 0 else [each for each in self._selected if each.rid == rid]
 
@@ -89,12 +89,12 @@ class MatchIndex(Generic[S]):
         return found
 
 
-class Reach(NamedTuple):
+class SampleTargets(NamedTuple):
     """Whom the samples of a resource are for."""
 
     peers: tuple[int, ...]
     """Indexes of the peers that get them as they are written."""
-    keeping: tuple[RemoteSubscription, ...]
+    buffered: tuple[RemoteSubscription, ...]
     """Subscriptions that they are kept for."""
     catching_up: bool
     """Whether one of those peers has not got the last samples that it asked for: fresh ones wait."""
@@ -104,40 +104,40 @@ class Reach(NamedTuple):
     """What the resource stands for; empty when nobody has defined it."""
 
 
-MOST_REMEMBERED = 16384
+MAX_CACHED = 16384
 """Look-ups that are remembered; peers may name as many ids and URIs as they like."""
 
 
-class Directory:
-    """Look-ups are remembered until anything changes. Whoever changes something holds `changing`."""
+class RoutingTable:
+    """Look-ups are remembered until anything changes. Whoever changes something holds `lock`."""
 
-    def __init__(self, books: Mapping[int, PeerBook]) -> None:
-        self.changing = RLock()
-        self.names = Names()
-        self.uses = Uses()
-        self.books = books
-        self.places: dict[int, int] = {}
+    def __init__(self, remotes: Mapping[int, PeerDeclarations]) -> None:
+        self.lock = RLock()
+        self.names = IdResolver()
+        self.uses = QosUsage()
+        self.remotes = remotes
+        self.unicast_slots: dict[int, int] = {}
         """Of unicast resources that the node publishes: the peer that has the one place."""
         self._remote: MatchIndex[RemoteSubscription] = MatchIndex()
         self._own: MatchIndex[Subscription] = MatchIndex()
-        self._reaches: dict[int | str, Reach] = {}
+        self._targets: dict[int | str, SampleTargets] = {}
         self._recipients: dict[object, Recipients] = {}
 
     def changed(self) -> None:
         """What was looked up may no longer hold."""
-        self._reaches = {}
+        self._targets = {}
         self._recipients = {}
 
-    def hold(self, owner: int, rid: int, meaning: Meaning, until: float) -> bool:
+    def hold(self, owner: int, rid: int, spec: ResourceSpec, until: float) -> bool:
         """One more defines a resource; whether it is new."""
-        new = self.names.resources.hold(owner, rid, meaning, until)
+        new = self.names.resources.hold(owner, rid, spec, until)
         if new:
-            self._remote.defined(rid, meaning.uri)
-            self._own.defined(rid, meaning.uri)
+            self._remote.defined(rid, spec.uri)
+            self._own.defined(rid, spec.uri)
             self.changed()
         return new
 
-    def release(self, owner: int, rid: int) -> Meaning | None:
+    def release(self, owner: int, rid: int) -> ResourceSpec | None:
         """One less defines it; what it stood for, if that was the last one."""
         gone = self.names.resources.release(owner, rid)
         if gone is not None:
@@ -148,7 +148,7 @@ class Directory:
 
     def add_remote(self, subscription: RemoteSubscription, uri: str) -> None:
         """A peer subscribes."""
-        self._remote.add(subscription, uri, apart=subscription.apart)
+        self._remote.add(subscription, uri, peer_local=subscription.peer_local)
         self.changed()
 
     def remove_remote(self, subscription: RemoteSubscription) -> None:
@@ -158,7 +158,7 @@ class Directory:
 
     def add_own(self, subscription: Subscription, uri: str, *, settled: bool = True) -> None:
         """The node subscribes; if its id is not settled, to what matches the URI."""
-        self._own.add(subscription, uri, apart=not settled)
+        self._own.add(subscription, uri, peer_local=not settled)
         self.changed()
 
     def remove_own(self, subscription: Subscription) -> None:
@@ -170,93 +170,93 @@ class Directory:
         """Those of peers that match."""
         return self._remote.find(rid, uri)
 
-    def reach(self, rid: int, ids: Mapping[int, str]) -> Reach:
+    def targets(self, rid: int, ids: Mapping[int, str]) -> SampleTargets:
         """Whom the node's samples of a resource are for; `ids` are those that the node has declared."""
-        reach = self._reaches.get(rid)
-        if reach is None:
-            with self.changing:
-                reach = self._reaches[rid] = self._reached(rid, self.names.uri(rid, ids))
-        return reach
+        targets = self._targets.get(rid)
+        if targets is None:
+            with self.lock:
+                targets = self._targets[rid] = self._find_targets(rid, self.names.uri(rid, ids))
+        return targets
 
-    def reach_uri(self, uri: str) -> Reach:
+    def targets_for_uri(self, uri: str) -> SampleTargets:
         """Whom samples are for that are written by URI."""
-        reach = self._reaches.get(uri)
-        if reach is None:
-            with self.changing:
-                if len(self._reaches) >= MOST_REMEMBERED:
-                    self._reaches.clear()
-                reach = self._reaches[uri] = self._reached(-1, uri, by_id=False)
-        return reach
+        targets = self._targets.get(uri)
+        if targets is None:
+            with self.lock:
+                if len(self._targets) >= MAX_CACHED:
+                    self._targets.clear()
+                targets = self._targets[uri] = self._find_targets(-1, uri, by_id=False)
+        return targets
 
-    def recipients(self, book: PeerBook, sample: Data | WriteData) -> Recipients:
+    def recipients(self, remote: PeerDeclarations, sample: Data | WriteData) -> Recipients:
         """The node's own subscribers of a sample of a peer."""
-        key = _key(book, sample)
+        key = _key(remote, sample)
         found = self._recipients.get(key)
-        if found is None and not isinstance(sample, Data) and fault_of(sample.uri):
+        if found is None and not isinstance(sample, Data) and uri_error(sample.uri):
             return Recipients((), 0, sample.uri)
         if found is None:
-            with self.changing:
-                if len(self._recipients) >= MOST_REMEMBERED:
+            with self.lock:
+                if len(self._recipients) >= MAX_CACHED:
                     self._recipients.clear()
-                found = self._recipients[key] = self._look_up(book, sample)
+                found = self._recipients[key] = self._look_up(remote, sample)
         return found
 
-    def open(self, book: PeerBook, rid: int) -> None:
+    def open(self, remote: PeerDeclarations, rid: int) -> None:
         """The peer has given all that the node's subscription of that id asks for at first."""
-        if rid not in book.opened and self._own.of(rid):
-            with self.changing:
-                book.opened.add(rid)
+        if rid not in remote.opened and self._own.for_id(rid):
+            with self.lock:
+                remote.opened.add(rid)
                 self.changed()
 
     def close(self, rid: int) -> None:
         """There is no such subscription any more; the next one of that id asks again."""
-        for book in self.books.values():
-            book.opened.discard(rid)
+        for remote in self.remotes.values():
+            remote.opened.discard(rid)
 
-    def _reached(self, rid: int, uri: str, *, by_id: bool = True) -> Reach:
+    def _find_targets(self, rid: int, uri: str, *, by_id: bool = True) -> SampleTargets:
         found = self._remote.find(rid, uri)
         if by_id:
             # Who has not read yet what the id stands for would take the sample for nothing.
-            found = [each for each in found if _knows(self.books[each.peer.index], each, rid)]
-        for place in [self.places[each] for each in (rid, *self.names.resources.exactly(uri)) if each in self.places][
-            :1
-        ]:
-            found = [each for each in found if each.peer.index == place]
+            found = [each for each in found if _knows(self.remotes[each.peer.index], each, rid)]
+        for holder in [
+            self.unicast_slots[each] for each in (rid, *self.names.resources.exactly(uri)) if each in self.unicast_slots
+        ][:1]:
+            found = [each for each in found if each.peer.index == holder]
         peers = dict.fromkeys(each.peer.index for each in found if each.pushed)
-        keeping = tuple(each for each in found if each.keeps)
+        buffered = tuple(each for each in found if each.keeps)
         catching_up = any(each.catching_up for each in found)
-        return Reach(tuple(peers), keeping, catching_up, _pushed(self._own.find(rid, uri)), uri)
+        return SampleTargets(tuple(peers), buffered, catching_up, _pushed(self._own.find(rid, uri)), uri)
 
-    def _look_up(self, book: PeerBook, sample: Data | WriteData) -> Recipients:
+    def _look_up(self, remote: PeerDeclarations, sample: Data | WriteData) -> Recipients:
         if not isinstance(sample, Data):
             return Recipients(_pushed(self._own.find(-1, sample.uri)), 0, sample.uri)
         if sample.prid is None:
-            uri = self.names.uri(sample.rid, book.ids)
-            pushed = _pushed(self._own.find(-1 if sample.rid in book.ids else sample.rid, uri))
-            ready = tuple(each for each in pushed if not book.holds_back(each.rid, each.history))
+            uri = self.names.uri(sample.rid, remote.ids)
+            pushed = _pushed(self._own.find(-1 if sample.rid in remote.ids else sample.rid, uri))
+            ready = tuple(each for each in pushed if not remote.holds_back(each.rid, each.history))
             return Recipients(ready, sample.rid, uri)
         if not sample.prid:
             return Recipients((), 0, "")
-        kept = tuple(each for each in self._own.of(sample.rid) if _gets_kept(book, each))
-        return Recipients(kept, sample.prid, self.names.uri(sample.prid, book.ids))
+        kept = tuple(each for each in self._own.for_id(sample.rid) if _gets_kept(remote, each))
+        return Recipients(kept, sample.prid, self.names.uri(sample.prid, remote.ids))
 
 
 def _pushed(subscriptions: list[Subscription]) -> tuple[Subscription, ...]:
     return tuple(each for each in subscriptions if each.mode in PUSHING)
 
 
-def _knows(book: PeerBook, subscription: RemoteSubscription, rid: int) -> bool:
+def _knows(remote: PeerDeclarations, subscription: RemoteSubscription, rid: int) -> bool:
     """Whether the peer knows what an id of the node means."""
-    return book.caught_up or (subscription.rid == rid and not subscription.apart)
+    return remote.caught_up or (subscription.rid == rid and not subscription.peer_local)
 
 
-def _gets_kept(book: PeerBook, subscription: Subscription) -> bool:
-    return subscription.mode is not SubscriptionMode.PUSH or book.holds_back(subscription.rid, subscription.history)
+def _gets_kept(remote: PeerDeclarations, subscription: Subscription) -> bool:
+    return subscription.mode is not SubscriptionMode.PUSH or remote.holds_back(subscription.rid, subscription.history)
 
 
-def _key(book: PeerBook, sample: Data | WriteData) -> object:
+def _key(remote: PeerDeclarations, sample: Data | WriteData) -> object:
     if not isinstance(sample, Data):
         return sample.uri
-    if sample.prid is None and sample.rid not in book.ids and not book.gives_history:
+    if sample.prid is None and sample.rid not in remote.ids and not remote.gives_history:
         return sample.rid
-    return book.peer, sample.rid, sample.prid
+    return remote.peer, sample.rid, sample.prid

@@ -11,22 +11,22 @@ from forebay.conduit.core.wire.messages import Data, SubscriptionMode
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from forebay.conduit.core.declarations.deferred_actions import Errands
+    from forebay.conduit.core.declarations.deferred_actions import DeferredActions
     from forebay.conduit.core.declarations.peer_declarations import RemoteSubscription
     from forebay.conduit.core.wire.messages import Period
 
 
-class Keeper:
+class SampleBuffer:
     """Answers pulls, and gives samples to periodic subscribers while these are open.
 
     What it sends has the subscription's id as the first, and that of the resource that was written as the second; an
     answer to a pull ends with a second id of 0.
     """
 
-    def __init__(self, most_octets: int, errands: Errands) -> None:
-        """`most_octets`: of what is kept for one subscription."""
-        self._most_octets = most_octets
-        self._errands = errands
+    def __init__(self, max_bytes: int, actions: DeferredActions) -> None:
+        """`max_bytes`: of what is kept for one subscription."""
+        self._max_bytes = max_bytes
+        self._actions = actions
         self._waiting: dict[RemoteSubscription, None] = {}
         """Periodic ones that get something once they are open."""
 
@@ -34,9 +34,9 @@ class Keeper:
         """Samples were written."""
         for subscription in subscriptions:
             subscription.kept.extend((rid, sample) for sample in samples)
-            octets = sum(len(sample) for _, sample in subscription.kept)
-            while octets > self._most_octets:
-                octets -= len(subscription.kept.popleft()[1])
+            nbytes = sum(len(sample) for _, sample in subscription.kept)
+            while nbytes > self._max_bytes:
+                nbytes -= len(subscription.kept.popleft()[1])
             if subscription.mode == SubscriptionMode.PERIODIC_PUSH:
                 self._serve(subscription, now)
 
@@ -66,7 +66,7 @@ class Keeper:
         if opens_at(subscription.period, subscription.since, now) > now:
             if subscription not in self._waiting:
                 self._waiting[subscription] = None
-                self._errands.wake()
+                self._actions.wake()
             return
         self._waiting.pop(subscription, None)
         pushed = subscription.mode == SubscriptionMode.PERIODIC_PUSH
@@ -75,7 +75,7 @@ class Keeper:
         if not pushed:
             given.append((0, b""))
         subscription.asked = None
-        self._errands.tell(subscription.peer, *(_sample(subscription.rid, *each) for each in given))
+        self._actions.send(subscription.peer, *(_sample(subscription.rid, *each) for each in given))
 
 
 def _sample(rid: int, prid: int, payload: bytes) -> Data:

@@ -18,23 +18,23 @@ PEER_ID = 33
 """Property of SCOUT: the sender's peer id."""
 SESSION = 35
 """Property of OPEN and ACCEPT: the sender's number of this session, 8 octets, big-endian."""
-SESSION_OCTETS = 8
-LIFE_BITS = 32
-MASK = (1 << 8 * SESSION_OCTETS) - 1
+SESSION_BYTES = 8
+INCARNATION_BITS = 32
+MASK = (1 << 8 * SESSION_BYTES) - 1
 
 
 def with_session(properties: Properties, session: int) -> Properties:
     """The properties and the number of a session."""
-    return (*properties, (SESSION, (session & MASK).to_bytes(SESSION_OCTETS, "big")))
+    return (*properties, (SESSION, (session & MASK).to_bytes(SESSION_BYTES, "big")))
 
 
-def session_of(properties: Properties) -> int | None:
+def read_session(properties: Properties) -> int | None:
     """The number of the sender's session; None where it does not tell."""
     value = property_value(properties, SESSION)
-    return int.from_bytes(value, "big") if value is not None and len(value) == SESSION_OCTETS else None
+    return int.from_bytes(value, "big") if value is not None and len(value) == SESSION_BYTES else None
 
 
-def peer_id_of(properties: Properties) -> bytes | None:
+def read_peer_id(properties: Properties) -> bytes | None:
     """Whose SCOUT it is; None where it does not tell."""
     return property_value(properties, PEER_ID)
 
@@ -44,6 +44,6 @@ def is_later(session: int, other: int) -> bool:
     return 0 < (session - other & MASK) <= MASK >> 1
 
 
-def life_of(session: int | None) -> int | None:
+def session_incarnation(session: int | None) -> int | None:
     """The life of the node that began a session; None where it does not tell."""
-    return None if session is None else session >> LIFE_BITS
+    return None if session is None else session >> INCARNATION_BITS

@@ -37,10 +37,9 @@ class Peer:
 
     __slots__ = (
         "_active",
-        "_counting",
+        "_lock",
         "address",
         "announced",
-        "asked",
         "close_reason",
         "established_at",
         "extras",
@@ -49,6 +48,7 @@ class Peer:
         "lease",
         "long_conduit",
         "next_open",
+        "open_sent_at",
         "peer_id",
         "previous",
         "reason",
@@ -76,7 +76,7 @@ class Peer:
         self.tries = 0
         """OPENs sent without an answer."""
         self.next_open = 0.0
-        self.asked = -inf
+        self.open_sent_at = -inf
         """When the last OPEN was sent."""
         self.extras = NO_EXTRAS
         """What was agreed on with it."""
@@ -98,7 +98,7 @@ class Peer:
         self.announced = False
         """Whether others were told of the session."""
         self._active = 0
-        self._counting = Lock()
+        self._lock = Lock()
 
     @property
     def active(self) -> int:
@@ -117,7 +117,7 @@ class Peer:
 
     def enter(self) -> bool:
         """A receiver takes one of its datagrams, if there is a session; `leave` has to follow."""
-        with self._counting:
+        with self._lock:
             if self.state is not PeerState.ESTABLISHED:
                 return False
             self._active += 1
@@ -125,12 +125,12 @@ class Peer:
 
     def leave(self) -> None:
         """The receiver is done."""
-        with self._counting:
+        with self._lock:
             self._active -= 1
 
     def establish(self) -> bool:
         """The session is there, unless it was given up in the meantime."""
-        with self._counting:
+        with self._lock:
             if self.state not in {PeerState.UNKNOWN, PeerState.OPENING}:
                 return False
             self.state = PeerState.ESTABLISHED
@@ -138,7 +138,7 @@ class Peer:
 
     def expire(self, reason: str, close_reason: int | None = None) -> None:
         """End the session; `close_reason` is told to the peer. Housekeeping does the rest."""
-        with self._counting:
+        with self._lock:
             if self.state in {PeerState.ESTABLISHED, PeerState.OPENING}:
                 self.state = PeerState.EXPIRED
                 self.reason = reason

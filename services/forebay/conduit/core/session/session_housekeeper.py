@@ -7,23 +7,23 @@ from typing import TYPE_CHECKING, Protocol
 
 from forebay.conduit.core.session.events import PeerChange, PeerEvent
 from forebay.conduit.core.session.peer import Peer, PeerState
-from forebay.conduit.core.session.session_manager import Audience, Posted
+from forebay.conduit.core.session.session_manager import AddressedMessage, Audience
 from forebay.conduit.core.wire.messages import CloseReason, KeepAlive
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Sequence
 
-    from forebay.conduit.core.session.session_manager import Sessions
+    from forebay.conduit.core.session.session_manager import SessionManager
 
 
-class Household(Protocol):
+class SessionListener(Protocol):
     """What depends on sessions. All of it is called by housekeeping alone."""
 
-    def welcome(self, peer: Peer, now: float) -> None:
+    def add_peer(self, peer: Peer, now: float) -> None:
         """The session is established: the peer becomes a member of conduits, and gets declarations."""
         ...
 
-    def dismiss(self, peer: Peer, now: float) -> None:
+    def remove_peer(self, peer: Peer, now: float) -> None:
         """There is no session, or none any more: nothing of the peer stays."""
         ...
 
@@ -32,36 +32,36 @@ class Household(Protocol):
         ...
 
 
-class Upkeep:
+class SessionHousekeeper:
     """Moves sessions on as time goes by. All times are monotonic, in seconds."""
 
-    def __init__(self, sessions: Sessions, household: Household) -> None:
+    def __init__(self, sessions: SessionManager, listener: SessionListener) -> None:
         self._sessions = sessions
-        self._household = household
+        self._listener = listener
         self._scouts = 0
-        self._sought: Sequence[Hashable] = sessions.settings.static_peers
+        self._static_peers: Sequence[Hashable] = sessions.settings.static_peers
         """Addresses that are scouted one by one; names of them may come to stand for others."""
         self._next_scout = inf if sessions.settings.scout_interval == inf else -inf
 
     def seek(self, addresses: Sequence[Hashable]) -> None:
         """Scout these addresses one by one from now on, and no others; at once when there are new ones."""
-        if self._next_scout < inf and not set(addresses).issubset(self._sought):
+        if self._next_scout < inf and not set(addresses).issubset(self._static_peers):
             self._next_scout = -inf
-        self._sought = addresses
+        self._static_peers = addresses
 
-    def run(self, now: float) -> list[Posted]:
+    def run(self, now: float) -> list[AddressedMessage]:
         """Do what is due; returns what is to be sent."""
-        with self._sessions.changing:
+        with self._sessions.lock:
             return self._run(now)
 
-    def _run(self, now: float) -> list[Posted]:
-        posted: list[Posted] = []
+    def _run(self, now: float) -> list[AddressedMessage]:
+        addressed: list[AddressedMessage] = []
         for peer in self._sessions.peers:
-            posted += self._tend(peer, now)
+            addressed += self._check_peer(peer, now)
         # After those that expired: what replaces a session finds its predecessor gone.
         while self._sessions.fresh:
-            self._welcome(self._sessions.fresh.popleft(), now)
-        return posted + self._scout(now) + self._keep_alive(now)
+            self._add_peer(self._sessions.fresh.popleft(), now)
+        return addressed + self._scout(now) + self._keep_alive(now)
 
     def due(self) -> float:
         """When `run` has something to do."""
@@ -76,43 +76,43 @@ class Upkeep:
                 return -inf
         return -inf if self._sessions.fresh else due
 
-    def _tend(self, peer: Peer, now: float) -> list[Posted]:
+    def _check_peer(self, peer: Peer, now: float) -> list[AddressedMessage]:
         if peer.state is PeerState.ESTABLISHED and now >= peer.lease_ends:
             peer.expire(f"nothing came for its lease of {peer.lease:g} s", CloseReason.OK)
         if peer.state is PeerState.OPENING and now >= peer.next_open:
             return self._open_again(peer, now)
         if peer.state is PeerState.EXPIRED and not peer.active:
-            return self._dismiss(peer, now)
+            return self._remove_peer(peer, now)
         return []
 
-    def _open_again(self, peer: Peer, now: float) -> list[Posted]:
+    def _open_again(self, peer: Peer, now: float) -> list[AddressedMessage]:
         settings = self._sessions.settings
         if peer.tries >= settings.open_tries:
             peer.expire(f"{peer.tries} OPENs were not answered")
-            return self._dismiss(peer, now)
-        return [self._sessions.try_again(peer, now)]
+            return self._remove_peer(peer, now)
+        return [self._sessions.retry_open(peer, now)]
 
-    def _welcome(self, peer: Peer, now: float) -> None:
+    def _add_peer(self, peer: Peer, now: float) -> None:
         if peer.state is not PeerState.ESTABLISHED:
             return
         peer.announced = True
-        self._household.welcome(peer, now)
+        self._listener.add_peer(peer, now)
         change = PeerChange.CONNECTED if peer.previous is None else PeerChange.RECONNECTED
-        self._household.notify(PeerEvent(change, peer.peer_id, peer.address, peer.previous))
+        self._listener.notify(PeerEvent(change, peer.peer_id, peer.address, peer.previous))
 
-    def _dismiss(self, peer: Peer, now: float) -> list[Posted]:
+    def _remove_peer(self, peer: Peer, now: float) -> list[AddressedMessage]:
         self._sessions.peers.remove(peer)
         peer.state = PeerState.UNKNOWN
         # Something of it may have been received before others were told of the session.
-        self._household.dismiss(peer, now)
+        self._listener.remove_peer(peer, now)
         if peer.announced and not peer.replaced:
             event = PeerEvent(PeerChange.DISCONNECTED, peer.peer_id, peer.address, reason=peer.reason)
-            self._household.notify(event)
+            self._listener.notify(event)
         if peer.close_reason is None:
             return []
-        return [Posted(self._sessions.close_message(peer.close_reason), peer.address, peer.peer_id)]
+        return [AddressedMessage(self._sessions.close_message(peer.close_reason), peer.address, peer.peer_id)]
 
-    def _scout(self, now: float) -> list[Posted]:
+    def _scout(self, now: float) -> list[AddressedMessage]:
         settings = self._sessions.settings
         if now < self._next_scout:
             return []
@@ -120,15 +120,18 @@ class Upkeep:
         last = bool(settings.scout_count) and self._scouts >= settings.scout_count
         self._next_scout = inf if last else now + settings.scout_interval
         scout = self._sessions.scout_message()
-        return [Posted(scout, Audience.GROUP), *(Posted(scout, address) for address in self._absent())]
+        return [
+            AddressedMessage(scout, Audience.GROUP),
+            *(AddressedMessage(scout, address) for address in self._absent()),
+        ]
 
     def _absent(self) -> list[object]:
         """The addresses of static peers without a session."""
         peers = self._sessions.peers
-        found = ((address, peers.by_address(address)) for address in self._sought)
+        found = ((address, peers.by_address(address)) for address in self._static_peers)
         return [address for address, peer in found if peer is None or peer.state is not PeerState.ESTABLISHED]
 
-    def _keep_alive(self, now: float) -> list[Posted]:
+    def _keep_alive(self, now: float) -> list[AddressedMessage]:
         """To the one peer that has heard nothing for long; to all when it is more than one."""
         settings = self._sessions.settings
         interval, group_sent = settings.keepalive_interval, self._sessions.peers.group_sent
@@ -139,4 +142,6 @@ class Upkeep:
         ]
         if not silent:
             return []
-        return [Posted(KeepAlive(settings.peer_id), silent[0].address if len(silent) == 1 else Audience.PEERS)]
+        return [
+            AddressedMessage(KeepAlive(settings.peer_id), silent[0].address if len(silent) == 1 else Audience.PEERS)
+        ]

@@ -8,10 +8,10 @@ from threading import Lock
 from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.conduit.core.errors import UnknownPeerError
-from forebay.conduit.core.session.identity import MASK, PEER_ID, is_later, peer_id_of, session_of, with_session
+from forebay.conduit.core.session.identity import MASK, PEER_ID, is_later, read_peer_id, read_session, with_session
 from forebay.conduit.core.session.peer import Peer, PeerState, PeerTable
 from forebay.conduit.core.session.settings import lease_seconds
-from forebay.conduit.core.wire.extras import NO_EXTRAS, agreed, extras_of, extras_property
+from forebay.conduit.core.wire.extras import NO_EXTRAS, agreed, extras_property, read_extras
 from forebay.conduit.core.wire.messages import VERSION, Accept, Close, CloseReason, Hello, KeepAlive, Open, Scout
 from forebay.conduit.core.wire.properties import DEFAULT_NUMBER_BITS, PropertyId, number_property, property_number
 
@@ -22,10 +22,10 @@ if TYPE_CHECKING:
     from forebay.conduit.core.session.settings import SessionSettings
     from forebay.conduit.core.wire.messages import Properties, SessionMessage
 
-MOST_OWN_ADDRESSES = 16
+MAX_OWN_ADDRESSES = 16
 GROUP_SILENCE = 4.0
 """Seconds without a datagram to the group, just over the default scout interval, after which a node counts as idle."""
-HURRIED_INTERVAL = 0.1
+MIN_OPEN_INTERVAL = 0.1
 """Seconds between two OPENs to a peer that shows that it is there."""
 
 
@@ -38,7 +38,7 @@ class Audience(Enum):
     """Every peer with a session: by the multicast address, or by one copy each where there is none."""
 
 
-class Posted(NamedTuple):
+class AddressedMessage(NamedTuple):
     """A message and where it goes."""
 
     message: SessionMessage
@@ -48,7 +48,7 @@ class Posted(NamedTuple):
     """Id of the peer that alone may take it; empty: whoever is there."""
 
 
-class Sessions:
+class SessionManager:
     """All sessions of a node.
 
     What is here changes a peer's state at most to EXPIRED, or to ESTABLISHED from OPENING; housekeeping, which is to be
@@ -63,7 +63,7 @@ class Sessions:
         """Peers whose session has just been established, for housekeeping."""
         self.refused = 0
         """Peers that were turned away: there was no slot left, or they speak otherwise."""
-        self.changing = Lock()
+        self.lock = Lock()
         """Held by whoever takes a message of a session, or keeps house: never while samples are taken or written."""
         self._number_bits = number_bits
         self._own_addresses: set[Hashable] = set()
@@ -86,9 +86,9 @@ class Sessions:
         """Ends or refuses a session."""
         return Close(self.settings.peer_id, reason)
 
-    def reminder(self, source: Hashable) -> Posted:
+    def keepalive_message(self, source: Hashable) -> AddressedMessage:
         """Tells a peer that there is a session: if it knows of none, it asks for one."""
-        return Posted(KeepAlive(self.settings.peer_id), source)
+        return AddressedMessage(KeepAlive(self.settings.peer_id), source)
 
     def close(self, reason: str, *, peer_id: bytes | None = None, address: Hashable = None) -> None:
         """End the session with the peer of that id, or at that address. Raises `UnknownPeerError`."""
@@ -104,84 +104,84 @@ class Sessions:
         peer = self.peers.by_address(source)
         return peer if peer and peer.state is PeerState.ESTABLISHED else None
 
-    def scouted(self, scout: Scout, source: Hashable, now: float) -> list[Posted]:
+    def on_scout(self, scout: Scout, source: Hashable, now: float) -> list[AddressedMessage]:
         """Answer a SCOUT: with HELLO, or with a keepalive if its sender may have missed that it has a session."""
-        scouter = peer_id_of(scout.properties)
+        scouter = read_peer_id(scout.properties)
         if self._is_own(scouter, source) or not scout.mask & self.settings.role:
             return []
         if (peer := self.at(source)) and scouter in {None, peer.peer_id}:
             # If every ACCEPT was lost, the session is half-open, and these SCOUTs keep renewing its lease. Any recent
             # datagram of ours, such as a SCOUT to the group, has the same effect as the keepalive.
-            is_idle = now - peer.sent > HURRIED_INTERVAL and now - self.peers.group_sent > GROUP_SILENCE
-            return [self.reminder(source)] if is_idle and scouter is not None else []
-        return [Posted(Hello(self.settings.role, self.settings.locators), source)]
+            is_idle = now - peer.sent > MIN_OPEN_INTERVAL and now - self.peers.group_sent > GROUP_SILENCE
+            return [self.keepalive_message(source)] if is_idle and scouter is not None else []
+        return [AddressedMessage(Hello(self.settings.role, self.settings.locators), source)]
 
-    def greeted(self, hello: Hello, source: Hashable, now: float) -> list[Posted]:
+    def on_hello(self, hello: Hello, source: Hashable, now: float) -> list[AddressedMessage]:
         """A node that has no session with this one answers a SCOUT; or it answered one before it had it."""
         if source in self._own_addresses or not hello.mask & self.settings.seeks:
             return []
         peer = self.at(source)
         if peer is None:
-            return self.meet(source, now)
+            return self.open_session(source, now)
         if peer.remote_session is not None:
-            return [self.reminder(source)]
+            return [self.keepalive_message(source)]
         if now - peer.established_at < self.settings.open_interval:
             return []
         self._replace(peer)
-        return self.meet(source, now, previous=peer.peer_id)
+        return self.open_session(source, now, previous=peer.peer_id)
 
-    def meet(self, source: Hashable, now: float, previous: bytes | None = None) -> list[Posted]:
+    def open_session(self, source: Hashable, now: float, previous: bytes | None = None) -> list[AddressedMessage]:
         """A node shows that it is there, or that it believes in a session that is none: open one."""
         if source in self._own_addresses:
             return []
         known = self.peers.by_address(source)
         if known and known.state is PeerState.OPENING:
-            return self._hurry(known, now)
+            return self._resend_open(known, now)
         peer = self._add(source)
         if peer is None:
             return []
         peer.previous = previous
         peer.state = PeerState.OPENING
-        return [self.try_again(peer, now)]
+        return [self.retry_open(peer, now)]
 
-    def try_again(self, peer: Peer, now: float) -> Posted:
+    def retry_open(self, peer: Peer, now: float) -> AddressedMessage:
         """Ask a peer for a session, once more."""
         peer.tries += 1
         peer.next_open = now + self.settings.open_interval
-        return self._ask(peer, now)
+        return self._open_message(peer, now)
 
-    def opened(self, message: Open, source: Hashable, now: float) -> list[Posted]:
+    def on_open(self, message: Open, source: Hashable, now: float) -> list[AddressedMessage]:
         """A peer asks for a session: it gets a new one, unless it has that very session already."""
         if self._is_own(message.peer_id, source):
             return []
         if message.version != VERSION:
             return self._refuse(CloseReason.PROTOCOL, source, message.peer_id)
-        if not self._counts_alike(message.properties):
+        if not self._same_number_bits(message.properties):
             return self._refuse(CloseReason.NUMBER_LENGTH, source, message.peer_id)
-        session = session_of(message.properties)
+        session = read_session(message.properties)
         known = self._established(message.peer_id)
-        if known and self._is_repeated(known, session, now):
+        if known and self._is_duplicate(known, session, now):
             return self._accept_again(known, session, source)
-        peer = self._room(known, message.peer_id, source)
+        peer = self._slot_for(known, message.peer_id, source)
         if peer is None:
-            return [Posted(self.close_message(CloseReason.NO_RESOURCES), source, message.peer_id)]
+            return [AddressedMessage(self.close_message(CloseReason.NO_RESOURCES), source, message.peer_id)]
         self._establish(peer, message.peer_id, message.lease, message.properties, now)
-        return [Posted(self._accept_message(peer), source, peer.peer_id)]
+        return [AddressedMessage(self._accept_message(peer), source, peer.peer_id)]
 
-    def accepted(self, message: Accept, source: Hashable, now: float) -> list[Posted]:
+    def on_accept(self, message: Accept, source: Hashable, now: float) -> list[AddressedMessage]:
         """A peer grants a session; or it turns out that it has another one than it had."""
         if message.opener != self.settings.peer_id or message.accepter == self.settings.peer_id:
             return []
         peer = self.peers.by_address(source)
         if peer is None or peer.state not in {PeerState.OPENING, PeerState.ESTABLISHED}:
             return []
-        if not self._counts_alike(message.properties):
+        if not self._same_number_bits(message.properties):
             peer.expire("its numbers have another length")
             return self._refuse(CloseReason.NUMBER_LENGTH, source, message.accepter)
-        session = session_of(message.properties)
+        session = read_session(message.properties)
         if peer.state is PeerState.ESTABLISHED:
             same = peer.peer_id == message.accepter and not self._is_new(peer, session)
-            return [] if same else self._meet_anew(peer, now)
+            return [] if same else self._reopen(peer, now)
         if (elsewhere := self._established(message.accepter)) is not None:
             # It had a session under another address.
             self._replace(elsewhere)
@@ -189,7 +189,7 @@ class Sessions:
         self._establish(peer, message.accepter, message.lease, message.properties, now)
         return []
 
-    def closed(self, message: Close, source: Hashable) -> list[Posted]:
+    def on_close(self, message: Close, source: Hashable) -> list[AddressedMessage]:
         """A peer ends its session, or refuses one."""
         peer = self._established(message.peer_id)
         if peer is None:
@@ -199,13 +199,13 @@ class Sessions:
             peer.expire(f"closed by the peer with reason {message.reason}")
         return []
 
-    def kept_alive(self, message: KeepAlive, source: Hashable, now: float) -> list[Posted]:
+    def on_keepalive(self, message: KeepAlive, source: Hashable, now: float) -> list[AddressedMessage]:
         """A peer is alive, perhaps at another address than before."""
         if self._is_own(message.peer_id, source):
             return []
         peer = self._established(message.peer_id)
         if peer is None:
-            return self._meet_anew(at, now) if (at := self.at(source)) else self.meet(source, now)
+            return self._reopen(at, now) if (at := self.at(source)) else self.open_session(source, now)
         if peer.address != source:
             self._move(peer, source)
         peer.heard = now
@@ -213,52 +213,52 @@ class Sessions:
 
     def _is_own(self, peer_id: bytes | None, source: Hashable) -> bool:
         """Whether the message is the node's own, come back by multicast."""
-        if peer_id == self.settings.peer_id and len(self._own_addresses) < MOST_OWN_ADDRESSES:
+        if peer_id == self.settings.peer_id and len(self._own_addresses) < MAX_OWN_ADDRESSES:
             self._own_addresses.add(source)
             # It may have been met before it was known: itself, or who was there before it.
             if (peer := self.peers.by_address(source)) is not None:
                 peer.expire("the node itself is at its address")
         return peer_id == self.settings.peer_id or source in self._own_addresses
 
-    def _hurry(self, peer: Peer, now: float) -> list[Posted]:
+    def _resend_open(self, peer: Peer, now: float) -> list[AddressedMessage]:
         """It shows that it is there, so the OPEN was lost, unless that was just now. This counts as no try."""
-        return [self._ask(peer, now)] if now >= peer.asked + HURRIED_INTERVAL else []
+        return [self._open_message(peer, now)] if now >= peer.open_sent_at + MIN_OPEN_INTERVAL else []
 
-    def _ask(self, peer: Peer, now: float) -> Posted:
-        peer.asked = now
+    def _open_message(self, peer: Peer, now: float) -> AddressedMessage:
+        peer.open_sent_at = now
         settings, properties = self.settings, self._session_properties(peer)
         message = Open(VERSION, settings.peer_id, settings.lease_units, settings.locators, properties)
-        return Posted(message, peer.address)
+        return AddressedMessage(message, peer.address)
 
     def _established(self, peer_id: bytes) -> Peer | None:
         peer = self.peers.by_id(peer_id)
         return peer if peer and peer.state is PeerState.ESTABLISHED else None
 
-    def _counts_alike(self, properties: Properties) -> bool:
+    def _same_number_bits(self, properties: Properties) -> bool:
         return property_number(properties, PropertyId.NUMBER_BITS, DEFAULT_NUMBER_BITS) == self._number_bits
 
-    def _refuse(self, reason: CloseReason, source: Hashable, peer_id: bytes) -> list[Posted]:
+    def _refuse(self, reason: CloseReason, source: Hashable, peer_id: bytes) -> list[AddressedMessage]:
         self.refused += 1
-        return [Posted(self.close_message(reason), source, peer_id)]
+        return [AddressedMessage(self.close_message(reason), source, peer_id)]
 
     def _is_new(self, peer: Peer, session: int | None) -> bool:
         return session is not None and (peer.remote_session is None or is_later(session, peer.remote_session))
 
-    def _is_repeated(self, peer: Peer, session: int | None, now: float) -> bool:
+    def _is_duplicate(self, peer: Peer, session: int | None, now: float) -> bool:
         """Whether an OPEN of an established peer asks for the session that there is, or for one before it."""
         if session is None:
             # It does not tell; its OPENs follow each other at an interval until ours was heard.
             return now - peer.established_at < 2 * self.settings.open_interval
         return not self._is_new(peer, session)
 
-    def _accept_again(self, peer: Peer, session: int | None, source: Hashable) -> list[Posted]:
+    def _accept_again(self, peer: Peer, session: int | None, source: Hashable) -> list[AddressedMessage]:
         if session != peer.remote_session:
             return []
         if peer.address != source:
             self._move(peer, source)
-        return [Posted(self._accept_message(peer), source, peer.peer_id)]
+        return [AddressedMessage(self._accept_message(peer), source, peer.peer_id)]
 
-    def _room(self, known: Peer | None, peer_id: bytes, source: Hashable) -> Peer | None:
+    def _slot_for(self, known: Peer | None, peer_id: bytes, source: Hashable) -> Peer | None:
         """Where the session of that peer goes: a new slot, but for a peer that is being opened."""
         at = self.peers.by_address(source)
         if known is None and at and at.state is PeerState.OPENING:
@@ -282,10 +282,10 @@ class Sessions:
             self.refused += 1
         return peer
 
-    def _meet_anew(self, peer: Peer, now: float) -> list[Posted]:
+    def _reopen(self, peer: Peer, now: float) -> list[AddressedMessage]:
         """Another one is there, or it has another session: what came of that was taken to be of the one that was."""
         self._replace(peer)
-        return self.meet(peer.address, now, previous=peer.peer_id)
+        return self.open_session(peer.address, now, previous=peer.peer_id)
 
     def _replace(self, peer: Peer) -> None:
         peer.replaced = True
@@ -302,8 +302,8 @@ class Sessions:
     def _establish(self, peer: Peer, peer_id: bytes, lease: int, properties: Properties, now: float) -> None:
         self.peers.name(peer, peer_id)
         peer.lease = lease_seconds(lease)
-        peer.remote_session = session_of(properties)
-        peer.agree(agreed(self.extras, extras_of(properties)))
+        peer.remote_session = read_session(properties)
+        peer.agree(agreed(self.extras, read_extras(properties)))
         peer.heard = peer.sent = peer.established_at = now
         if peer.establish():
             self.fresh.append(peer)

@@ -7,7 +7,7 @@ from math import ceil, inf
 from typing import TYPE_CHECKING
 
 from forebay.conduit.core.errors import SettingError
-from forebay.conduit.core.session.identity import LIFE_BITS
+from forebay.conduit.core.session.identity import INCARNATION_BITS
 from forebay.conduit.core.wire.extras import NO_EXTRAS, Extras
 from forebay.conduit.core.wire.messages import LEASE_UNIT, MAX_PEER_ID, Properties, Role
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Hashable
     from random import Random
 
-KEEPALIVES_A_LEASE = 4
+KEEPALIVES_PER_LEASE = 4
 
 
 @dataclass(frozen=True)
@@ -23,8 +23,8 @@ class SessionSettings:
     """How a node finds peers and keeps its sessions with them. Times are in seconds."""
 
     peer_id: bytes
-    """Own id, 1 to 16 octets: another one for each start of a node, unless `life` tells its starts apart."""
-    life: int = 0
+    """Own id, 1 to 16 octets: another one for each start of a node, unless `incarnation` tells its starts apart."""
+    incarnation: int = 0
     """Which start of a node with this id it is, 0 to 2^32 - 1: each later one has a higher number."""
     lease: float = 5.0
     """How long others take the node for alive after its last datagram; 0: for ever."""
@@ -56,8 +56,8 @@ class SessionSettings:
     def __post_init__(self) -> None:
         if not 1 <= len(self.peer_id) <= MAX_PEER_ID:
             raise SettingError(f"peer_id has {len(self.peer_id)} octets: take 1 to {MAX_PEER_ID}")
-        if not 0 <= self.life < 1 << LIFE_BITS:
-            raise SettingError(f"life is {self.life}: take 0 to {(1 << LIFE_BITS) - 1}")
+        if not 0 <= self.incarnation < 1 << INCARNATION_BITS:
+            raise SettingError(f"life is {self.incarnation}: take 0 to {(1 << INCARNATION_BITS) - 1}")
         if self.lease < 0:
             raise SettingError(f"lease is {self.lease}: take 0, which never ends, or more")
         for name in ("scout_interval", "open_interval", "open_tries", "max_peers"):
@@ -66,7 +66,7 @@ class SessionSettings:
 
     def first_session(self, random: Random) -> int:
         """Where the numbers of its sessions begin: anywhere in this life, but not at its end."""
-        return self.life << LIFE_BITS | random.getrandbits(LIFE_BITS - 1)
+        return self.incarnation << INCARNATION_BITS | random.getrandbits(INCARNATION_BITS - 1)
 
     @property
     def lease_units(self) -> int:
@@ -76,7 +76,7 @@ class SessionSettings:
     @property
     def keepalive_interval(self) -> float:
         """The longest silence towards any peer."""
-        return self.lease_units * LEASE_UNIT / KEEPALIVES_A_LEASE or inf
+        return self.lease_units * LEASE_UNIT / KEEPALIVES_PER_LEASE or inf
 
 
 def lease_seconds(units: int) -> float:

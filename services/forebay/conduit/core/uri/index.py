@@ -6,8 +6,8 @@ from bisect import bisect_left, insort
 from itertools import chain
 from typing import TYPE_CHECKING, Generic, TypeVar
 
-from forebay.conduit.core.uri.pattern import pattern_of
-from forebay.conduit.core.uri.syntax import is_pattern, prefix_of, suffix_of
+from forebay.conduit.core.uri.pattern import compile_pattern
+from forebay.conduit.core.uri.syntax import is_pattern, literal_prefix, literal_suffix
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 V = TypeVar("V")
 
 
-_BEHIND = "\x7f"
+_AFTER_ALL = "\x7f"
 """Sorts behind every character of a URI."""
 
 
@@ -61,13 +61,15 @@ class UriIndex(Generic[V]):
     def uris_matching(self, uri: str) -> Iterator[str]:
         """Those URIs and patterns; the index must not change meanwhile."""
         if is_pattern(uri):
-            sought = pattern_of(uri)
-            yield from filter(sought.matches, self._literals.like(uri))
-            yield from (found for found in self._patterns.like_pattern(uri) if sought.intersects(pattern_of(found)))
+            sought = compile_pattern(uri)
+            yield from filter(sought.matches, self._literals.candidates(uri))
+            yield from (
+                found for found in self._patterns.pattern_candidates(uri) if sought.intersects(compile_pattern(found))
+            )
         else:
             if uri in self._values:
                 yield uri
-            yield from (found for found in self._patterns.like(uri) if pattern_of(found).matches(uri))
+            yield from (found for found in self._patterns.candidates(uri) if compile_pattern(found).matches(uri))
 
     def _kind(self, uri: str) -> _Literals | _Patterns:
         return self._patterns if is_pattern(uri) else self._literals
@@ -78,24 +80,24 @@ class _Literals:
 
     def __init__(self) -> None:
         self._by_part: dict[str, set[str]] = {}
-        self._ends = Ends()
+        self._affixes = AffixIndex()
 
     def add(self, uri: str) -> None:
-        self._ends.add(uri)
+        self._affixes.add(uri)
         for part in _whole_parts(uri):
             self._by_part.setdefault(part, set()).add(uri)
 
     def remove(self, uri: str) -> None:
-        self._ends.remove(uri)
+        self._affixes.remove(uri)
         for part in _whole_parts(uri):
             _discard(self._by_part, part, uri)
 
-    def like(self, uri: str) -> Iterable[str]:
+    def candidates(self, uri: str) -> Iterable[str]:
         """Those that may match a pattern."""
         groups = [self._by_part.get(part, set()) for part in _whole_parts(uri)]
         rarest = min(groups, key=len, default=None)
-        count, agreeing = self._ends.agreeing(uri)
-        return agreeing if rarest is None or count < len(rarest) else rarest
+        count, compatible = self._affixes.compatible(uri)
+        return compatible if rarest is None or count < len(rarest) else rarest
 
 
 class _Patterns:
@@ -104,13 +106,13 @@ class _Patterns:
     def __init__(self) -> None:
         self._by_gram: dict[str, set[str]] = {}
         self._gram_of: dict[str, str] = {}
-        self._loose = Ends()
+        self._loose = AffixIndex()
         """Those that ask for no three in a row."""
-        self._ends = Ends()
+        self._affixes = AffixIndex()
         """All."""
 
     def add(self, uri: str) -> None:
-        self._ends.add(uri)
+        self._affixes.add(uri)
         gram = min(_grams(uri), key=lambda gram: len(self._by_gram.get(gram, ())), default=None)
         if gram is None:
             self._loose.add(uri)
@@ -119,22 +121,22 @@ class _Patterns:
             self._by_gram.setdefault(gram, set()).add(uri)
 
     def remove(self, uri: str) -> None:
-        self._ends.remove(uri)
+        self._affixes.remove(uri)
         gram = self._gram_of.pop(uri, None)
         if gram is None:
             self._loose.remove(uri)
         else:
             _discard(self._by_gram, gram, uri)
 
-    def like(self, uri: str) -> Iterator[str]:
+    def candidates(self, uri: str) -> Iterator[str]:
         """Those that may match a URI without wildcards."""
         for gram in _grams(uri):
             yield from self._by_gram.get(gram, ())
-        yield from self._loose.agreeing(uri)[1]
+        yield from self._loose.compatible(uri)[1]
 
-    def like_pattern(self, uri: str) -> Iterator[str]:
+    def pattern_candidates(self, uri: str) -> Iterator[str]:
         """Those that may match a pattern."""
-        return self._ends.agreeing(uri)[1]
+        return self._affixes.compatible(uri)[1]
 
 
 def _grams(uri: str) -> set[str]:
@@ -154,53 +156,56 @@ def _discard(groups: dict[str, set[str]], part: str, uri: str) -> None:
         del groups[part]
 
 
-class Ends:
+class AffixIndex:
     """Patterns and URIs by their prefix and by their suffix."""
 
     def __init__(self) -> None:
-        self._prefixes = _Spellings()
-        self._suffixes = _Spellings()
+        self._prefixes = _SortedKeys()
+        self._suffixes = _SortedKeys()
 
     def add(self, uri: str) -> None:
         """Keep one."""
-        self._prefixes.add(prefix_of(uri), uri)
-        self._suffixes.add(suffix_of(uri)[::-1], uri)
+        self._prefixes.add(literal_prefix(uri), uri)
+        self._suffixes.add(literal_suffix(uri)[::-1], uri)
 
     def remove(self, uri: str) -> None:
         """Keep it no more."""
-        self._prefixes.remove(prefix_of(uri), uri)
-        self._suffixes.remove(suffix_of(uri)[::-1], uri)
+        self._prefixes.remove(literal_prefix(uri), uri)
+        self._suffixes.remove(literal_suffix(uri)[::-1], uri)
 
-    def agreeing(self, uri: str) -> tuple[int, Iterator[str]]:
+    def compatible(self, uri: str) -> tuple[int, Iterator[str]]:
         """Those that may match, by the end that leaves fewer of them, and how many they are."""
-        ways = self._prefixes.agreeing(prefix_of(uri)), self._suffixes.agreeing(suffix_of(uri)[::-1])
-        return min(ways, key=lambda way: way[0])
+        candidates = (
+            self._prefixes.compatible(literal_prefix(uri)),
+            self._suffixes.compatible(literal_suffix(uri)[::-1]),
+        )
+        return min(candidates, key=lambda candidate: candidate[0])
 
 
-class _Spellings:
+class _SortedKeys:
     """URIs by one spelling of each, which many may share."""
 
     def __init__(self) -> None:
         self._order: list[str] = []
         self._uris: dict[str, set[str]] = {}
 
-    def add(self, spelling: str, uri: str) -> None:
-        uris = self._uris.get(spelling)
+    def add(self, key: str, uri: str) -> None:
+        uris = self._uris.get(key)
         if uris is None:
-            uris = self._uris[spelling] = set()
-            insort(self._order, spelling)
+            uris = self._uris[key] = set()
+            insort(self._order, key)
         uris.add(uri)
 
-    def remove(self, spelling: str, uri: str) -> None:
-        uris = self._uris[spelling]
+    def remove(self, key: str, uri: str) -> None:
+        uris = self._uris[key]
         uris.remove(uri)
         if not uris:
-            del self._uris[spelling]
-            del self._order[bisect_left(self._order, spelling)]
+            del self._uris[key]
+            del self._order[bisect_left(self._order, key)]
 
-    def agreeing(self, spelling: str) -> tuple[int, Iterator[str]]:
+    def compatible(self, key: str) -> tuple[int, Iterator[str]]:
         """URIs whose spelling begins with that one, or the other way round, and how many they are."""
-        start, stop = bisect_left(self._order, spelling), bisect_left(self._order, spelling + _BEHIND)
-        shorter = [part for length in range(len(spelling)) if (part := spelling[:length]) in self._uris]
+        start, stop = bisect_left(self._order, key), bisect_left(self._order, key + _AFTER_ALL)
+        shorter = [part for length in range(len(key)) if (part := key[:length]) in self._uris]
         groups = [self._uris[found] for found in shorter + self._order[start:stop]]
         return sum(map(len, groups)), chain.from_iterable(groups)

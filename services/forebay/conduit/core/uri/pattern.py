@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 
-from forebay.conduit.core.uri.syntax import is_pattern, prefix_of, suffix_of
+from forebay.conduit.core.uri.syntax import is_pattern, literal_prefix, literal_suffix
 
 _ANY = "**"
 _PART = "*"
@@ -32,8 +32,8 @@ class Pattern:
     )
 
     def __init__(self, uri: str) -> None:
-        self._prefix = prefix_of(uri)
-        self._suffix = suffix_of(uri)
+        self._prefix = literal_prefix(uri)
+        self._suffix = literal_suffix(uri)
         self._tokens = _tokens(uri)
         self._accepting = 1 << len(self._tokens)
         self._deep = self._states(_ANY)
@@ -46,7 +46,7 @@ class Pattern:
         """Whether this pattern matches a URI without wildcards."""
         if not (uri.startswith(self._prefix) and uri.endswith(self._suffix)):
             return False
-        states = self._rested(1 << len(self._prefix))
+        states = self._closure(1 << len(self._prefix))
         for character in uri[len(self._prefix) :]:
             states = self._after(states, character)
             if not states:
@@ -57,7 +57,7 @@ class Pattern:
         """Whether some string matches both."""
         if not (_agree(self._prefix, other._prefix) and _agree(self._suffix[::-1], other._suffix[::-1])):
             return False
-        states = self._rested(1)
+        states = self._closure(1)
         for token in other._tokens:
             if token == _ANY:
                 # From a state every later one is reached by some string.
@@ -73,9 +73,9 @@ class Pattern:
         return bool(states & self._accepting)
 
     def _states(self, token: str) -> int:
-        return sum(1 << place for place, found in enumerate(self._tokens) if found == token)
+        return sum(1 << position for position, found in enumerate(self._tokens) if found == token)
 
-    def _rested(self, states: int) -> int:
+    def _closure(self, states: int) -> int:
         """With the states that are reached without a character: a star may stand for nothing; no two are adjacent."""
         return states | (states & self._stars) << 1
 
@@ -85,12 +85,12 @@ class Pattern:
         if character != "/":
             moving |= self._singles
             staying |= self._part
-        return self._rested((states & moving) << 1 | states & staying)
+        return self._closure((states & moving) << 1 | states & staying)
 
     def _after_one(self, states: int) -> int:
         """States after some character that is no slash."""
         moving = ~(self._literals.get("/", 0) | self._stars | self._accepting)
-        return self._rested((states & moving) << 1 | states & self._stars)
+        return self._closure((states & moving) << 1 | states & self._stars)
 
     def _after_part(self, states: int) -> int:
         """States after any number of characters without a slash."""
@@ -100,7 +100,7 @@ class Pattern:
 
 
 @lru_cache(maxsize=4096)
-def pattern_of(uri: str) -> Pattern:
+def compile_pattern(uri: str) -> Pattern:
     """The pattern of a valid URI; those used of late are kept."""
     return Pattern(uri)
 
@@ -108,10 +108,10 @@ def pattern_of(uri: str) -> Pattern:
 def matches(first: str, second: str) -> bool:
     """Whether some string matches both of two valid URIs or patterns."""
     if not is_pattern(second):
-        return first == second or (is_pattern(first) and pattern_of(first).matches(second))
+        return first == second or (is_pattern(first) and compile_pattern(first).matches(second))
     if not is_pattern(first):
-        return pattern_of(second).matches(first)
-    return pattern_of(first).intersects(pattern_of(second))
+        return compile_pattern(second).matches(first)
+    return compile_pattern(first).intersects(compile_pattern(second))
 
 
 def _agree(first: str, second: str) -> bool:

@@ -13,12 +13,12 @@ from forebay.conduit.core.errors import InvalidUriError
 MAX_URI = 256
 """Characters that a URI may have unless a node is told otherwise. A zhe program takes 100, or 40 in its large form."""
 
-_STRANGE = re.compile(r"[^A-Za-z0-9_\-/?*]")
+_INVALID_CHARACTER = re.compile(r"[^A-Za-z0-9_\-/?*]")
 _WILDCARDS = re.compile(r"[*?]{2,}")
 _TOKENS = re.compile(r"\*{2,}|\*|\?")
 
 
-def fault_of(uri: str, limit: int = MAX_URI) -> str | None:
+def uri_error(uri: str, limit: int = MAX_URI) -> str | None:
     """Which rule a URI or pattern breaks, and what would do; None for a valid one."""
     if len(uri) > limit:
         return f"it has {len(uri)} characters, more than the {limit} that this node takes: use a shorter one"
@@ -26,10 +26,10 @@ def fault_of(uri: str, limit: int = MAX_URI) -> str | None:
         return "it does not start with / or **: put a / before it"
     if uri.endswith("/"):
         return "it ends with a /: leave that out"
-    strange = _STRANGE.search(uri)
-    if strange:
-        return f"it holds {strange[0]!r} at {strange.start()}: use letters, digits, _, -, / and the wildcards ? and *"
-    return next((fault for text, fault in _FORBIDDEN if text in uri), None)
+    invalid = _INVALID_CHARACTER.search(uri)
+    if invalid:
+        return f"it holds {invalid[0]!r} at {invalid.start()}: use letters, digits, _, -, / and the wildcards ? and *"
+    return next((problem for text, problem in _FORBIDDEN if text in uri), None)
 
 
 _FORBIDDEN = (
@@ -42,9 +42,9 @@ _FORBIDDEN = (
 
 def check_uri(uri: str, limit: int = MAX_URI) -> None:
     """Raise `InvalidUriError` unless the URI or pattern is valid."""
-    fault = fault_of(uri, limit)
-    if fault:
-        raise InvalidUriError(uri, fault)
+    problem = uri_error(uri, limit)
+    if problem:
+        raise InvalidUriError(uri, problem)
 
 
 def is_pattern(uri: str) -> bool:
@@ -52,12 +52,12 @@ def is_pattern(uri: str) -> bool:
     return "*" in uri or "?" in uri
 
 
-def prefix_of(uri: str) -> str:
+def literal_prefix(uri: str) -> str:
     """What comes before the first wildcard: every URI that matches begins with it."""
-    return uri[: min((place for place in map(uri.find, "*?") if place >= 0), default=len(uri))]
+    return uri[: min((position for position in map(uri.find, "*?") if position >= 0), default=len(uri))]
 
 
-def suffix_of(uri: str) -> str:
+def literal_suffix(uri: str) -> str:
     """What comes behind the last wildcard: every URI that matches ends with it."""
     return uri[max(uri.rfind("*"), uri.rfind("?")) + 1 :]
 
@@ -78,7 +78,7 @@ def _ordered(match: re.Match[str]) -> str:
     What follows `**` is left as it is unless it is a star: the last character before a part's end cannot be told else.
     """
     tokens = _TOKENS.findall(match[0])
-    deep = next((place for place, token in enumerate(tokens) if len(token) > 1), len(tokens))
+    deep = next((position for position, token in enumerate(tokens) if len(token) > 1), len(tokens))
     ahead, behind = tokens[:deep], tokens[deep:]
     singles = "?" * ahead.count("?")
     if behind:

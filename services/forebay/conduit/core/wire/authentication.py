@@ -19,7 +19,7 @@ from struct import Struct
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from forebay.conduit.core.errors import SettingError
-from forebay.conduit.core.wire.header import ID_MASK, SEALED, O
+from forebay.conduit.core.wire.header import AUTHENTICATED, ID_MASK, O
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -32,24 +32,24 @@ KEY_SIZES: Final = range(16, 65)
 _HEAD = Struct(">BB8sQ")
 OVERHEAD: Final = _HEAD.size + HASH_SIZE
 """Octets by which a sealed datagram is longer."""
-REMEMBERED: Final = 1024
+REPLAY_WINDOW: Final = 1024
 """Stamps of a stream that are told apart; a datagram that comes later than so many that followed it is refused."""
 
 
-class Refused(NamedTuple):
+class Rejection(NamedTuple):
     """Why a datagram was not let in."""
 
     reason: str
     """For people, and short: one of a few."""
 
 
-NOT_SEALED: Final = Refused("not sealed")
-UNKNOWN_KEY: Final = Refused("sealed with an unknown key")
-WRONG_HASH: Final = Refused("its hash is wrong")
-OWN: Final = Refused("this node's own, sent back")
-NOT_FRESH: Final = Refused("its stamp is too far from this node's time")
-REPEATED: Final = Refused("repeated, or far too late")
-TOO_MANY: Final = Refused("too many streams")
+NOT_AUTHENTICATED: Final = Rejection("not sealed")
+UNKNOWN_KEY: Final = Rejection("sealed with an unknown key")
+WRONG_HASH: Final = Rejection("its hash is wrong")
+OWN: Final = Rejection("this node's own, sent back")
+STALE_TIMESTAMP: Final = Rejection("its stamp is too far from this node's time")
+REPLAYED: Final = Rejection("repeated, or far too late")
+TOO_MANY_STREAMS: Final = Rejection("too many streams")
 
 
 def check_key(key_id: int, key: bytes) -> None:
@@ -60,7 +60,7 @@ def check_key(key_id: int, key: bytes) -> None:
         raise SettingError(f"key {key_id} has {len(key)} octets: take 16 to 64 random ones")
 
 
-class Sealer:
+class DatagramSigner:
     """Seals what one node sends. Not for threads."""
 
     __slots__ = ("_key", "_key_id", "_last", "stream")
@@ -77,10 +77,10 @@ class Sealer:
         self._key_id = key_id
         self._key = key
 
-    def seal(self, datagram: bytes, receiver: bytes, now: int) -> bytes:
+    def sign(self, datagram: bytes, receiver: bytes, now: int) -> bytes:
         """A datagram for the peer with that id, empty for all; `now` is in microseconds since the epoch."""
         self._last = stamp = max(now, self._last + 1)
-        head = _HEAD.pack(SEALED | O * bool(receiver), self._key_id, self.stream, stamp)
+        head = _HEAD.pack(AUTHENTICATED | O * bool(receiver), self._key_id, self.stream, stamp)
         return head + _hash(self._key, head, receiver, datagram) + datagram
 
 
@@ -102,14 +102,14 @@ class _Stream:
         self._seen.add(stamp)
         self._order.append(stamp)
         self.newest = max(self.newest, stamp)
-        if len(self._order) > REMEMBERED:
+        if len(self._order) > REPLAY_WINDOW:
             forgotten = self._order.popleft()
             self._seen.remove(forgotten)
             self._floor = max(self._floor, forgotten)
         return True
 
 
-class Opener:
+class DatagramVerifier:
     """Opens what comes to one node."""
 
     __slots__ = ("_keys", "_limit", "_own_id", "_own_stream", "_streams", "_tolerance")
@@ -136,32 +136,32 @@ class Opener:
         """Take other keys; what came already is not taken again."""
         self._keys = keys
 
-    def open(self, sealed: bytes, now: int) -> bytes | Refused:
+    def verify(self, signed: bytes, now: int) -> bytes | Rejection:
         """The datagram in it; `now` is in microseconds since the epoch."""
-        if len(sealed) < OVERHEAD or sealed[0] & ID_MASK != SEALED:
-            return NOT_SEALED
-        flags, key_id, stream, stamp = _HEAD.unpack_from(sealed)
+        if len(signed) < OVERHEAD or signed[0] & ID_MASK != AUTHENTICATED:
+            return NOT_AUTHENTICATED
+        flags, key_id, stream, stamp = _HEAD.unpack_from(signed)
         key = self._keys.get(key_id)
         if key is None:
             return UNKNOWN_KEY
-        datagram = sealed[OVERHEAD:]
-        expected = _hash(key, sealed[: _HEAD.size], self._own_id if flags & O else b"", datagram)
-        if not compare_digest(expected, sealed[_HEAD.size : OVERHEAD]):
+        datagram = signed[OVERHEAD:]
+        expected = _hash(key, signed[: _HEAD.size], self._own_id if flags & O else b"", datagram)
+        if not compare_digest(expected, signed[_HEAD.size : OVERHEAD]):
             return WRONG_HASH
         return self._refusal(stream, stamp, now) or datagram
 
-    def _refusal(self, stream: bytes, stamp: int, now: int) -> Refused | None:
+    def _refusal(self, stream: bytes, stamp: int, now: int) -> Rejection | None:
         """Why a datagram with a good hash is not let in after all."""
         if stream == self._own_stream:
             return OWN
         if abs(stamp - now) > self._tolerance:
-            return NOT_FRESH
+            return STALE_TIMESTAMP
         known = self._streams.get(stream)
         if known is None:
             if len(self._streams) >= self._limit and not self._forget(now):
-                return TOO_MANY
+                return TOO_MANY_STREAMS
             known = self._streams[stream] = _Stream()
-        return None if known.take(stamp) else REPEATED
+        return None if known.take(stamp) else REPLAYED
 
     def _forget(self, now: int) -> bool:
         """Drop streams whose stamps are all too old to be taken again; whether there were any."""
@@ -172,7 +172,7 @@ class Opener:
 
 
 def _hash(key: bytes, head: bytes, receiver: bytes, datagram: bytes) -> bytes:
-    made = blake2b(head, key=key, digest_size=HASH_SIZE, person=b"forebay conduit")
-    made.update(bytes((len(receiver),)) + receiver)
-    made.update(datagram)
-    return made.digest()
+    digest = blake2b(head, key=key, digest_size=HASH_SIZE, person=b"forebay conduit")
+    digest.update(bytes((len(receiver),)) + receiver)
+    digest.update(datagram)
+    return digest.digest()

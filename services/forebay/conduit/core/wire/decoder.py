@@ -48,7 +48,7 @@ from forebay.conduit.core.wire.header import (
     Z,
 )
 from forebay.conduit.core.wire.messages import (
-    MAX_ASKED,
+    MAX_NACK_BITS,
     MAX_PEER_ID,
     Accept,
     AckNack,
@@ -164,7 +164,7 @@ def _read_synch(reader: Reader, head: int, conduit: int) -> Synch:
 
 def _read_acknack(reader: Reader, head: int, conduit: int) -> AckNack:
     number = reader.number()
-    return AckNack(conduit, number, reader.low_bits("the mask", MAX_ASKED) if head & M else None)
+    return AckNack(conduit, number, reader.low_bits("the mask", MAX_NACK_BITS) if head & M else None)
 
 
 def _read_data(reader: Reader, head: int, conduit: int) -> Data:

@@ -190,7 +190,7 @@ def encode_declare(out: bytearray, message: Declare) -> None:
 def encode_fragment(out: bytearray, message: Fragment) -> None:
     """Append one piece of a sample, with its marker."""
     encode_fragment_marker(out, message)
-    encode(out, message.piece)
+    encode(out, message.chunk)
 
 
 def _with_properties(message_id: int, properties: Properties) -> int:

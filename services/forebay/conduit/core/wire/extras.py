@@ -94,7 +94,7 @@ def extras_property(extras: Extras) -> tuple[int, bytes]:
     return EXTRAS, _MAGIC + b"".join(map(vle, extras))
 
 
-def extras_of(properties: Properties) -> Extras:
+def read_extras(properties: Properties) -> Extras:
     """What a peer offers; nothing when it has no such property, or one that is not ours."""
     value = property_value(properties, EXTRAS)
     if value is None or not value.startswith(_MAGIC):
@@ -121,7 +121,7 @@ def history_property(samples: int) -> tuple[int, bytes]:
     return HISTORY, vle(samples)
 
 
-def history_of(properties: Properties) -> int:
+def read_history(properties: Properties) -> int:
     """How many of the last samples a subscriber asks for."""
     return property_number(properties, HISTORY, 0) or 0
 
@@ -136,7 +136,7 @@ def is_unicast(properties: Properties) -> bool:
     return property_value(properties, UNICAST) is not None
 
 
-_OWN_MESSAGES: dict[type, Extra] = {
+_EXTENSION_MESSAGES: dict[type, Extra] = {
     BatchData: Extra.QUERIES,
     Pull: Extra.QUERIES,
     Query: Extra.QUERIES,
@@ -145,7 +145,7 @@ _OWN_MESSAGES: dict[type, Extra] = {
     Migrate: Extra.QUERIES,
     Fragment: Extra.FRAGMENTS,
 }
-_OWN_DECLARATIONS: dict[type, Extra] = {
+_EXTENSION_DECLARATIONS: dict[type, Extra] = {
     SelectionDeclaration: Extra.QUERIES,
     BindingDeclaration: Extra.QUERIES,
     ForgetSelection: Extra.QUERIES,
@@ -167,7 +167,7 @@ def needed_for(message: Message) -> Extra:
         for declaration in message.declarations:
             needed |= _needed_for_declaration(declaration, committed=message.committed)
         return needed
-    return _OWN_MESSAGES.get(type(message), Extra(0))
+    return _EXTENSION_MESSAGES.get(type(message), Extra(0))
 
 
 def check_agreed(message: Message, agreement: Extras) -> None:
@@ -179,7 +179,7 @@ def check_agreed(message: Message, agreement: Extras) -> None:
 
 
 def _needed_for_declaration(declaration: Declaration, *, committed: bool) -> Extra:
-    needed = _OWN_DECLARATIONS.get(type(declaration), Extra(0))
+    needed = _EXTENSION_DECLARATIONS.get(type(declaration), Extra(0))
     if isinstance(declaration, SubscriberDeclaration) and committed and declaration.mode != SubscriptionMode.PUSH:
         needed |= Extra.QUERIES
     rid: int | None = getattr(declaration, "rid", None)

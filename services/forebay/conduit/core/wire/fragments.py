@@ -12,12 +12,12 @@ if TYPE_CHECKING:
     from forebay.conduit.core.wire.messages import Data, Fragment, WriteData
 
 
-class Lost(NamedTuple):
+class IncompleteSample(NamedTuple):
     """A sample of which pieces came, and which will not come whole."""
 
     base: int
     """Number of its first piece."""
-    pieces: int
+    total: int
     """In all, as the sender told."""
     received: int
     """Of them."""
@@ -25,14 +25,14 @@ class Lost(NamedTuple):
     """For people."""
 
 
-def cut(payload: bytes, room: int) -> list[bytes]:
-    """Pieces of a payload of at most `room` octets each, all but the last of the same size."""
-    return [payload[at : at + room] for at in range(0, len(payload), room)]
+def split_payload(payload: bytes, chunk_size: int) -> list[bytes]:
+    """Pieces of a payload of at most `chunk_size` octets each, all but the last of the same size."""
+    return [payload[at : at + chunk_size] for at in range(0, len(payload), chunk_size)]
 
 
-def marker_size(base: int, pieces: int) -> int:
+def marker_size(base: int, total: int) -> int:
     """Octets of the marker that goes before each piece."""
-    return 1 + vle_size(base) + vle_size(pieces)
+    return 1 + vle_size(base) + vle_size(total)
 
 
 class Reassembler:
@@ -43,9 +43,9 @@ class Reassembler:
     whole is kept until it was `delivered`, since its last piece comes again when its subscriber refuses it.
     """
 
-    __slots__ = ("_given_up", "_limit", "_lost", "_mask", "_payload", "_received", "_series", "_whole")
+    __slots__ = ("_abandoned", "_limit", "_lost", "_mask", "_payload", "_received", "_series", "_whole")
 
-    def __init__(self, limit: int, number_bits: int, lost: Callable[[Lost], None]) -> None:
+    def __init__(self, limit: int, number_bits: int, lost: Callable[[IncompleteSample], None]) -> None:
         self._limit = limit
         self._mask = (1 << number_bits) - 1
         self._lost = lost
@@ -53,7 +53,7 @@ class Reassembler:
         self._received = 0
         self._series: Fragment | None = None
         """The first piece of what is being put together."""
-        self._given_up: int | None = None
+        self._abandoned: int | None = None
         """Number of the first piece of what was lost last: more of its pieces may come."""
         self._whole: Data | WriteData | None = None
 
@@ -68,68 +68,68 @@ class Reassembler:
 
     def add(self, fragment: Fragment) -> Data | WriteData | None:
         """Take the next piece; the whole sample with the last one, under the number of that."""
-        place = (fragment.number - fragment.base) & self._mask
+        position = (fragment.number - fragment.base) & self._mask
         if self._whole is not None:
             if self._whole.number == fragment.number:
                 return self._whole
             self._clear()
-        if place == 0:
+        if position == 0:
             self.interrupted()
-            self._series, self._given_up = fragment, None
+            self._series, self._abandoned = fragment, None
         elif self._series is None or fragment.base != self._series.base:
-            self._stray(fragment)
+            self._drop_orphan(fragment)
             return None
-        return self._extend(self._series, fragment, place)
+        return self._extend(self._series, fragment, position)
 
     def interrupted(self) -> None:
         """Something else came over the channel, or it was closed: what was begun is lost."""
         if self._whole is not None:
             self._clear()
         elif self._series is not None:
-            self._give_up(self._series, "its other pieces did not come")
+            self._abandon(self._series, "its other pieces did not come")
 
     def delivered(self) -> None:
         """The sample was taken."""
         self._clear()
 
-    def _extend(self, first: Fragment, fragment: Fragment, place: int) -> Data | WriteData | None:
-        fault = self._fault(first, fragment, place)
-        if fault:
-            self._give_up(first, fault)
+    def _extend(self, first: Fragment, fragment: Fragment, position: int) -> Data | WriteData | None:
+        problem = self._validate(first, fragment, position)
+        if problem:
+            self._abandon(first, problem)
             return None
-        self._payload += fragment.piece.payload
+        self._payload += fragment.chunk.payload
         self._received += 1
-        if self._received < first.pieces:
+        if self._received < first.total:
             return None
-        self._whole = fragment.piece._replace(payload=bytes(self._payload))
+        self._whole = fragment.chunk._replace(payload=bytes(self._payload))
         self._payload = bytearray()
         return self._whole
 
-    def _fault(self, first: Fragment, fragment: Fragment, place: int) -> str:
+    def _validate(self, first: Fragment, fragment: Fragment, position: int) -> str:
         """Why the series can't be completed with this piece, if so."""
-        size, usual = len(fragment.piece.payload), len(first.piece.payload)
-        if not 2 <= first.pieces <= self._mask:
-            return f"it is told to have {first.pieces} pieces"
-        if usual and usual * (first.pieces - 1) >= self._limit:
+        size, chunk_size = len(fragment.chunk.payload), len(first.chunk.payload)
+        if not 2 <= first.total <= self._mask:
+            return f"it is told to have {first.total} pieces"
+        if chunk_size and chunk_size * (first.total - 1) >= self._limit:
             return f"it is larger than the {self._limit} octets that this node takes"
-        if place != self._received:
+        if position != self._received:
             return f"piece {self._received} did not come"
-        if fragment.pieces != first.pieces or size > usual or (size < usual and place != first.pieces - 1):
-            return f"piece {place} does not fit to the first one"
+        if fragment.total != first.total or size > chunk_size or (size < chunk_size and position != first.total - 1):
+            return f"piece {position} does not fit to the first one"
         if len(self._payload) + size > self._limit:
             return f"it is larger than the {self._limit} octets that this node takes"
         return ""
 
-    def _stray(self, fragment: Fragment) -> None:
+    def _drop_orphan(self, fragment: Fragment) -> None:
         """A piece of a sample whose beginning did not come, or which was given up."""
         self.interrupted()
-        if fragment.base != self._given_up:
-            self._given_up = fragment.base
-            self._lost(Lost(fragment.base, fragment.pieces, 0, "its first piece did not come"))
+        if fragment.base != self._abandoned:
+            self._abandoned = fragment.base
+            self._lost(IncompleteSample(fragment.base, fragment.total, 0, "its first piece did not come"))
 
-    def _give_up(self, first: Fragment, reason: str) -> None:
-        self._given_up = first.base
-        lost = Lost(first.base, first.pieces, self._received, reason)
+    def _abandon(self, first: Fragment, reason: str) -> None:
+        self._abandoned = first.base
+        lost = IncompleteSample(first.base, first.total, self._received, reason)
         self._clear()
         self._lost(lost)
 

@@ -23,33 +23,33 @@ def frame(datagram: bytes) -> bytes:
 class FrameBuffer:
     """What came over one stream and is no whole datagram yet: at most one, whatever the other end sends."""
 
-    __slots__ = ("_limit", "_octets", "_passed", "fault")
+    __slots__ = ("_limit", "_octets", "_passed", "problem")
 
     def __init__(self, limit: int = MAX_FRAME) -> None:
         self._limit = limit
         self._octets = bytearray()
         self._passed = 0
         """Octets of whole datagrams and their lengths before this one."""
-        self.fault: Malformed | None = None
+        self.problem: Malformed | None = None
         """Why nothing more can be read of the stream: its session has to be closed. The offset is the stream's."""
 
     def feed(self, octets: bytes) -> list[bytes]:
         """Take what came; return the datagrams that are whole now. After a fault nothing is taken."""
-        if self.fault is not None:
+        if self.problem is not None:
             return []
         self._octets += octets
         found, at = self._whole()
         del self._octets[:at]
         self._passed += at
-        if self.fault is not None:
+        if self.problem is not None:
             self._octets.clear()
         return found
 
     def end(self) -> Malformed | None:
         """The stream has ended: what is wrong with it, such as a datagram that was cut short."""
-        if self.fault is None and self._octets:
-            self.fault = Malformed(self._passed, f"the stream ends after {len(self._octets)} octets of a datagram")
-        return self.fault
+        if self.problem is None and self._octets:
+            self.problem = Malformed(self._passed, f"the stream ends after {len(self._octets)} octets of a datagram")
+        return self.problem
 
     def _whole(self) -> tuple[list[bytes], int]:
         found: list[bytes] = []
@@ -72,6 +72,6 @@ class FrameBuffer:
         length = sum((octet & 0x7F) << 7 * index for index, octet in enumerate(head[:size]))
         if not size or not head[size - 1] or length > self._limit:
             reason = f"a length of a datagram in the stream is not 1 to {self._limit}"
-            self.fault = Malformed(self._passed + at, reason)
+            self.problem = Malformed(self._passed + at, reason)
             return None
         return size, length

@@ -57,8 +57,8 @@ CONDUIT: Final = 19
 MIGRATE: Final = 20
 REPLY: Final = 25
 """Not of the protocol: the answer to a QUERY, which it leaves open."""
-SEALED: Final = 26
+AUTHENTICATED: Final = 26
 """Not of the protocol: an authenticated datagram; see `authentication`."""
 
-OWN_IDS: Final = frozenset({BDATA, QUERY, PULL, CONDUIT_CLOSE, FRAGMENT, MIGRATE, REPLY, SEALED})
+EXTENSION_IDS: Final = frozenset({BDATA, QUERY, PULL, CONDUIT_CLOSE, FRAGMENT, MIGRATE, REPLY, AUTHENTICATED})
 """A zhe program resets the session on these: for peers alone with whom the extras were agreed."""

@@ -29,8 +29,8 @@ class Locator(NamedTuple):
 
 def parse_locator(text: str) -> Locator | None:
     """Read a locator; None when it is of a kind that this node can't reach. Peers may tell others: that is no fault."""
-    transport, _, place = text.partition("/")
-    host, _, port = place.rpartition(":")
+    transport, _, rest = text.partition("/")
+    host, _, port = rest.rpartition(":")
     if transport not in TRANSPORTS or not (port.isascii() and port.isdecimal() and 0 < int(port[:6]) < 1 << 16):
         return None
     bracketed = host.startswith("[") and host.endswith("]")

@@ -15,7 +15,7 @@ LEASE_UNIT = 0.1
 """Seconds that one unit of a lease is."""
 MAX_PEER_ID = 16
 """Octets of the longest peer id; the shortest has 1."""
-MAX_ASKED = 32
+MAX_NACK_BITS = 32
 """Bits of an ACKNACK's mask that are looked at."""
 
 Properties: TypeAlias = tuple[tuple[int, bytes], ...]
@@ -446,37 +446,37 @@ class Fragment(NamedTuple):
 
     base: int
     """Number of the first piece; the others follow it without a gap."""
-    pieces: int
+    total: int
     """In all, at least 2."""
-    piece: Data | WriteData
+    chunk: Data | WriteData
     """The sample, with this piece of its payload."""
 
     @property
     def conduit(self) -> int:
         """The conduit that carries it."""
-        return self.piece.conduit
+        return self.chunk.conduit
 
     @property
     def reliable(self) -> bool:
         """Whether it goes over the reliable channel."""
-        return self.piece.reliable
+        return self.chunk.reliable
 
     @property
     def s(self) -> bool:
         """Acknowledge at once."""
-        return self.piece.s
+        return self.chunk.s
 
     @property
     def number(self) -> int:
         """Its own."""
-        return self.piece.number
+        return self.chunk.number
 
 
-OwnMessage: TypeAlias = BatchData | Pull | Query | Reply | ConduitClose | Migrate | Fragment
+ExtensionMessage: TypeAlias = BatchData | Pull | Query | Reply | ConduitClose | Migrate | Fragment
 """For peers alone with whom the extras were agreed."""
 SessionMessage: TypeAlias = Scout | Hello | Open | Accept | Close | KeepAlive | Ping | Pong
 """Belongs to no conduit."""
-NumberedMessage: TypeAlias = Data | WriteData | Declare | OwnMessage
+NumberedMessage: TypeAlias = Data | WriteData | Declare | ExtensionMessage
 """Has a number of a channel of a conduit; each has `conduit`, `reliable`, `s` and `number`."""
 Message: TypeAlias = SessionMessage | Synch | AckNack | NumberedMessage
 

@@ -47,14 +47,14 @@ DEFAULT_NUMBER_BITS = 14
 """What holds when OPEN does not tell the property."""
 
 
-class Quality(NamedTuple):
+class Qos(NamedTuple):
     """Quality of service of a resource, a publisher or a subscriber."""
 
     reliable: bool = True
     durability: Durability = Durability.VOLATILE
 
 
-DEFAULT_QUALITY = Quality()
+DEFAULT_QOS = Qos()
 """What holds where no property tells otherwise."""
 _DURABILITIES = frozenset(Durability)
 
@@ -100,16 +100,16 @@ def number_property(key: int, number: int) -> tuple[int, bytes]:
     return key, vle(number)
 
 
-def quality_of(properties: Properties, default: Quality = DEFAULT_QUALITY) -> Quality | None:
+def read_qos(properties: Properties, default: Qos = DEFAULT_QOS) -> Qos | None:
     """What the properties say about quality of service, the rest by default; None when a value is none of the known."""
     reliable = property_number(properties, PropertyId.RELIABILITY, int(default.reliable))
     durability = property_number(properties, PropertyId.DURABILITY, default.durability)
     if reliable not in (0, 1) or durability not in _DURABILITIES:
         return None
-    return Quality(bool(reliable), Durability(durability))
+    return Qos(bool(reliable), Durability(durability))
 
 
-def quality_properties(quality: Quality) -> Properties:
+def qos_properties(quality: Qos) -> Properties:
     """Properties that tell it, where it differs from the default."""
     found = []
     if not quality.reliable:

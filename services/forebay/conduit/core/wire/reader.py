@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from forebay.conduit.core.wire.vle import MORE, id_from_wire
 
-WIDE = 1 << 64
+MAX_VLE = 1 << 64
 """Numbers that nothing else limits are below this."""
 
 
@@ -32,7 +32,7 @@ class Reader:
         self.at = at + 1
         return self.data[at]
 
-    def vle(self, name: str, limit: int = WIDE) -> int:
+    def vle(self, name: str, limit: int = MAX_VLE) -> int:
         """A number below the limit."""
         octet = self.octet(name)
         if octet < MORE:
