@@ -5,11 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from forebay.api import Reading, read_objects
+from forebay.api import read_objects
 from forebay.api.v1alpha1 import ConduitNode, Spill
 from forebay.conduit.specs import derive_peer_id, node_settings, transport_settings
-from forebay.runtime.errors import FieldError, FieldViolation
-from forebay.runtime.readings import result_of
+from forebay.runtime.baseservice import BaseSelection
 from forebay.spill.resource import ManagedUrl, is_used, url_of
 
 if TYPE_CHECKING:
@@ -18,11 +17,8 @@ if TYPE_CHECKING:
     from forebay.api.v1alpha1 import Durability
     from forebay.conduit.core.settings import NodeSettings
     from forebay.conduit.transport.settings import TransportSettings
+    from forebay.runtime.baseservice import NamespacedName
     from forebay.runtime.document import ConfigDocument
-    from forebay.runtime.revisions import ResourceResult
-
-Identity = tuple[str, str]
-"""Namespace and name."""
 
 
 def no_other_pods(_: ConduitNode) -> list[str]:
@@ -57,55 +53,31 @@ class NodeConfig:
 
 
 @dataclass
-class Selection:
+class Selection(BaseSelection[ConduitNode]):
     """What was found for one node."""
 
-    present: bool = False
-    """The document is about this node at all."""
-    node: ConduitNode | None = None
-    """None when it has a fault."""
-    parts: NodeConfig | None = None
+    config: NodeConfig | None = None
     """None when it has a fault, or a key is missing for the moment."""
     durability: Durability | None = None
     """Of its Spill; None where it has none that can be used."""
     url: str = field(default="", repr=False)
     """Of its Redis; empty when it has none, or that cannot be told."""
-    results: list[ResourceResult] = field(default_factory=list)
 
 
-def select(document: ConfigDocument, identity: Identity, environment: Surroundings) -> Selection:
+def select(document: ConfigDocument, identity: NamespacedName, environment: Surroundings) -> Selection:
     """What belongs to the node of an identity; every fault is in the result of the resource that has it."""
-    readings = read_objects(document.manifests)
-    selection = Selection()
-    selection.present = any((each.kind, each.namespace, each.name) == ("ConduitNode", *identity) for each in readings)
-    selection.node = next((found for each in readings if (found := _own_node(each, identity))), None)
-    for reading in readings:
-        violations = [FieldViolation(violation.field, violation.description) for violation in reading.violations]
-        if not violations:
-            violations = _select_resource(reading, selection, document, environment)
-        selection.results.append(result_of(reading, violations))
-    return selection
+    selection = Selection(document)
 
-
-def _own_node(reading: Reading, identity: Identity) -> ConduitNode | None:
-    resource, is_ours = reading.resource, (reading.namespace, reading.name) == identity
-    return resource if isinstance(resource, ConduitNode) and is_ours and not reading.violations else None
-
-
-def _select_resource(
-    reading: Reading, selection: Selection, document: ConfigDocument, environment: Surroundings
-) -> list[FieldViolation]:
-    """Take a sound resource into the selection; what of it cannot be used here."""
-    resource, node = reading.resource, selection.node
-    try:
+    def accept(resource: object) -> None:
+        node = selection.resource
         if isinstance(resource, Spill) and is_used(resource, node):
             selection.durability = resource.spec.durability
             selection.url = url_of(resource, document, environment.managed_url)
         if resource is node and node is not None:
-            selection.parts = build_config(node, document, environment)
-    except FieldError as error:
-        return [error.violation]
-    return []
+            selection.config = build_config(node, document, environment)
+
+    selection.read(read_objects(document.manifests), ConduitNode, identity, accept)
+    return selection
 
 
 def build_config(node: ConduitNode, document: ConfigDocument, environment: Surroundings) -> NodeConfig:

@@ -8,18 +8,17 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from forebay.conduit.configuration import Surroundings, select
+from forebay.api.v1alpha1 import ConduitNode
+from forebay.conduit.configuration import Selection, Surroundings, select
 from forebay.conduit.core.errors import ConduitError
 from forebay.conduit.node import ServiceNode
 from forebay.conduit.servicemetrics import service_metrics
 from forebay.conduit.servicer import SERVICE, ConduitServicer
 from forebay.conduit.specs import client_settings, lasting
 from forebay.pb.conduit.v1.conduit_pb2_grpc import add_ConduitServiceServicer_to_server
-from forebay.runtime.changes import Plan
-from forebay.runtime.clock import SystemClock
-from forebay.runtime.data_directory import DataFolder
+from forebay.runtime.baseservice import NOT_CONFIGURED, BaseService
 from forebay.runtime.errors import FieldViolation
-from forebay.runtime.service import Degradation, ResourceService
+from forebay.runtime.service import Degradation
 from forebay.spill.binding import SpillBinding
 from forebay.spill.planning import planned_url
 
@@ -30,43 +29,32 @@ if TYPE_CHECKING:
     import grpc
     from prometheus_client.metrics_core import Metric
 
-    from forebay.api.v1alpha1 import AccessRule, ConduitNode
-    from forebay.conduit.configuration import Identity, NodeConfig, Selection
+    from forebay.conduit.configuration import NodeConfig
+    from forebay.runtime.baseservice import NamespacedName, Violations
     from forebay.runtime.clock import Clock
     from forebay.runtime.document import ConfigDocument
     from forebay.runtime.revisions import ResourceResult
-    from forebay.runtime.tasks import Supervisor
-
-Violations = dict[tuple[str, str], list[FieldViolation]]
-"""What could not be brought about, by kind and name."""
 
 log = structlog.stdlib.get_logger(__name__)
 
-_NOT_CONFIGURED = Degradation("NotConfigured", "there is no valid configuration yet: see the results of the last Apply")
 
-
-class ConduitNodeService(ResourceService):
+class ConduitNodeService(BaseService[ConduitNode, Selection]):
     """One node of a configuration's ConduitNode."""
 
     name = "conduitnode"
+    kind = "ConduitNode"
     watched = (f"{SERVICE}/GetNode",)
 
-    def __init__(self, identity: Identity, folder: Path, environment: Surroundings, clock: Clock | None = None) -> None:
-        """`identity` is the namespace and name of the ConduitNode."""
-        self._identity = identity
-        self.resource = "ConduitNode", *identity
-        self.folder = folder
-        """Where its lock is, and the name under which it comes back to its Spill."""
+    def __init__(
+        self, identity: NamespacedName, directory: Path, environment: Surroundings, clock: Clock | None = None
+    ) -> None:
+        super().__init__(identity, directory, clock)
         self._environment = environment
-        self._clock = clock or SystemClock()
-        self._data = DataFolder(folder)
         self._servicer = ConduitServicer()
-        self._tasks: Supervisor
-        self._resource: ConduitNode | None = None
-        self._parts: NodeConfig | None = None
+        self._config: NodeConfig | None = None
         self._startup_spec: dict[str, object] = {}
         """What of its spec holds for as long as it runs, by field."""
-        self._spill = SpillBinding(self.name, folder, "/".join(identity))
+        self._spill = SpillBinding(self.name, directory, "/".join(identity))
         self.node: ServiceNode | None = None
         """None until it is configured."""
 
@@ -75,42 +63,33 @@ class ConduitNodeService(ResourceService):
         add_ConduitServiceServicer_to_server(self._servicer, server)
         return [SERVICE]
 
-    async def start(self, tasks: Supervisor) -> None:
-        """Lock the folder. Raises `SettingsError` when another process uses it."""
-        self._tasks = tasks
-        await self._data.take()
+    def _select(self, document: ConfigDocument, *, dry_run: bool) -> Selection:
+        environment = self._environment
+        if dry_run:
+            environment = replace(environment, managed_url=planned_url(environment.managed_url))
+        return select(document, self._identity, environment)
 
-    async def apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
-        """Make a configuration the one in force; a ConduitNode with a fault stays as it was."""
-        selection = select(document, self._identity, self._environment)
-        if not selection.present:
-            log.error("the configuration does not have our ConduitNode", conduitnode="/".join(self._identity))
-            return selection.results
-        # Without a key, which may be missing for the moment, the last ones go on.
-        parts, resource = selection.parts or self._parts, selection.node or self._resource
-        if parts is None or resource is None:
-            log.error("the configuration has no sound ConduitNode of ours", conduitnode="/".join(self._identity))
-            return selection.results
-        violations = await self._apply_selection(resource, parts, selection)
-        return [result.but(*violations.get((result.kind, result.name), ())) for result in selection.results]
+    def _can_run(self, selection: Selection) -> bool:
+        return bool(selection.config or self._config)
 
-    async def plan(self, document: ConfigDocument) -> Plan:
-        """Return the results that `apply` would give."""
-        environment = replace(self._environment, managed_url=planned_url(self._environment.managed_url))
-        return Plan(select(document, self._identity, environment).results)
+    async def _configure(self, resource: ConduitNode, selection: Selection) -> Sequence[ResourceResult]:
+        # While a key is temporarily missing, the last valid configuration stays in use.
+        config = selection.config or self._config
+        assert config is not None  # noqa: S101 checked by _can_run
+        return selection.results_with(await self._apply_selection(resource, config, selection))
 
-    async def _apply_selection(self, resource: ConduitNode, parts: NodeConfig, selection: Selection) -> Violations:
+    async def _apply_selection(self, resource: ConduitNode, config: NodeConfig, selection: Selection) -> Violations:
         """Bring everything in line with a configuration."""
         violations: Violations = {}
         ours = violations.setdefault(("ConduitNode", self._identity[1]), [])
-        problem = await self._open_node(resource, parts) if self.node is None else None
+        problem = await self._open_node(resource, config) if self.node is None else None
         if self.node is None or problem:
             return violations | {("ConduitNode", self._identity[1]): [problem] if problem else []}
-        self._resource, self._parts = resource, parts
+        self._applied, self._config = resource, config
         ours += self._restart_violations(resource)
         try:
             await self.node.configure(
-                parts.transport, client_settings(resource.spec), parts.keys, resource.spec.resources
+                config.transport, client_settings(resource.spec), config.keys, resource.spec.resources
             )
         except ConduitError as error:
             ours.append(FieldViolation("spec", str(error)))
@@ -120,10 +99,10 @@ class ConduitNodeService(ResourceService):
             violations["Spill", spill.name if spill else ""] = [FieldViolation("spec", spill_error)]
         return violations
 
-    async def _open_node(self, resource: ConduitNode, parts: NodeConfig) -> FieldViolation | None:
+    async def _open_node(self, resource: ConduitNode, config: NodeConfig) -> FieldViolation | None:
         """Open the node; what keeps it from that."""
         clients = client_settings(resource.spec)
-        node = ServiceNode(parts.settings, parts.transport, clients, self._clock, self._tasks)
+        node = ServiceNode(config.settings, config.transport, clients, self._clock, self._tasks)
         try:
             await node.start()
         except OSError as error:
@@ -147,7 +126,7 @@ class ConduitNodeService(ResourceService):
         """End the sessions once peers have what was published."""
         if self.node:
             await self.node.close()
-        await self._data.release()
+        await super().drain()
 
     def collect(self) -> Iterable[Metric]:
         """All figures of this moment."""
@@ -155,13 +134,9 @@ class ConduitNodeService(ResourceService):
 
     def degradations(self) -> Sequence[Degradation]:
         """What the service does without."""
-        if self.node is None or self._resource is None:
-            return [_NOT_CONFIGURED]
-        return degradations(self.node, self._resource)
-
-    def access(self) -> Sequence[AccessRule]:
-        """Who may call what."""
-        return self._resource.spec.access if self._resource else ()
+        if self.node is None or self._applied is None:
+            return [NOT_CONFIGURED]
+        return degradations(self.node, self._applied)
 
 
 def degradations(node: ServiceNode, resource: ConduitNode) -> list[Degradation]:

@@ -4,7 +4,7 @@ import pytest
 
 from forebay.conduit.core.declarations.declaration_registry import KnownDeclaration
 from forebay.conduit.core.declarations.events import DeclarationKind
-from forebay.conduit.statuses import decode_page_token, encode_page_token, key_of, paginate
+from forebay.conduit.statuses import decode_page_token, encode_page_token, paginate, sort_key
 
 FOUND = [
     KnownDeclaration(peer, kind, rid, uri)
@@ -24,7 +24,7 @@ def test_pages_have_all_once_and_in_order(count):
         seen += page
         if not token:
             break
-    assert seen == sorted(FOUND, key=key_of)
+    assert seen == sorted(FOUND, key=sort_key)
     assert [each.uri for each in seen] == sorted(each.uri for each in seen)
 
 

@@ -242,7 +242,7 @@ def test_peers_that_come_and_go_leave_nothing(net):
     assert not register.sender._catching_up
     assert not register.histories._catching_up
     assert not register.sample_buffer._waiting
-    assert [use.owner for uses in register.routing.uses._told.values() for use in uses] == [OWN]
+    assert [use.owner for uses in register.routing.uses._qos.values() for use in uses] == [OWN]
     assert [each.peer_id for each in source.participant.known()] == [b"", b""]
     assert len(node.transmission.writer(0).conduit.fragmenter._takes) == 0
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.conduit.core.declarations.declaration_sender import DeclarationLog, Entry
+from forebay.conduit.core.declarations.declaration_sender import DeclarationLog, LogEntry
 from forebay.conduit.core.declarations.declared_qos import (
     UNSPECIFIED_QOS,
     DeclaredQos,
@@ -25,11 +25,11 @@ def test_a_chronicle_is_read_in_order_and_without_what_was_struck_out():
     serials = [chronicle.add(PublisherDeclaration(rid)) for rid in range(100)]
     for serial in serials[10:]:
         chronicle.remove(serial)
-    assert chronicle.after(0, 3) == [Entry(serial, PublisherDeclaration(serial - 1)) for serial in (1, 2, 3)]
+    assert chronicle.after(0, 3) == [LogEntry(serial, PublisherDeclaration(serial - 1)) for serial in (1, 2, 3)]
     assert [entry.serial for entry in chronicle.after(8, 100)] == [9, 10]
     assert chronicle.after(50, 3) == []
     assert chronicle.add(PublisherDeclaration(7)) == 101
-    assert chronicle.after(10, 3) == [Entry(101, PublisherDeclaration(7))]
+    assert chronicle.after(10, 3) == [LogEntry(101, PublisherDeclaration(7))]
     assert len(chronicle._order) <= 40
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.conduit.core.declarations.unicast_subscriber_slots import SAME_MOMENT
+from forebay.conduit.core.declarations.unicast_subscriber_slots import TIE_BREAK_WINDOW
 from forebay.conduit.core.wire.extras import NO_EXTRAS, unicast_property
 from forebay.conduit.core.wire.messages import (
     ForgetSubscriber,
@@ -60,7 +60,7 @@ def test_a_definition_that_comes_last_settles_it_too(site):
     assert told(site) == [(1, Result(255, ResultStatus.OTHER, 5))]
 
 
-@pytest.mark.parametrize("pause", [0.0, 2 * SAME_MOMENT], ids=["same moment", "later"])
+@pytest.mark.parametrize("pause", [0.0, 2 * TIE_BREAK_WINDOW], ids=["same moment", "later"])
 def test_the_first_one_keeps_the_place_but_at_the_same_moment_the_lowest(place, pause):
     place.publish(5)
     place.settle(5.0)

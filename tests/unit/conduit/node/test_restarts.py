@@ -325,5 +325,5 @@ def test_sessions_that_end_before_they_were_told_of_leave_nothing():
         node.receive(bytes(out[-3:]), "a", net.now)
         node.housekeep(net.now)
     assert len(node.sessions.peers) == len(node.reception._conduits) == len(node.reception.reassembly._peers) == 0
-    assert (node.declarations.remotes, node.transmission.writer(0).conduit.fragmenter._takes) == ({}, {})
+    assert (node.declarations.remotes, node.transmission.writer(0).conduit.fragmenter._peer_limits) == ({}, {})
     assert len(node.reception._earlier) <= 256

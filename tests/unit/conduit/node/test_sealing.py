@@ -211,7 +211,7 @@ def test_who_is_not_sought_by_the_one_that_restarted_makes_itself_known():
         pytest.param({"keys": {300: OLD}, "key_id": 300}, "the id of a key is 300: take 0 to 255", id="id"),
         pytest.param({"keys": dict.fromkeys(range(17), OLD), "key_id": 1}, "there are 17 keys", id="many"),
         pytest.param({"keys": {1: OLD}, "key_id": 1, "tolerance": 0}, "tolerance is 0", id="tolerance"),
-        pytest.param({"keys": {1: OLD}, "key_id": 1, "most_senders": 0}, "most_senders is 0", id="senders"),
+        pytest.param({"keys": {1: OLD}, "key_id": 1, "max_senders": 0}, "max_senders is 0", id="senders"),
     ],
 )
 def test_settings_that_can_not_be_are_refused_by_name_without_a_key_in_the_message(options, message):

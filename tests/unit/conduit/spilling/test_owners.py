@@ -8,10 +8,10 @@ from forebay.conduit.spilling.owners import SpoolOwner, parse_owner
 @pytest.mark.parametrize(
     "owner",
     [
-        SpoolOwner("0", "/plant/press/force", 0, None, switching=False, mark="a1"),
-        SpoolOwner("3", "/plant/**", 2, True, switching=True, mark="b2"),
-        SpoolOwner("0", 77, 1, False, switching=False, mark="c3"),
-        SpoolOwner("0", -5, 0, None, switching=True, mark="d4"),
+        SpoolOwner("0", "/plant/press/force", 0, None, switching=False, nonce="a1"),
+        SpoolOwner("3", "/plant/**", 2, True, switching=True, nonce="b2"),
+        SpoolOwner("0", 77, 1, False, switching=False, nonce="c3"),
+        SpoolOwner("0", -5, 0, None, switching=True, nonce="d4"),
     ],
     ids=["uri", "pattern", "resource", "selection"],
 )
