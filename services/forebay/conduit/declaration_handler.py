@@ -72,7 +72,7 @@ class DeclarationHandler:
         node = self._node
         options, conduits = parse_publisher(request, node.limits), len(node.runtime.core.settings.multicast)
         if options.conduit >= conduits:
-            raise invalid("conduit", f"is {options.conduit}: the node has {conduits}, from 0 on")
+            raise invalid("conduit", f"is {options.conduit}: must be between 0 and {conduits - 1}")
         number = self._declare(
             Quota.PUBLISHERS,
             node.limits.publishers,

@@ -83,4 +83,4 @@ def invalid(field: str, problem: str) -> InvalidArgumentError:
 
 def stopping() -> UnavailableError:
     """The service ends, and so do its streams."""
-    return UnavailableError("the service stops: attach again", retry_after=RETRY_SECONDS)
+    return UnavailableError("the service is shutting down: attach again", retry_after=RETRY_SECONDS)

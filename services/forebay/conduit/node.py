@@ -164,7 +164,7 @@ class ServiceNode(Listener):
         spills = options.congestion is Congestion.SPILL
         if spills and spill_manager is None:
             raise FailedPreconditionError(
-                "the node has no Spill: give the ConduitNode a spillRef, or choose another congestion",
+                "the node has no Spill: set spillRef on the ConduitNode, or choose another congestion policy",
                 reason="NO_SPILL",
             )
         handle = self._publish(options)
@@ -194,7 +194,7 @@ class ServiceNode(Listener):
         """Have publishers spill there from now on; `name`: the node's, over all its lives."""
         self.spill_manager = SpillManager(spill, name, self._clock)
         self._spilling = self._tasks.spawn("spill", self.spill_manager.run)
-        self._tasks.spawn("what an earlier life has spilled", self._resume)
+        self._tasks.spawn("spill recovery", self._resume)
 
     async def _resume(self) -> None:
         assert self.spill_manager is not None  # noqa: S101 set before
@@ -220,4 +220,4 @@ class ServiceNode(Listener):
                 await self.runtime.engine.drained()
         if self.spill_manager:
             await self.spill_manager.close()
-        await self.runtime.close(lambda: NodeEndedError("the node has ended while samples waited for room"))
+        await self.runtime.close(lambda: NodeEndedError("the node stopped while samples were waiting for window space"))

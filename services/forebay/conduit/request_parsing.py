@@ -48,13 +48,13 @@ def parse_resource(request: pb.DeclarePublisherRequest | pb.DeclareSubscriberReq
         case "rid":
             return request.rid
         case _:
-            raise invalid("resource", "is missing: give uri or rid")
+            raise invalid("resource", "is missing: specify uri or rid")
 
 
 def parse_qos(request: pb.DeclareResourceRequest) -> DeclaredQos:
     """What is told of a resource. Raises `InvalidArgumentError`."""
     if request.durability not in DURABILITIES:
-        raise invalid("durability", f"is {request.durability}: give one of the enumeration")
+        raise invalid("durability", f"is {request.durability}: must be a Durability value")
     return DeclaredQos(request.reliable if request.HasField("reliable") else None, DURABILITIES[request.durability])
 
 
@@ -63,7 +63,7 @@ def parse_publisher(request: pb.DeclarePublisherRequest, defaults: ClientSetting
     congestion = defaults.congestion
     if request.congestion:
         if request.congestion not in CONGESTIONS:
-            raise invalid("congestion", f"is {request.congestion}: give one of the enumeration")
+            raise invalid("congestion", f"is {request.congestion}: must be a Congestion value")
         congestion = CONGESTIONS[request.congestion]
     deadline = parse_seconds("deadline", request.deadline) or inf if request.HasField("deadline") else defaults.deadline
     return PublisherOptions(
@@ -82,13 +82,15 @@ def parse_mode(request: pb.DeclareSubscriberRequest) -> tuple[SubscriptionMode, 
     try:
         mode = SubscriptionMode(request.mode or SubscriptionMode.PUSH)
     except ValueError:
-        raise invalid("mode", f"is {request.mode}: give one of the enumeration") from None
+        raise invalid("mode", f"is {request.mode}: must be a SubscriptionMode value") from None
     if mode not in PERIODIC:
         return mode, None
     period = Period(*(_milliseconds(request.period, name) for name in ("origin", "period", "duration")))
     if not 0 < period.duration < period.period:
         raise invalid(
-            "period", f"is {period.period} ms with a duration of {period.duration} ms: give more than 0, and less of it"
+            "period",
+            f"is {period.period} ms with a duration of {period.duration} ms: the duration must be greater "
+            "than 0 and less than the period",
         )
     return mode, period
 
@@ -96,9 +98,9 @@ def parse_mode(request: pb.DeclareSubscriberRequest) -> tuple[SubscriptionMode, 
 def parse_queue(request: pb.DeclareSubscriberRequest, limit: int) -> tuple[int, Slow]:
     """How many samples may wait, and what becomes of more. Raises `InvalidArgumentError`."""
     if request.queued_samples > limit:
-        raise invalid("queued_samples", f"is {request.queued_samples}, above limits.queuedSamples, which is {limit}")
+        raise invalid("queued_samples", f"is {request.queued_samples}: must be at most limits.queuedSamples ({limit})")
     if request.slow not in SLOW:
-        raise invalid("slow", f"is {request.slow}: give one of the enumeration")
+        raise invalid("slow", f"is {request.slow}: must be a Slow value")
     return request.queued_samples or limit, SLOW[request.slow]
 
 
@@ -106,7 +108,7 @@ def parse_seconds(field: str, duration: Duration) -> float:
     """A length of time. Raises `InvalidArgumentError`."""
     length = duration.ToNanoseconds() / 1e9
     if not 0 <= length <= MAX_SECONDS:
-        raise invalid(field, f"is {length:g} s: give 0 to {MAX_SECONDS} s")
+        raise invalid(field, f"is {length:g} s: must be between 0 and {MAX_SECONDS} s")
     return length
 
 

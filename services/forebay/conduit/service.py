@@ -107,7 +107,9 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
             await node.start()
         except OSError as error:
             log.error("cannot listen for peers", problem=str(error))
-            return FieldViolation("spec.listeners", f"{error.strerror or error}: give another port, or end who has it")
+            return FieldViolation(
+                "spec.listeners", f"{error.strerror or error}: choose another port or stop the process that is using it"
+            )
         self.node = self._servicer.node = node
         self._startup_spec = lasting(resource.spec)
         return None
@@ -116,7 +118,9 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
         """What only a restart changes."""
         for name, value in lasting(resource.spec).items():
             if value != self._startup_spec[name]:
-                yield FieldViolation(name, "stays as it was until the service is started again: restart it")
+                yield FieldViolation(
+                    name, "cannot be changed while the service is running: restart it to apply the change"
+                )
 
     def quiesce(self) -> None:
         """Let streams end; clients attach again, here or elsewhere."""
@@ -142,13 +146,13 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
 def degradations(node: ServiceNode, resource: ConduitNode) -> list[Degradation]:
     """What a configured node does without now."""
     found = [
-        Degradation("ResourceRefused", f"the resource {uri} is not declared: {reason}; give it another id, or none")
+        Degradation("ResourceRefused", f"resource {uri} was refused: {reason}; change or remove its id")
         for uri, reason in node.problems()
     ]
     spill = resource.spec.spill_ref
     if spill is None:
         return found
-    spill_error = "where its Redis is cannot be told: see what is wrong with it"
+    spill_error = "the Redis URL cannot be resolved: check the Spill's status"
     if node.spill_manager:
         spill_error = node.spill_manager.problem
         found += node.spill_manager.losses.degradations("samples stored only there are lost")
@@ -157,6 +161,6 @@ def degradations(node: ServiceNode, resource: ConduitNode) -> list[Degradation]:
             problem = f"{len(detached)} spools stay in Redis because they cannot be published ({owner}: {reason})"
             found.append(Degradation("SpoolDetached", f"{problem}; correct the configuration and restart the node"))
     if spill_error:
-        problem = f"samples cannot be spilled ({spill_error}); publishers that spill wait"
+        problem = f"samples cannot be spilled ({spill_error}); publishers that spill are blocked"
         found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))
     return found

@@ -45,7 +45,7 @@ Context = grpc.aio.ServicerContext[Any, Any]
 SERVICE = pb.DESCRIPTOR.services_by_name["ConduitService"].full_name
 DEFAULT_PAGE_SIZE = 100
 MAX_PAGE_SIZE = 1000
-DEFAULT_CLOSE_REASON = "a client asked for it"
+DEFAULT_CLOSE_REASON = "closed at a client's request"
 
 
 class Stream(Protocol):
@@ -131,7 +131,7 @@ class ConduitServicer(GeneratedServicer):
         node, client = self._client(opening.client, context)
         publisher = node.attachments.get(client, opening.publisher, Publisher)
         if publisher.written:
-            raise FailedPreconditionError(f"another stream writes publisher {opening.publisher}: end it first")
+            raise FailedPreconditionError(f"another stream is writing to publisher {opening.publisher}: close it first")
         publisher.written = True
         try:
             with self._running(PublishStream(publisher)) as stream:
@@ -145,7 +145,7 @@ class ConduitServicer(GeneratedServicer):
         node, client = self._client(request.client, context)
         subscriber = node.attachments.get(client, request.subscriber, Subscriber)
         if subscriber.read:
-            raise FailedPreconditionError(f"another stream reads subscriber {request.subscriber}: end it first")
+            raise FailedPreconditionError(f"another stream is reading subscriber {request.subscriber}: close it first")
         subscriber.read = True
         try:
             with self._running(SubscribeStream(subscriber, node.counters, request.max_response_bytes)) as stream:
@@ -197,7 +197,7 @@ class ConduitServicer(GeneratedServicer):
             yield pb.WatchPeersResponse(events=map(connected_event, node.runtime.peers))
             while await self._wait_for_event(watch.changed):
                 if watch.overrun:
-                    raise UnavailableError("peers change faster than they are read: watch again")
+                    raise UnavailableError("peer events were not read fast enough: call WatchPeers again")
                 for part in split(pb.WatchPeersResponse(events=map(peer_event, watch.take()))):
                     yield part
 
@@ -207,13 +207,13 @@ class ConduitServicer(GeneratedServicer):
         """List declarations by pages."""
         node = self._node()
         if request.page_size > MAX_PAGE_SIZE:
-            raise invalid("page_size", f"{request.page_size} is above {MAX_PAGE_SIZE}: ask several times")
+            raise invalid("page_size", f"is {request.page_size}: must be at most {MAX_PAGE_SIZE}")
         try:
             page, next_token = paginate(
                 self._declarations(node, request), request.page_token, request.page_size or DEFAULT_PAGE_SIZE
             )
         except ValueError:
-            raise invalid("page_token", "is none of ours: give the next_page_token of the page before") from None
+            raise invalid("page_token", "is invalid: use the next_page_token of the previous page") from None
         fitting = next(batches(declaration(known, node.peer_id) for known in page))
         if len(fitting) < len(page):
             next_token = encode_page_token(page[len(fitting) - 1])
@@ -239,10 +239,10 @@ class ConduitServicer(GeneratedServicer):
                 address = find_address(request.address, peers)
                 found = next((peer for peer in peers if peer.address == address), None)
             case _:
-                raise invalid("peer", "is missing: give peer_id or address")
+                raise invalid("peer", "is missing: specify peer_id or address")
         if found is None:
-            who = request.address or f"the id {request.peer_id.hex()}"
-            raise NotFoundError(f"there is no session with a peer of {who}: see WatchPeers for those that there are")
+            who = request.address or f"ID {request.peer_id.hex()}"
+            raise NotFoundError(f"no session with peer {who}: call GetNode or WatchPeers to list the peers")
         peer_id = found.peer_id
         with translate_errors("peer"):
             node.runtime.close_session(reason, address=found.address)

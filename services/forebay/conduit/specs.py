@@ -112,7 +112,7 @@ def transport_settings(spec: ConduitNodeSpec, address: str, others: Sequence[str
     host = udp.address or address
     if group and ":" in host:
         if udp.address or host != ANY:
-            raise FieldError("spec.listeners.udp.address", f"is {host}: groups are of IPv4, give an address of IPv4")
+            raise FieldError("spec.listeners.udp.address", f"is {host}: multicast requires an IPv4 address")
         host = "0.0.0.0"  # noqa: S104 the same of IPv4
     return TransportSettings(
         listen=Endpoint("udp", host, udp.port),

@@ -55,8 +55,10 @@ async def run_bridge(options: BridgeOptions) -> None:
         with suppress(asyncio.CancelledError):
             await task
     except OSError as error:
-        raise InputError(f"the node cannot listen: {error.strerror or error}", "Give another --listen.") from error
-    log.info("the bridge has ended", **asdict(bridge.counters))
+        raise InputError(
+            f"the node cannot listen: {error.strerror or error}", "Choose another address with --listen."
+        ) from error
+    log.info("bridge stopped", **asdict(bridge.counters))
 
 
 def build_bridge(options: BridgeOptions) -> "Bridge":
@@ -76,7 +78,7 @@ def parse_key(text: str) -> tuple[int, bytes]:
     """A key by its id, from ID=FILE. Raises `InputError`, `OSError`."""
     number, separator, file = text.partition("=")
     if not (separator and number.isascii() and number.isdecimal()):
-        raise InputError(f"--key {text} does not fit", "Give ID=FILE, as 1=/etc/forebay/key.")
+        raise InputError(f"invalid --key {text}", "Specify ID=FILE, such as 1=/etc/forebay/key.")
     return int(number), Path(file).read_bytes()
 
 

@@ -9,13 +9,14 @@ import typer
 from forebay.cli.conduit.choices import CongestionChoice, KindChoice, ModeChoice, SlowChoice
 from forebay.cli.options import DEFAULT_CONDUIT, ConduitAddressOption, Output, OutputOption, TlsOption
 
-HELP = """Publish samples and subscribe to them; see peers, and what is declared.
+HELP = """Publish and subscribe to samples, and inspect peers and declarations.
 
-A node of conduit has sessions with peers, over networks that may lose datagrams. What is published under a URI, as
-/plant/oven-1/temp, goes to all peers that subscribe to it, or to a pattern such as /plant/&ast;/temp or /plant/**.
+A conduit node exchanges samples with its peers over lossy networks. A sample published under a URI, such as
+/plant/oven-1/temp, goes to every peer that subscribes to that URI or to a pattern such as /plant/&ast;/temp or
+/plant/**.
 
-The commands use a node that runs as a service (`forebay serve conduitnode`). `pub` and `sub` do without: with --join
-they are a node themselves, as a device at the edge is.
+The commands connect to a running node (`forebay serve conduitnode`). With --join, `pub` and `sub` run an embedded node
+instead, like an edge device.
 """
 group = typer.Typer(no_args_is_help=True, help=HELP)
 
@@ -24,97 +25,97 @@ JoinOption = Annotated[
     typer.Option(
         "--join",
         metavar="udp/HOST:PORT",
-        help="Be a node without a service, and look for a peer there, or in a multicast group such as "
-        "udp/239.255.0.1:7447. May be repeated.",
+        help="Run an embedded node instead of using a service, and connect to this peer or multicast "
+        "group, such as udp/239.255.0.1:7447. May be repeated.",
     ),
 ]
 ListenOption = Annotated[
-    str, typer.Option("--udp", metavar="HOST:PORT", help="With --join: where datagrams come in; port 0: any.")
+    str,
+    typer.Option("--udp", metavar="HOST:PORT", help="With --join: UDP address to listen on. Port 0 picks a free port."),
 ]
 KeyOption = Annotated[
     list[str] | None,
     typer.Option(
         "--key",
         metavar="ID=FILE",
-        help="With --join: a key that datagrams are sealed with, in a file of its own; the first one seals. May be "
-        "repeated.",
+        help="With --join: ID and file of an authentication key. The first key signs datagrams. May be repeated.",
     ),
 ]
-UriArgument = Annotated[str, typer.Argument(metavar="URI", help="What is published, as /plant/oven-1/temp.")]
+UriArgument = Annotated[str, typer.Argument(metavar="URI", help="URI to publish to, such as /plant/oven-1/temp.")]
 PatternArgument = Annotated[
-    str, typer.Argument(metavar="PATTERN", help="A URI, or a pattern of URIs, as /plant/*/temp or /plant/**.")
+    str, typer.Argument(metavar="PATTERN", help="URI or pattern, such as /plant/*/temp or /plant/**.")
 ]
 
 
 PeersOption = Annotated[
     list[str] | None,
-    typer.Option("--peer", metavar="udp/HOST:PORT", help="A node of conduit that is looked for. May be repeated."),
+    typer.Option("--peer", metavar="udp/HOST:PORT", help="Conduit node to connect to. May be repeated."),
 ]
 GroupOption = Annotated[
     str,
-    typer.Option("--group", metavar="udp/GROUP:PORT", help="Multicast group of nodes, as udp/239.255.0.1:7447."),
+    typer.Option("--group", metavar="udp/GROUP:PORT", help="Multicast group to join, such as udp/239.255.0.1:7447."),
 ]
 InterfaceOption = Annotated[
     str,
-    typer.Option("--interface", metavar="ADDRESS", help="IPv4 address of the interface that the group is on."),
+    typer.Option("--interface", metavar="ADDRESS", help="IPv4 address of the multicast interface."),
 ]
 BridgeListenOption = Annotated[
-    str, typer.Option("--listen", metavar="udp/HOST:PORT", help="Where datagrams of nodes come in; port 0: any.")
+    str, typer.Option("--listen", metavar="udp/HOST:PORT", help="UDP address to listen on. Port 0 picks a free port.")
 ]
 KeysOption = Annotated[
     list[str] | None,
     typer.Option(
         "--key",
         metavar="ID=FILE",
-        help="A key that datagrams are sealed with, in a file of its own; the first one seals. May be repeated.",
+        help="ID and file of an authentication key. The first key signs datagrams. May be repeated.",
     ),
 ]
 ConnectOption = Annotated[
     list[str] | None,
-    typer.Option("--connect", metavar="ENDPOINT", help="A router or peer of zenoh, as tcp/HOST:7447. May be repeated."),
+    typer.Option("--connect", metavar="ENDPOINT", help="Zenoh router or peer, such as tcp/HOST:7447. May be repeated."),
 ]
 ZenohListenOption = Annotated[
     list[str] | None,
-    typer.Option("--zenoh-listen", metavar="ENDPOINT", help="Where zenoh comes in. May be repeated."),
+    typer.Option(
+        "--zenoh-listen", metavar="ENDPOINT", help="Endpoint on which to accept zenoh connections. May be repeated."
+    ),
 ]
 ModeOption = Annotated[
     str,
-    typer.Option("--mode", metavar="MODE", help="peer or client, for zenoh. Left out: as its file says, or peer."),
+    typer.Option("--mode", metavar="MODE", help="Zenoh mode: peer or client. Default: from --zenoh-config, or peer."),
 ]
 ZenohConfigOption = Annotated[
     Path | None,
-    typer.Option("--zenoh-config", metavar="FILE", exists=True, help="A configuration of zenoh, in JSON5."),
+    typer.Option("--zenoh-config", metavar="FILE", exists=True, help="Zenoh configuration file in JSON5."),
 ]
 ToZenohOption = Annotated[
     list[str] | None,
-    typer.Option(
-        "--to-zenoh", metavar="PATTERN", help="URIs whose samples go to zenoh; left out: all. May be repeated."
-    ),
+    typer.Option("--to-zenoh", metavar="PATTERN", help="URIs to forward to zenoh. Default: all. May be repeated."),
 ]
 FromZenohOption = Annotated[
     list[str] | None,
     typer.Option(
         "--from-zenoh",
         metavar="PATTERN",
-        help="URIs whose samples come from zenoh; left out: all. May be repeated.",
+        help="URIs to forward from zenoh. Default: all. May be repeated.",
     ),
 ]
 PrefixOption = Annotated[
-    str, typer.Option("--prefix", metavar="KEY", help="What stands before the URIs in keys of zenoh, as site/one.")
+    str, typer.Option("--prefix", metavar="KEY", help="Prefix of the zenoh keys, such as site/one.")
 ]
 NetworkOption = Annotated[
     str,
     typer.Option(
         "--network",
         metavar="NAME",
-        help="Name of the network of nodes: no bridge brings back what another one of its network has brought.",
+        help="Name of the conduit network. To prevent loops, bridges with the same name ignore each other's samples.",
     ),
 ]
 
 
 @group.callback()
 def conduit() -> None:
-    """Publish samples and subscribe to them; see peers, and what is declared."""
+    """Publish and subscribe to samples, and inspect peers and declarations."""
 
 
 @group.command(epilog="Example: `forebay conduit bridge --peer udp/press:7448 --connect tcp/zenoh:7447`")
@@ -167,39 +168,47 @@ def bridge(
 def pub(
     uri: UriArgument,
     samples: Annotated[
-        list[str] | None, typer.Argument(metavar="[SAMPLE]...", help="Samples, as UTF-8, in their order.")
+        list[str] | None, typer.Argument(metavar="[SAMPLE]...", help="Samples to publish in order, as UTF-8 text.")
     ] = None,
     file: Annotated[
         list[Path] | None,
-        typer.Option("--file", metavar="PATH", help="A file that is one sample; - is standard input. May be repeated."),
+        typer.Option(
+            "--file", metavar="PATH", help="Publish a file as one sample; - is standard input. May be repeated."
+        ),
     ] = None,
-    lines: Annotated[bool, typer.Option("--lines", help="Each line of the files is a sample.")] = False,
+    lines: Annotated[
+        bool, typer.Option("--lines", help="Publish each line of the files as a separate sample.")
+    ] = False,
     unreliable: Annotated[
-        bool, typer.Option("--unreliable", help="Samples may be lost: nothing waits for acknowledgement.")
+        bool, typer.Option("--unreliable", help="Send without acknowledgements. Samples may be lost.")
     ] = False,
     conduit: Annotated[
-        int, typer.Option("--conduit", metavar="NUMBER", min=0, help="The conduit to all peers that they go by.")
+        int, typer.Option("--conduit", metavar="NUMBER", min=0, help="Number of the multicast conduit to send on.")
     ] = 0,
     congestion: Annotated[
         CongestionChoice | None,
         typer.Option(
             "--congestion",
-            help="What becomes of samples without room in the window. `block`: they wait. `drop`: they are dropped. "
-            "`error`: they are refused. `spill`: they wait in the service's Spill. Left out: as the node says.",
+            help="Policy when the transmit window is full. `block`: wait. `drop`: drop the samples. `error`: "
+            "refuse them. `spill`: queue them in the node's Spill. Default: the node's policy.",
         ),
     ] = None,
     deadline: Annotated[
-        float | None, typer.Option("--deadline", metavar="SECONDS", min=0, help="How long they wait; 0: for ever.")
+        float | None,
+        typer.Option("--deadline", metavar="SECONDS", min=0, help="Maximum wait for window space; 0 is unlimited."),
     ] = None,
     switching: Annotated[
-        bool, typer.Option("--switching", help="While one peer alone subscribes, they go by its own conduit.")
+        bool, typer.Option("--switching", help="Use a peer's unicast conduit while it is the only subscriber.")
     ] = False,
     history: Annotated[
-        int, typer.Option("--history", metavar="NUMBER", min=0, help="So many of the last are kept for late ones.")
+        int,
+        typer.Option(
+            "--history", metavar="NUMBER", min=0, help="Number of recent samples to retain for late subscribers."
+        ),
     ] = 0,
     wait: Annotated[
         float,
-        typer.Option("--wait", metavar="SECONDS", min=0, help="With --join: wait so long for somebody to subscribe."),
+        typer.Option("--wait", metavar="SECONDS", min=0, help="With --join: maximum wait for a subscriber."),
     ] = 10.0,
     join: JoinOption = None,
     listen: ListenOption = "0.0.0.0:0",
@@ -227,22 +236,30 @@ def pub(
 def sub(
     pattern: PatternArgument,
     limit: Annotated[
-        int | None, typer.Option("--limit", metavar="NUMBER", min=1, help="End after so many. Left out: at Ctrl-C.")
+        int | None,
+        typer.Option(
+            "--limit", metavar="NUMBER", min=1, help="Exit after this many samples. Default: run until Ctrl-C."
+        ),
     ] = None,
     history: Annotated[
         int,
-        typer.Option("--history", metavar="NUMBER", min=0, help="First the last ones, so many of each resource."),
+        typer.Option(
+            "--history", metavar="NUMBER", min=0, help="First request this many retained samples per resource."
+        ),
     ] = 0,
     mode: Annotated[
         ModeChoice,
-        typer.Option("--mode", help="`push`: as they are published. `pull`: what peers keep, asked for once."),
+        typer.Option(
+            "--mode", help="`push`: receive samples as they are published. `pull`: request buffered samples once."
+        ),
     ] = ModeChoice.PUSH,
     slow: Annotated[
         SlowChoice,
         typer.Option(
             "--slow",
-            help="When this command is too slow. `drop`: the oldest samples are left out, and counted. `hold`: they "
-            "stay with their senders, which holds up others. `end`: it ends.",
+            help="Policy when this command reads too slowly. `drop`: drop and count the oldest samples. "
+            "`hold`: apply backpressure to the senders, which also delays other subscribers. `end`: exit "
+            "with an error.",
         ),
     ] = SlowChoice.DROP,
     join: JoinOption = None,
@@ -265,7 +282,7 @@ def sub(
 
 @group.command(epilog="Example: `forebay conduit peers --watch`")
 def peers(
-    watch: Annotated[bool, typer.Option("--watch", help="Go on, and show each change, until Ctrl-C.")] = False,
+    watch: Annotated[bool, typer.Option("--watch", help="Print each session change until Ctrl-C.")] = False,
     address: ConduitAddressOption = DEFAULT_CONDUIT,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
@@ -278,10 +295,11 @@ def peers(
 
 @group.command(epilog="Example: `forebay conduit declarations /plant --kind subscriber`")
 def declarations(
-    prefix: Annotated[str, typer.Argument(metavar="[PREFIX]", help="What URIs begin with; left out: all.")] = "",
-    kind: Annotated[KindChoice | None, typer.Option("--kind", help="Only of this kind.")] = None,
+    prefix: Annotated[str, typer.Argument(metavar="[PREFIX]", help="Show only URIs with this prefix.")] = "",
+    kind: Annotated[KindChoice | None, typer.Option("--kind", help="Show only this kind of declaration.")] = None,
     peer: Annotated[
-        str, typer.Option("--peer", metavar="ID", help="Only of the peer of that id; the node's own: its own.")
+        str,
+        typer.Option("--peer", metavar="ID", help="Show only the declarations of this peer, or of the node itself."),
     ] = "",
     address: ConduitAddressOption = DEFAULT_CONDUIT,
     tls: TlsOption = None,
@@ -296,9 +314,9 @@ def declarations(
 @group.command(epilog="Example: `forebay conduit query '/plant/*/recipe' --deadline 2`")
 def query(
     pattern: PatternArgument,
-    payload: Annotated[str, typer.Argument(metavar="[QUESTION]", help="What is asked, as UTF-8.")] = "",
+    payload: Annotated[str, typer.Argument(metavar="[QUESTION]", help="Query payload, as UTF-8 text.")] = "",
     deadline: Annotated[
-        float, typer.Option("--deadline", metavar="SECONDS", min=0.001, max=300, help="How long to wait for answers.")
+        float, typer.Option("--deadline", metavar="SECONDS", min=0.001, max=300, help="Maximum wait for replies.")
     ] = 10.0,
     address: ConduitAddressOption = DEFAULT_CONDUIT,
     tls: TlsOption = None,
@@ -314,9 +332,9 @@ def query(
 def close(
     peer: Annotated[
         str,
-        typer.Argument(metavar="PEER", help="Id of the peer, or its address, as `forebay conduit peers` shows them."),
+        typer.Argument(metavar="PEER", help="Peer ID or address, as shown by `forebay conduit peers`."),
     ],
-    reason: Annotated[str, typer.Option("--reason", metavar="TEXT", help="Why, for whoever watches peers.")] = "",
+    reason: Annotated[str, typer.Option("--reason", metavar="TEXT", help="Reason to report in the peer event.")] = "",
     address: ConduitAddressOption = DEFAULT_CONDUIT,
     tls: TlsOption = None,
 ) -> None:

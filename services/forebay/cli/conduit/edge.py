@@ -17,7 +17,7 @@ def edge_settings(listen: str, join: Sequence[str], keys: Sequence[str]) -> Cond
     """
     groups = [endpoint for endpoint in join if _is_group(endpoint)]
     if len(groups) > 1:
-        raise InputError("--join names several groups", "A node is in one group at most.")
+        raise InputError("--join specifies several multicast groups", "A node can join only one group.")
     peers = tuple(endpoint for endpoint in join if endpoint not in groups)
     group, known = groups[0] if groups else None, dict(map(parse_key, keys))
     return as_input_error(lambda: ConduitNodeSettings(f"udp/{listen}", group, peers=peers, keys=known))
@@ -38,4 +38,6 @@ def edge_errors() -> Iterator[None]:
     except ConduitError as error:
         raise InputError(str(error)) from error
     except OSError as error:
-        raise InputError(f"the node cannot listen: {error.strerror or error}", "Give another --udp.") from error
+        raise InputError(
+            f"the node cannot listen: {error.strerror or error}", "Choose another address with --udp."
+        ) from error

@@ -42,7 +42,7 @@ class PublishOptions:
     def source(self, samples: Sequence[str], paths: Sequence[Path], *, lines: bool) -> AsyncIterator[bytes]:
         """The samples. Raises `InputError`."""
         if not (samples or paths):
-            raise InputError("there is nothing to publish", "Give samples, or --file; - is standard input.")
+            raise InputError("there is nothing to publish", "Specify samples or --file; - is standard input.")
         return bodies_of(samples, paths, lines)
 
 
@@ -110,7 +110,7 @@ async def publish_embedded(
 ) -> None:
     """Publish as a node. Raises `InputError`, `UndoneError`."""
     if options.congestion is CongestionChoice.SPILL:
-        raise InputError("--congestion spill needs a service", "Leave out --join, or choose another congestion.")
+        raise InputError("--congestion spill needs a service", "Omit --join, or choose another congestion policy.")
     counts = PublishCounts()
     with edge_errors():
         async with Node(settings) as node:
@@ -154,5 +154,5 @@ async def _wait_for_subscriber(node: Node, uri: str, wait_seconds: float) -> Non
         async with asyncio.timeout(wait_seconds):
             await node.until(subscribed)
     except TimeoutError:
-        found = f"of {len(node.peers)} peers nobody subscribes to {uri}" if node.peers else "no peer was found"
-        raise InputError(f"{found} within {wait_seconds:g} s", "See whether --join is right, or wait longer.") from None
+        found = f"none of {len(node.peers)} peers subscribed to {uri}" if node.peers else "no peer was found"
+        raise InputError(f"{found} within {wait_seconds:g} s", "Check --join, or increase --wait.") from None

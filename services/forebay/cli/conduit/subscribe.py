@@ -52,7 +52,7 @@ class SamplePrinter:
     def report_missed(self, missed: int) -> None:
         """So many were left out until now."""
         if missed > self._missed and self._output is Output.TABLE:
-            print(f"({missed - self._missed} are not shown: they come faster than they are read)", flush=True)
+            print(f"({missed - self._missed} samples dropped: they arrive faster than they are read)", flush=True)
         self._missed = missed
 
     def _print(self, uri: str, peer_id: bytes, sample: bytes) -> None:
@@ -95,7 +95,7 @@ async def subscribe_by_service(options: SubscribeOptions, address: str, tls: Pat
 async def subscribe_embedded(options: SubscribeOptions, settings: ConduitNodeSettings, output: Output) -> None:
     """Subscribe as a node: what it does not read stays with the senders. Raises `InputError`."""
     if options.mode is ModeChoice.PULL:
-        raise InputError("--mode pull needs a service", "Leave out --join, or the mode.")
+        raise InputError("--mode pull needs a service", "Omit --join or --mode.")
     printer = SamplePrinter(options, output)
     with edge_errors():
         async with Node(settings) as node:

@@ -56,7 +56,7 @@ def node_rows(node: pb.GetNodeResponse) -> list[tuple[str, object]]:
 
 def peer_row(peer: pb.PeerStatus) -> tuple[object, ...]:
     """A peer as a row of a table."""
-    lease = f"{peer.lease.ToMilliseconds() / 1000:g} s" if peer.HasField("lease") else "for ever"
+    lease = f"{peer.lease.ToMilliseconds() / 1000:g} s" if peer.HasField("lease") else "unlimited"
     extras = " ".join(peer.extras)
     return (peer.peer_id.hex(), peer.address, lease, peer.since.ToJsonString(), peer.unacknowledged, extras)
 
@@ -76,7 +76,7 @@ def peer_line(event: pb.PeerEvent) -> str:
     """A change of a session as a line."""
     more = f": {event.reason}" if event.reason else ""
     if event.previous and event.previous != event.peer_id:
-        more = f" (it was {event.previous.hex()})"
+        more = f" (previously {event.previous.hex()})"
     change = short_name(_CHANGE, event.change)
     return f"{event.time.ToJsonString()} {event.peer_id.hex()} {event.address} {change}{more}"
 
@@ -114,7 +114,7 @@ async def run_query(
                 print_reply(reply, output)
             silent += [peer_id.hex() for peer_id in response.unanswered]
     if silent:
-        raise UndoneError(f"{len(silent)} peers have not answered, or not all of it: {', '.join(silent)}")
+        raise UndoneError(f"{len(silent)} peers did not reply in full: {', '.join(silent)}")
 
 
 def print_reply(reply: pb.Reply, output: Output) -> None:
@@ -133,7 +133,7 @@ async def close_session(peer: str, reason: str, address: str, tls: Path | None) 
             peer_id = await client.close_session(address=peer, reason=reason)
         else:
             peer_id = await client.close_session(peer_id=parse_peer_id("PEER", peer), reason=reason)
-    print(f"The session with {peer_id.hex()} has ended.", file=sys.stderr)
+    print(f"Closed the session with {peer_id.hex()}.", file=sys.stderr)
 
 
 def parse_peer_id(where: str, text: str) -> bytes:
@@ -141,7 +141,9 @@ def parse_peer_id(where: str, text: str) -> bytes:
     try:
         return bytes.fromhex(text)
     except ValueError:
-        raise InputError(f"{where} {text!r} is no id", "Give it as `forebay conduit peers` shows it.") from None
+        raise InputError(
+            f"{where} {text!r} is not a valid peer ID", "Use the hexadecimal ID shown by `forebay conduit peers`."
+        ) from None
 
 
 def hex_ids(value: Any) -> Any:

@@ -159,5 +159,5 @@ class Bridge:
             now = replace(self.counters)
             dropped = (now.unnamed, now.away, now.refused, now.deleted)
             if dropped != (reported.unnamed, reported.away, reported.refused, reported.deleted):
-                log.warning("samples were left out", **vars(now))
+                log.warning("samples were dropped", **vars(now))
             reported = now

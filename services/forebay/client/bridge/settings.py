@@ -41,10 +41,12 @@ class BridgeSettings:
         _check_patterns("outward", self.outward)
         _check_patterns("inward", self.inward)
         if self.prefix and not _PREFIX.fullmatch(self.prefix):
-            raise BridgeSettingError(f"prefix is {self.prefix!r}: take a key as plant/conduit, without wildcards")
+            raise BridgeSettingError(
+                f"prefix is {self.prefix!r}: must be a key without wildcards, such as plant/conduit"
+            )
         for name, minimum in (("conduit", 0), ("waiting_samples", 1)):
             if getattr(self, name) < minimum:
-                raise BridgeSettingError(f"{name} is {getattr(self, name)}: take {minimum} or more")
+                raise BridgeSettingError(f"{name} is {getattr(self, name)}: must be at least {minimum}")
 
 
 @dataclass(frozen=True)
@@ -64,7 +66,7 @@ class ZenohSettings:
 def _check_patterns(setting: str, patterns: Sequence[str]) -> None:
     for pattern in patterns:
         if problem := uri_error(pattern):
-            raise BridgeSettingError(f"{setting} has {pattern!r}: {problem}")
+            raise BridgeSettingError(f"{setting} has the invalid pattern {pattern!r}: {problem}")
     for one, other in combinations(patterns, 2):
         if Pattern(one).intersects(Pattern(other)):
             raise BridgeSettingError(

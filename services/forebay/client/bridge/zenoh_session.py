@@ -61,7 +61,7 @@ class ZenohSession:
                 session = await asyncio.to_thread(zenoh.open, configuration(self._settings))
             except zenoh.ZError as error:
                 wait = self._backoff.fail()
-                log.warning("there is no session of zenoh", reason=str(error).strip(), again=round(wait, 1))
+                log.warning("cannot open the zenoh session", reason=str(error).strip(), again=round(wait, 1))
                 await asyncio.sleep(wait)
                 continue
             self._backoff.reset()
@@ -87,12 +87,12 @@ class ZenohSession:
         tasks = [asyncio.create_task(self._read(session, key, handle)) for key, handle in self._handlers]
         tasks.append(asyncio.create_task(_closed(session)))
         self._session = session
-        log.info("there is a session of zenoh", zid=str(session.zid()))
+        log.info("zenoh session opened", zid=str(session.zid()))
         try:
             ended, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
             for task in ended:
                 task.result()
-            log.warning("the session of zenoh was closed")
+            log.warning("zenoh session closed")
         finally:
             self._session = None
             # It ends the threads that read.
@@ -137,7 +137,7 @@ def configuration(settings: ZenohSettings) -> zenoh.Config:
             if endpoints:
                 config.insert_json5(f"{key}/endpoints", json.dumps(endpoints))
     except zenoh.ZError as error:
-        raise BridgeSettingError(f"zenoh does not take its settings: {error}") from None
+        raise BridgeSettingError(f"invalid zenoh settings: {error}") from None
     return config
 
 

@@ -20,8 +20,8 @@ class ExpiredError(ConduitError):
 
     def __init__(self, written: int, expired: int) -> None:
         super().__init__(
-            f"{expired} samples had no room in the window until their deadline, {written} before them were sent: "
-            "write fewer, or raise the deadline or window_octets"
+            f"{expired} samples expired while the window was full, after {written} were sent: publish "
+            "more slowly, or raise the deadline or window_octets"
         )
         self.written = written
         self.expired = expired
@@ -32,6 +32,5 @@ class SpillFullError(ConduitError):
 
     def __init__(self, octets: int, limit: int) -> None:
         super().__init__(
-            f"{octets} octets of samples are laid aside, and spill_octets is {limit}: "
-            "write again once there is room, or raise spill_octets"
+            f"the spill buffer holds {octets} bytes and spill_octets is {limit}: retry later or raise spill_octets"
         )

@@ -109,7 +109,9 @@ class Node:
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
-        await self._runtime.close(lambda: NodeClosedError("the node has ended while samples waited for room"))
+        await self._runtime.close(
+            lambda: NodeClosedError("the node closed while samples were waiting for window space")
+        )
 
     @property
     def address(self) -> tuple[str, int]:

@@ -62,15 +62,17 @@ class ConduitNodeSettings:
             if text is not None:
                 transport = parse_endpoint(text, setting).transport
                 if (transport == "tcp") != (setting == "streams"):
-                    raise SettingError(f"{setting} is {text!r}: take {'tcp' if setting == 'streams' else 'udp'}/…")
+                    raise SettingError(
+                        f"{setting} is {text!r}: must start with {'tcp' if setting == 'streams' else 'udp'}/"
+                    )
         for peer in self.peers:
             parse_endpoint(peer, "peers")
         self._check_group()
         if self.largest_sample < 0:
-            raise SettingError(f"largest_sample is {self.largest_sample}: take 0, or more")
+            raise SettingError(f"largest_sample is {self.largest_sample}: must not be negative")
         for name in ("resolve_interval", "queue_samples", "spill_octets", "socket_octets"):
             if getattr(self, name) <= 0:
-                raise SettingError(f"{name} is {getattr(self, name)}: take more than 0")
+                raise SettingError(f"{name} is {getattr(self, name)}: must be greater than 0")
 
     @property
     def transport(self) -> TransportSettings:
@@ -93,6 +95,6 @@ class ConduitNodeSettings:
             multicast = IPv4Address(parse_endpoint(self.group, "group").host).is_multicast
             IPv4Address(self.interface)
         except ValueError as error:
-            raise SettingError(f"group and interface take IPv4 addresses: {error}") from None
+            raise SettingError(f"group and interface must be IPv4 addresses: {error}") from None
         if not multicast:
-            raise SettingError(f"group is {self.group!r}: take an address in 224.0.0.0/4")
+            raise SettingError(f"group is {self.group!r}: must be a multicast address in 224.0.0.0/4")

@@ -185,7 +185,7 @@ class Attachment:
         """Forget a resource, a selection or a token; publishers and subscriptions are closed."""
         declarations = self._stream.declarations
         if number not in declarations:
-            raise NotFoundError(f"the client has no declaration {number}: declare one", reason="NOT_DECLARED")
+            raise NotFoundError(f"the client has no declaration {number}: declare it first", reason="NOT_DECLARED")
         await self._undeclare(declarations.pop(number))
 
     async def _declare(self, declared: Redeclarable) -> int:

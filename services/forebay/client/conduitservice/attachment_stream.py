@@ -95,7 +95,7 @@ class AttachmentStream:
 
     async def close(self) -> None:
         """End it."""
-        self._fail(ClosedError("the attachment has ended"))
+        self._fail(ClosedError("the attachment is closed"))
         if self._running:
             self._running.cancel()
             await asyncio.wait([self._running])
@@ -105,7 +105,7 @@ class AttachmentStream:
     async def attached(self) -> bytes:
         """Wait until it is attached; returns who the program is. Raises `ServiceError`, `ClosedError`."""
         if self._running is None:
-            raise ClosedError("the attachment has not begun: use it within `async with`")
+            raise ClosedError("the attachment is not open: use it within `async with`")
         await self._attached.wait()
         if self._error:
             raise self._error
@@ -177,7 +177,7 @@ class AttachmentStream:
             else:
                 self._retrying.heard()
                 self._attached.set()
-                log.info("attached again", program=self._program, declarations=len(self.declarations))
+                log.info("reattached", program=self._program, declarations=len(self.declarations))
 
     async def _declare_again(self) -> None:
         self.declarations = {handle: each for handle, each in self.declarations.items() if not each.over}
@@ -242,4 +242,4 @@ class UnaryDeclaration(Generic[A]):
 
     def fail(self, error: Exception) -> None:
         """It is declared no more."""
-        log.warning("not declared any more", what=self._label, problem=str(error))
+        log.warning("declaration lost", what=self._label, problem=str(error))

@@ -187,7 +187,7 @@ class Publisher:
     def _settle(self, result: pb.BatchResult) -> None:
         for _ in range(result.count):
             if not self._pending:
-                self.fail(ProtocolError("the service tells of batches that were not published"))
+                self.fail(ProtocolError("the service reported outcomes for batches that were not sent"))
                 return
             batch = self._pending.popleft()
             if not batch.settled.done():

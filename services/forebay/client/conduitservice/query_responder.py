@@ -62,7 +62,7 @@ class QueryResponder:
     def fail(self, error: Exception) -> None:
         """Nothing is answered any more."""
         if not self.over:
-            log.warning("queries are not answered any more", uri=self._uri, problem=str(error))
+            log.warning("stopped answering queries", uri=self._uri, problem=str(error))
         self.over = True
 
     async def _stop(self) -> None:
@@ -106,4 +106,4 @@ class QueryResponder:
 
 
 def _lost() -> AioRpcError:
-    return failed("the stream of answers was lost")
+    return failed("the Answer stream was lost")

@@ -81,7 +81,7 @@ class AnswerStream:
                 elif self._ended:
                     raise stopping()
                 elif self._forgotten:
-                    raise NotFoundError("no such client is attached any more", reason="NOT_ATTACHED")
+                    raise NotFoundError("the client is no longer attached", reason="NOT_ATTACHED")
                 else:
                     await self._changed.wait()
                     self._changed.clear()

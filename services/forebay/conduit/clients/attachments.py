@@ -94,7 +94,9 @@ class Attachments:
     def attach(self, program: str, names: tuple[str, ...]) -> Attachment:
         """A client is there. Raises `ResourceExhaustedError`."""
         if len(self._clients) >= MAX_CLIENTS:
-            raise ResourceExhaustedError(f"{MAX_CLIENTS} clients are attached: end some", reason="TOO_MANY_CLIENTS")
+            raise ResourceExhaustedError(
+                f"the limit of {MAX_CLIENTS} attached clients is reached: detach some", reason="TOO_MANY_CLIENTS"
+            )
         client = Attachment(program, names)
         self._clients[client.token] = client
         return client
@@ -109,15 +111,15 @@ class Attachments:
         """Who has that token, and shows the same certificate. Raises `NotFoundError`."""
         client = self._clients.get(token)
         if client is None or client.names != names:
-            raise NotFoundError("no such client is attached: call Attach, and declare anew", reason="NOT_ATTACHED")
+            raise NotFoundError("the client is not attached: call Attach and declare again", reason="NOT_ATTACHED")
         return client
 
     def declare(self, client: Attachment, quota: Quota, limit: int, make: Callable[[], Declared]) -> int:
         """What is made is the client's; returns its number. Raises `ResourceExhaustedError`, and what `make` raises."""
         if self._counts[quota] >= limit:
             raise ResourceExhaustedError(
-                f"clients have {self._counts[quota]} {quota.value}, and limits.{quota.value} is {limit}: undeclare "
-                "some, or raise it",
+                f"clients have {self._counts[quota]} {quota.value} and limits.{quota.value} is {limit}: "
+                "undeclare some or raise the limit",
                 reason=f"TOO_MANY_{quota.name}",
                 facts={"limit": str(limit)},
             )
@@ -148,7 +150,7 @@ class Attachments:
 
 def missing(number: int, kind_name: str) -> NotFoundError:
     """There is no such declaration."""
-    return NotFoundError(f"the client has no {kind_name} {number}: declare one", reason="NOT_DECLARED")
+    return NotFoundError(f"the client has no {kind_name} {number}: declare it first", reason="NOT_DECLARED")
 
 
 def _noop() -> None:

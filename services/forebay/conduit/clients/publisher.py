@@ -47,7 +47,7 @@ class Publisher:
     async def publish(self, samples: Sequence[bytes]) -> BatchOutcome:
         """Publish a batch; it returns once nothing of it waits for room. Raises `UnknownPublisherError`."""
         if len(samples) > MAX_SAMPLES:
-            problem = f"a batch has {len(samples)} samples, and {MAX_SAMPLES} is the most: send smaller ones"
+            problem = f"the batch has {len(samples)} samples, but the maximum is {MAX_SAMPLES}: send smaller batches"
             outcome = BatchOutcome(refused=len(samples), reason="TOO_MANY_SAMPLES", problem=problem)
         else:
             outcome = await self._published(samples)
@@ -56,7 +56,9 @@ class Publisher:
 
     async def _published(self, samples: Sequence[bytes]) -> BatchOutcome:
         if not self._handle.exists:
-            raise UnknownPublisherError("the publisher is gone, for its resource was refused: see the events of Attach")
+            raise UnknownPublisherError(
+                "the publisher was removed because its resource was refused: see the Attach events"
+            )
         try:
             if self._spill_queue is None:
                 return await self._write(samples)

@@ -52,7 +52,7 @@ class QueryStream:
         """
         deadline = request.deadline.ToNanoseconds() / 1e9 if request.HasField("deadline") else DEADLINE
         if not 0 < deadline <= MAX_DEADLINE:
-            raise invalid("deadline", f"is {deadline:g} s: give more than 0, and at most {MAX_DEADLINE:g} s")
+            raise invalid("deadline", f"is {deadline:g} s: must be greater than 0 and at most {MAX_DEADLINE:g} s")
         now = time.monotonic()
         self._runtime.participant.query(request.uri, request.payload, now, self._answered, deadline=deadline)
         self._runtime.advance()
@@ -65,7 +65,9 @@ class QueryStream:
             if self._ended:
                 raise stopping()
             if self._nbytes > MAX_BYTES:
-                raise ResourceExhaustedError("answers come faster than they are read: ask for less at once")
+                raise ResourceExhaustedError(
+                    "replies arrive faster than they are read: read faster or narrow the query"
+                )
             if self._last:
                 yield pb.QueryResponse(end=True, unanswered=self._last.unanswered)
                 return

@@ -60,8 +60,8 @@ class SubscribeStream:
                 raise stopping()
             elif queue.overrun:
                 raise ResourceExhaustedError(
-                    "the subscriber is read more slowly than samples come: read faster, raise queued_samples, or give "
-                    "another slow",
+                    "the subscriber's queue overflowed: read faster, raise queued_samples, or choose another "
+                    "slow policy",
                     reason="TOO_SLOW",
                 )
             elif self._subscriber.forgotten:

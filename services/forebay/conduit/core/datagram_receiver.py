@@ -87,7 +87,7 @@ class DatagramReceiver:
             sent = self._handle(peer, messages, source, now)
             if malformed:
                 self.malformed += 1
-                peer.expire(f"a datagram was malformed: {malformed.reason}", CloseReason.PROTOCOL)
+                peer.expire(f"malformed datagram: {malformed.reason}", CloseReason.PROTOCOL)
         finally:
             peer.leave()
             if peer.state is not PeerState.ESTABLISHED:

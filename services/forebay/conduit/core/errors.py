@@ -25,7 +25,7 @@ class InvalidUriError(ConduitError, ValueError):
     """A URI or pattern breaks the rule that the message tells; it says what would do."""
 
     def __init__(self, uri: str, problem: str) -> None:
-        super().__init__(f"the URI {uri!r} cannot be used: {problem}")
+        super().__init__(f"invalid URI {uri!r}: {problem}")
         self.uri = uri
         self.problem = problem
 
@@ -34,7 +34,7 @@ class NotAgreedError(ConduitError):
     """The peer has not agreed on the extras that the message names, as a zhe program never does: nothing was sent."""
 
     def __init__(self, message: str, missing: str) -> None:
-        super().__init__(f"the peer takes no {message}: it has not agreed on {missing}; ask a peer that offers it")
+        super().__init__(f"cannot send {message}: the peer has not negotiated {missing}; use a peer that supports it")
         self.missing = missing
 
 
@@ -43,7 +43,8 @@ class SampleTooLargeError(ConduitError, ValueError):
 
     def __init__(self, size: int, limit: int, name: str) -> None:
         super().__init__(
-            f"a sample of {size} octets, with its header, exceeds {name} of {limit} octets: raise {name}, or send less"
+            f"a sample of {size} bytes, including its header, exceeds {name} of {limit} bytes: raise "
+            f"{name} or send smaller samples"
         )
         self.size = size
         self.limit = limit
@@ -54,8 +55,8 @@ class WindowFullError(ConduitError):
 
     def __init__(self, conduit: int, accepted: int, refused: int) -> None:
         super().__init__(
-            f"the window of conduit {conduit} is full: {refused} samples were refused; write them again once it has "
-            "room, or choose another congestion mode"
+            f"the window of conduit {conduit} is full: {refused} samples were refused; retry later or "
+            "choose another congestion policy"
         )
         self.conduit = conduit
         self.accepted = accepted
@@ -67,7 +68,8 @@ class TooManyQueriesError(ConduitError):
 
     def __init__(self, limit: int) -> None:
         super().__init__(
-            f"{limit} queries wait for answers already: wait for some, shorten their deadline, or raise most_queries"
+            f"{limit} queries are already open: wait for some to finish, shorten their deadline, or raise "
+            "limits.queries"
         )
 
 

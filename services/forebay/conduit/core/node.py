@@ -202,13 +202,13 @@ class Node:
     def rotate(self, keys: Mapping[int, bytes], key_id: int) -> None:
         """Take datagrams under these keys, and seal with the one of that id. Raises `SettingError`."""
         if self.authenticator is None:
-            raise SettingError("the node has no authentication: give it keys when it is made")
+            raise SettingError("authentication is not enabled: specify keys when creating the node")
         self.authenticator.rotate(keys, key_id)
 
     def shutdown(self) -> None:
         """End all sessions: housekeeping tells the peers so."""
         for peer in self.sessions.peers:
-            peer.expire("the node shuts down", CloseReason.OK)
+            peer.expire("the node is shutting down", CloseReason.OK)
         self.wake()
 
     def admits(self, guard: Guard) -> bool:
@@ -224,7 +224,7 @@ class Node:
         if writer is None:
             return
         if writer.waiting >= self.settings.declarations.max_unsent:
-            peer.expire("it does not take what it is told", CloseReason.NO_RESOURCES)
+            peer.expire("the peer is not acknowledging messages", CloseReason.NO_RESOURCES)
             self.wake()
             return
         fitting = writer.fitting(MESSAGE_ENCODER, messages)

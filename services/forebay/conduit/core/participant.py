@@ -186,7 +186,7 @@ class Participant:
     def forget_queryable(self, number: int) -> None:
         """Answer no more. Raises `UnknownDeclarationError`."""
         if self._queryables.get(number) is None:
-            raise UnknownDeclarationError(f"there is no queryable {number}: declare one")
+            raise UnknownDeclarationError(f"query handler {number} is not declared")
         self._declarations.queries.remove(self._queryables.remove(number))
 
     def declare_token(self, uri: str, now: float) -> int:
@@ -252,7 +252,7 @@ class Participant:
     def _subscriber(self, number: int) -> _Subscriber:
         found = self._subscribers.get(number)
         if found is None:
-            raise UnknownDeclarationError(f"there is no subscriber {number}: declare one")
+            raise UnknownDeclarationError(f"subscriber {number} is not declared")
         return found
 
     def _settle(self, subscriber: _Subscriber, definition: Definition, now: float) -> None:

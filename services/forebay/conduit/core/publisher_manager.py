@@ -82,7 +82,7 @@ class PublisherManager:
         """See `Node.publisher`."""
         publisher = self._publishers.get(number)
         if publisher is None:
-            raise UnknownPublisherError(f"there is no publisher {number}: declare one")
+            raise UnknownPublisherError(f"publisher {number} is not declared")
         return publisher
 
     def write(self, number: int, samples: Sequence[bytes], now: float) -> Write:

@@ -48,9 +48,9 @@ class Authentication:
     def __post_init__(self) -> None:
         check_keys(self.keys, self.key_id)
         if not 0 < self.tolerance <= 3600:
-            raise SettingError(f"tolerance is {self.tolerance}: take more than 0 and at most 3600 seconds")
+            raise SettingError(f"tolerance is {self.tolerance}: must be greater than 0 and at most 3600 seconds")
         if not 1 <= self.max_senders <= 1 << 20:
-            raise SettingError(f"most_senders is {self.max_senders}: take 1 to {1 << 20}")
+            raise SettingError(f"max_senders is {self.max_senders}: must be between 1 and {1 << 20}")
 
 
 def check_keys(keys: Mapping[int, bytes], key_id: int) -> None:
@@ -58,9 +58,9 @@ def check_keys(keys: Mapping[int, bytes], key_id: int) -> None:
     for each, key in keys.items():
         check_key(each, key)
     if len(keys) > MAX_KEYS:
-        raise SettingError(f"there are {len(keys)} keys: take at most {MAX_KEYS}")
+        raise SettingError(f"{len(keys)} keys are configured: at most {MAX_KEYS} are allowed")
     if key_id not in keys:
-        raise SettingError(f"key_id is {key_id}, and there is no such key: take one of {sorted(keys)}")
+        raise SettingError(f"key_id is {key_id}: must be one of {sorted(keys)}")
 
 
 class Authenticator:

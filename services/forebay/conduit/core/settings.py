@@ -52,17 +52,17 @@ class NodeSettings:
     def __post_init__(self) -> None:
         conduits = [*self.multicast, self.unicast, *self.unicast_by_peer.values()]
         if len({conduit.number_bits for conduit in conduits}) != 1:
-            raise SettingError("number_bits differs between conduits: give all conduits of a node the same")
+            raise SettingError("number_bits differs between conduits: use the same value for all conduits of a node")
         if not 1 <= len(self.multicast) <= MAX_CONDUITS:
-            raise SettingError(f"multicast has {len(self.multicast)} conduits: take 1 to {MAX_CONDUITS}")
+            raise SettingError(f"multicast has {len(self.multicast)} conduits: must have between 1 and {MAX_CONDUITS}")
         header, mtu = HEADER_BYTES + self._auth_overhead, min(each.mtu for each in conduits)
         if mtu <= header:
-            raise SettingError(f"an mtu is {mtu}: take more than {header} octets")
+            raise SettingError(f"mtu is {mtu}: must be greater than {header} bytes")
         if self.reassembly_bytes < self.largest_sample:
-            minimum = f"largest_sample, which is {self.largest_sample}, or more"
-            raise SettingError(f"reassembly_octets is {self.reassembly_bytes}: take {minimum}")
+            minimum = f"largest_sample ({self.largest_sample})"
+            raise SettingError(f"reassembly_bytes is {self.reassembly_bytes}: must be at least {minimum}")
         if self.reassembly_seconds <= 0:
-            raise SettingError(f"reassembly_seconds is {self.reassembly_seconds}: take more than 0")
+            raise SettingError(f"reassembly_seconds is {self.reassembly_seconds}: must be greater than 0")
 
     @property
     def max_uri(self) -> int:

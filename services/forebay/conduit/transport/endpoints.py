@@ -36,7 +36,7 @@ def parse_endpoint(text: str, setting: str) -> Endpoint:
     host, _, port = rest.rpartition(":")
     number = int(port) if port.isascii() and port.isdecimal() and len(port) <= len(str(MAX_PORT)) else -1
     if transport not in TRANSPORTS or not host or not 0 <= number <= MAX_PORT:
-        raise SettingError(f"{setting} is {text!r}: take udp/host:port or tcp/host:port")
+        raise SettingError(f"{setting} is {text!r}: must be udp/host:port or tcp/host:port")
     return Endpoint(transport, host.removeprefix("[").removesuffix("]"), number)
 
 

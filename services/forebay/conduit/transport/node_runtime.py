@@ -95,7 +95,7 @@ class NodeRuntime:
         resolver = Resolver(endpoints, ip_version(self.address[0]))
         if resolver.has_names:
             self._resolver_task = asyncio.get_running_loop().create_task(
-                self._resolve_periodically(resolver, interval), name="conduit: names of peers"
+                self._resolve_periodically(resolver, interval), name="conduit: resolve peers"
             )
         else:
             await self._resolve_once(resolver, interval)

@@ -112,7 +112,7 @@ class SocketEngine:
     def stream_ended(self, address: Locator, reason: str) -> None:
         """The session of that stream ends with it: by its address, since the stream may have said nothing."""
         with suppress(UnknownPeerError):
-            self.core.close_session(f"its stream ended: {reason}", address=address)
+            self.core.close_session(f"TCP connection closed: {reason}", address=address)
         self.advance()
 
     def _watch(self, sock: UdpSocket) -> None:

@@ -55,7 +55,7 @@ class _Stream(asyncio.Protocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         problem = self._frames.end()
-        reason = problem.reason if problem else str(exc or "the stream has ended")
+        reason = problem.reason if problem else str(exc or "end of stream")
         if self._transport and self._streams.remove(self._address, self._transport):
             self._streams.owner.stream_ended(self._address, reason)
 

@@ -164,7 +164,9 @@ class ReassemblyManager:
         long = fragment.conduit == peer.long_conduit
         room, sample = reassembly.add(fragment, LONG_NUMBER_BITS if long else self._settings.number_bits, now)
         if not room and not fragment.reliable:
-            self._lose(SampleLoss(peer.peer_id, fragment.conduit, False, fragment.total, 0, "there was no room for it"))
+            self._lose(
+                SampleLoss(peer.peer_id, fragment.conduit, False, fragment.total, 0, "the reassembly buffer is full")
+            )
         return room, sample
 
     def delivered(self, peer: Peer, fragment: Fragment) -> None:

@@ -208,7 +208,7 @@ class ReceiveManager:
     ) -> int:
         if not isinstance(message, Declare) and not self._declarations.agrees(peer, message):
             # As a zhe program does.
-            reason = f"it sent a {type(message).__name__} without an agreement on such"
+            reason = f"the peer sent a {type(message).__name__} message without negotiating the extension"
             peer.expire(reason, CloseReason.PROTOCOL)
             return 0
         match message:

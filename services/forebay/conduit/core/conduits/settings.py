@@ -39,19 +39,20 @@ class ConduitSettings:
     def __post_init__(self) -> None:
         half = 1 << (self.number_bits - 1)
         if self.number_bits not in {7, 14, 28}:
-            raise SettingError(f"number_bits is {self.number_bits}: take 7, 14 or 28")
+            raise SettingError(f"number_bits is {self.number_bits}: must be 7, 14 or 28")
         if not 0 < self.window_samples < half:
             raise SettingError(
-                f"window_samples is {self.window_samples}: with numbers of {self.number_bits} bits take 1 to {half - 1}"
+                f"window_samples is {self.window_samples}: must be between 1 and {half - 1} with "
+                f"{self.number_bits}-bit sequence numbers"
             )
         if not 0 <= self.reorder_samples < half:
             raise SettingError(
-                f"reorder_samples is {self.reorder_samples}: "
-                f"with numbers of {self.number_bits} bits take 0 to {half - 1}"
+                f"reorder_samples is {self.reorder_samples}: must be between 0 and {half - 1} with "
+                f"{self.number_bits}-bit sequence numbers"
             )
         if self.window_octets < 1:
-            raise SettingError(f"window_octets is {self.window_octets}: take 1 or more")
+            raise SettingError(f"window_octets is {self.window_octets}: must be at least 1")
         if self.mtu <= HEADER_BYTES:
-            raise SettingError(f"mtu is {self.mtu}: take more than {HEADER_BYTES} octets")
+            raise SettingError(f"mtu is {self.mtu}: must be greater than {HEADER_BYTES} bytes")
         if not 0.0 <= self.drain_to <= 1.0:
-            raise SettingError(f"drain_to is {self.drain_to}: take 0 to 1")
+            raise SettingError(f"drain_to is {self.drain_to}: must be between 0 and 1")

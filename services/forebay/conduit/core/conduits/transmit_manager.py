@@ -51,7 +51,7 @@ class TransmitManager:
         writer = self.find(conduit)
         if writer is None:
             target = f"conduit {conduit}" if conduit >= 0 else f"peer in slot {-conduit - 1}"
-            raise UnknownPeerError(f"there is no {target}: name one that is there")
+            raise UnknownPeerError(f"{target} does not exist: specify an existing conduit or peer")
         return self.use(writer)
 
     def has(self, writer: ConduitWriter) -> bool:

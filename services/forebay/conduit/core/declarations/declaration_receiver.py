@@ -289,7 +289,7 @@ class DeclarationReceiver:
             self._conflict(remote, rid, known.spec, use)
 
     def _conflict(self, remote: PeerDeclarations, rid: int, first: ResourceSpec, second: ResourceSpec) -> None:
-        reason = "it contradicts what was declared before, which stays"
+        reason = "it conflicts with an earlier declaration, which stays in effect"
         change, kind, peer = DeclarationChange.CONFLICT, DeclarationKind.RESOURCE, remote.peer.peer_id
         self._actions.emit(DeclarationEvent(change, kind, peer, rid, second.uri, reason, first, second))
 
@@ -338,7 +338,7 @@ class TransactionReceiver:
     def _apply_committed(self, remote: PeerDeclarations, declaration: Declaration, now: float) -> None:
         status = self._receiver.apply(remote, declaration, now, committed=True)
         if status is ResultStatus.CONFLICT:
-            reason = f"it has defined resource {_declaration_id(declaration)} as something else"
+            reason = f"the peer has a conflicting definition of resource {_declaration_id(declaration)}"
             remote.peer.expire(reason, CloseReason.INCOMPATIBLE_DECLARATION)
 
     def _commit(self, remote: PeerDeclarations, commit_id: int, now: float) -> None:

@@ -91,7 +91,7 @@ class OwnDeclarations:
         """One user less; the last one takes the resource away. Raises `UnknownDeclarationError`."""
         definition = self.definitions.get(number)
         if definition is None:
-            raise UnknownDeclarationError(f"there is no resource {number}: declare one")
+            raise UnknownDeclarationError(f"resource {number} is not declared")
         definition.users -= 1
         if definition.users:
             return
@@ -142,7 +142,7 @@ class OwnDeclarations:
         """Give what an id stands for another one; returns it. Raises `UnknownDeclarationError`."""
         uri = self.uri(old)
         if not uri:
-            raise UnknownDeclarationError(f"nothing is known by the id {old}: define it first")
+            raise UnknownDeclarationError(f"ID {old} is not defined: declare it first")
         sid = self._free_id()
         self._keep(sid, uri, BindingDeclaration(old, sid, globally), globally=globally)
         return sid
@@ -150,7 +150,7 @@ class OwnDeclarations:
     def unselect(self, sid: int) -> None:
         """Forget a selection. Raises `UnknownDeclarationError`."""
         if sid not in self._selections:
-            raise UnknownDeclarationError(f"there is no selection {sid}: declare one")
+            raise UnknownDeclarationError(f"selection {sid} is not declared")
         self._sender.remove(self._selections.pop(sid), ForgetSelection(sid))
         if sid in self._globals:
             self._globals.discard(sid)
@@ -169,7 +169,7 @@ class OwnDeclarations:
     def forget_token(self, token: int) -> None:
         """It is no more. Raises `UnknownDeclarationError`."""
         if token not in self.tokens:
-            raise UnknownDeclarationError(f"there is no token {token}: declare one")
+            raise UnknownDeclarationError(f"token {token} is not declared")
         self._sender.remove(self._tokens_at.pop(token), ForgetToken(token))
         self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.LIVELINESS, token, self.tokens.pop(token))
 
@@ -202,8 +202,8 @@ class OwnDeclarations:
         for other in self._subscribed.get(rid, ()):
             if (other.mode, other.period) != (mode, period):
                 raise SettingError(
-                    f"mode is {mode.name}: the node subscribes to resource {rid} as {other.mode.name} already; take "
-                    "that mode and its period, or define another resource for the same URI"
+                    f"mode is {mode.name}, but the node already subscribes to resource {rid} in mode "
+                    f"{other.mode.name}: use that mode and period, or define another resource for the same URI"
                 )
 
     def subscribe(self, subscription: Subscription) -> None:

@@ -171,7 +171,7 @@ class QueryManager:
 
     def _answer(self, asked: IncomingQuery) -> None:
         if len(self._unfinished.get(asked.peer, ())) >= self._max_open:
-            self._end(asked, f"{self._max_open} of your queries wait for answers: ask again later")
+            self._end(asked, f"{self._max_open} of your queries are still open: retry later")
             return
         later, problem = 0, ""
         for queryable in self._queryables.matching(asked.uri):

@@ -199,7 +199,7 @@ class ResourceDefiner:
             _, _, definition = heappop(self._due)
             if definition.asking:
                 silent = ", ".join(definition.asked[index].peer_id.hex() for index in definition.awaited)
-                self._fail(definition, ResultStatus.OTHER, f"no answer came from {silent}")
+                self._fail(definition, ResultStatus.OTHER, f"no reply from {silent}")
             else:
                 self._attempt(definition, now)
 
@@ -327,12 +327,12 @@ class ResourceDefiner:
                 b"",
                 definition.rid,
                 definition.uri,
-                "it contradicts what is known of the resource: define it alike, or take another id",
+                "it conflicts with the existing definition of the resource: use the same definition or another ID",
                 first,
                 definition.spec,
             )
         )
-        self._settle(definition, ResultStatus.CONFLICT, "it contradicts what is known of the resource")
+        self._settle(definition, ResultStatus.CONFLICT, "it conflicts with the existing definition of the resource")
 
     def _fail(self, definition: Definition, status: ResultStatus, reason: str) -> None:
         self._withdraw(definition)

@@ -44,4 +44,4 @@ class DeclarationSettings:
     def __post_init__(self) -> None:
         for name, value in vars(self).items():
             if value <= 0:
-                raise SettingError(f"{name} is {value}: take more than 0")
+                raise SettingError(f"{name} is {value}: must be greater than 0")

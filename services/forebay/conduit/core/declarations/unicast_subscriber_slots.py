@@ -78,7 +78,7 @@ class UnicastSubscriberSlots:
     ) -> None:
         """A subscription does not get the place; `answered`: its peer has asked, and is answered."""
         peer = subscription.peer
-        reason = f"the resource is unicast, and peer {holder.hex()} subscribes to it"
+        reason = f"the resource is unicast and peer {holder.hex()} already subscribes to it"
         self._actions.emit(
             DeclarationEvent(DeclarationChange.REFUSED, DeclarationKind.SUBSCRIBER, peer.peer_id, rid, uri, reason)
         )

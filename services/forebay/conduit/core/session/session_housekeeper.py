@@ -78,7 +78,7 @@ class SessionHousekeeper:
 
     def _check_peer(self, peer: Peer, now: float) -> list[AddressedMessage]:
         if peer.state is PeerState.ESTABLISHED and now >= peer.lease_ends:
-            peer.expire(f"nothing came for its lease of {peer.lease:g} s", CloseReason.OK)
+            peer.expire(f"lease expired: nothing received for {peer.lease:g} s", CloseReason.OK)
         if peer.state is PeerState.OPENING and now >= peer.next_open:
             return self._open_again(peer, now)
         if peer.state is PeerState.EXPIRED and not peer.active:

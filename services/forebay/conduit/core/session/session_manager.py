@@ -95,8 +95,8 @@ class SessionManager:
         peers = self.peers
         peer = peers.by_id(peer_id) if peer_id is not None else peers.by_address(address)
         if peer is None or peer.state is not PeerState.ESTABLISHED:
-            named = f"the id {peer_id.hex()}" if peer_id is not None else f"the address {address}"
-            raise UnknownPeerError(f"there is no session with a peer of {named}")
+            named = f"ID {peer_id.hex()}" if peer_id is not None else f"address {address}"
+            raise UnknownPeerError(f"no session with a peer that has {named}")
         peer.expire(reason, CloseReason.OK)
 
     def at(self, source: Hashable) -> Peer | None:
@@ -176,7 +176,7 @@ class SessionManager:
         if peer is None or peer.state not in {PeerState.OPENING, PeerState.ESTABLISHED}:
             return []
         if not self._same_number_bits(message.properties):
-            peer.expire("its numbers have another length")
+            peer.expire("the peer uses a different sequence number width")
             return self._refuse(CloseReason.NUMBER_LENGTH, source, message.accepter)
         session = read_session(message.properties)
         if peer.state is PeerState.ESTABLISHED:
@@ -217,7 +217,7 @@ class SessionManager:
             self._own_addresses.add(source)
             # It may have been met before it was known: itself, or who was there before it.
             if (peer := self.peers.by_address(source)) is not None:
-                peer.expire("the node itself is at its address")
+                peer.expire("the address belongs to this node")
         return peer_id == self.settings.peer_id or source in self._own_addresses
 
     def _resend_open(self, peer: Peer, now: float) -> list[AddressedMessage]:
@@ -295,7 +295,7 @@ class SessionManager:
     def _move(self, peer: Peer, source: Hashable) -> None:
         """What else was at that address is there no more."""
         if (at := self.peers.by_address(source)) is not None:
-            at.expire(f"its address is that of peer {peer.peer_id.hex()} now")
+            at.expire(f"the address now belongs to peer {peer.peer_id.hex()}")
             self.peers.detach(at)
         self.peers.move(peer, source)
 

@@ -55,14 +55,16 @@ class SessionSettings:
 
     def __post_init__(self) -> None:
         if not 1 <= len(self.peer_id) <= MAX_PEER_ID:
-            raise SettingError(f"peer_id has {len(self.peer_id)} octets: take 1 to {MAX_PEER_ID}")
+            raise SettingError(f"peer_id is {len(self.peer_id)} bytes long: must be between 1 and {MAX_PEER_ID}")
         if not 0 <= self.incarnation < 1 << INCARNATION_BITS:
-            raise SettingError(f"life is {self.incarnation}: take 0 to {(1 << INCARNATION_BITS) - 1}")
+            raise SettingError(
+                f"incarnation is {self.incarnation}: must be between 0 and {(1 << INCARNATION_BITS) - 1}"
+            )
         if self.lease < 0:
-            raise SettingError(f"lease is {self.lease}: take 0, which never ends, or more")
+            raise SettingError(f"lease is {self.lease}: must be positive, or 0 for no expiry")
         for name in ("scout_interval", "open_interval", "open_tries", "max_peers"):
             if getattr(self, name) <= 0:
-                raise SettingError(f"{name} is {getattr(self, name)}: take more than 0")
+                raise SettingError(f"{name} is {getattr(self, name)}: must be greater than 0")
 
     def first_session(self, random: Random) -> int:
         """Where the numbers of its sessions begin: anywhere in this life, but not at its end."""

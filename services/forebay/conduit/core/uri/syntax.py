@@ -21,22 +21,25 @@ _TOKENS = re.compile(r"\*{2,}|\*|\?")
 def uri_error(uri: str, limit: int = MAX_URI) -> str | None:
     """Which rule a URI or pattern breaks, and what would do; None for a valid one."""
     if len(uri) > limit:
-        return f"it has {len(uri)} characters, more than the {limit} that this node takes: use a shorter one"
+        return f"it has {len(uri)} characters, but this node's limit is {limit}; use a shorter URI"
     if not uri.startswith(("/", "**")):
-        return "it does not start with / or **: put a / before it"
+        return "it must start with / or **"
     if uri.endswith("/"):
-        return "it ends with a /: leave that out"
+        return "it must not end with /"
     invalid = _INVALID_CHARACTER.search(uri)
     if invalid:
-        return f"it holds {invalid[0]!r} at {invalid.start()}: use letters, digits, _, -, / and the wildcards ? and *"
+        return (
+            f"it contains {invalid[0]!r} at position {invalid.start()}; use only letters, digits, _, -, / "
+            "and the wildcards ? and *"
+        )
     return next((problem for text, problem in _FORBIDDEN if text in uri), None)
 
 
 _FORBIDDEN = (
-    ("//", "it holds //: write one /"),
-    ("***", "it holds ***: write **"),
-    ("**?", "it holds **?: a character before or after ** cannot be asked for, leave out the ?"),
-    ("*?", "it holds *?: write ?*"),
+    ("//", "it contains //; use a single /"),
+    ("***", "it contains ***; use **"),
+    ("**?", "it contains **?, which is not supported; remove the ?"),
+    ("*?", "it contains *?; use ?*"),
 )
 
 

@@ -55,9 +55,9 @@ TOO_MANY_STREAMS: Final = Rejection("too many streams")
 def check_key(key_id: int, key: bytes) -> None:
     """Raise `SettingError` unless the key can be used."""
     if key_id not in KEY_IDS:
-        raise SettingError(f"the id of a key is {key_id}: take 0 to 255")
+        raise SettingError(f"invalid key ID {key_id}: must be between 0 and 255")
     if len(key) not in KEY_SIZES:
-        raise SettingError(f"key {key_id} has {len(key)} octets: take 16 to 64 random ones")
+        raise SettingError(f"key {key_id} is {len(key)} bytes long: use 16 to 64 random bytes")
 
 
 class DatagramSigner:

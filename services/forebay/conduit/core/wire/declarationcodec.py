@@ -60,7 +60,7 @@ def read_declaration(reader: Reader) -> Declaration:
     head = reader.octet("a declaration")
     read = _READERS.get(head & KIND_MASK)
     if read is None:
-        raise UnreadableError(f"no declaration has the kind {head & KIND_MASK}")
+        raise UnreadableError(f"unknown declaration kind {head & KIND_MASK}")
     return read(reader, head)
 
 
@@ -88,7 +88,7 @@ def _read_publisher(reader: Reader, head: int) -> PublisherDeclaration:
 def _read_subscriber(reader: Reader, head: int) -> SubscriberDeclaration:
     rid, mode = _rid(reader), reader.octet("the subscription mode")
     if mode not in _MODES:
-        raise UnreadableError(f"no subscription mode is {mode}")
+        raise UnreadableError(f"unknown subscription mode {mode}")
     period = _read_period(reader) if mode in PERIODIC else None
     return SubscriberDeclaration(rid, mode, period, _trailing_properties(reader, head))
 

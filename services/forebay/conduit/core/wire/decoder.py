@@ -115,7 +115,7 @@ def _read_conduit(reader: Reader, head: int) -> int:
 def _read_message(reader: Reader, head: int, conduit: int) -> Message:
     read = _READERS.get(head & ID_MASK)
     if read is None:
-        raise UnreadableError(f"no message has the id {head & ID_MASK}")
+        raise UnreadableError(f"unknown message ID {head & ID_MASK}")
     return read(reader, head, conduit)
 
 
@@ -130,7 +130,7 @@ def _locators(reader: Reader) -> tuple[str, ...]:
 def _peer_id(reader: Reader) -> bytes:
     peer_id = reader.octets("the peer id")
     if not 0 < len(peer_id) <= MAX_PEER_ID:
-        raise UnreadableError(f"the peer id has {len(peer_id)} octets, not 1 to {MAX_PEER_ID}")
+        raise UnreadableError(f"the peer ID is {len(peer_id)} bytes long; expected 1 to {MAX_PEER_ID}")
     return peer_id
 
 
@@ -188,14 +188,14 @@ def _read_fragment(reader: Reader, head: int, conduit: int) -> Fragment:
     """The marker and the message that it goes with."""
     base = reader.number()
     if not head & N:
-        raise UnreadableError("a fragment does not tell how many there are")
-    count = reader.vle("the count of pieces", reader.numbers)
-    head = reader.octet("the message behind the marker of a fragment")
+        raise UnreadableError("the fragment has no fragment count")
+    count = reader.vle("the fragment count", reader.numbers)
+    head = reader.octet("the message after the fragment marker")
     if head & ID_MASK == SDATA:
         return Fragment(base, count, _read_data(reader, head, conduit))
     if head & ID_MASK == WDATA:
         return Fragment(base, count, _read_write_data(reader, head, conduit))
-    raise UnreadableError(f"a message with the id {head & ID_MASK} is no fragment")
+    raise UnreadableError(f"a message with ID {head & ID_MASK} cannot be fragmented")
 
 
 _READERS: dict[int, Callable[[Reader, int, int], Message]] = {

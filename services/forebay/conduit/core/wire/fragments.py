@@ -86,7 +86,7 @@ class Reassembler:
         if self._whole is not None:
             self._clear()
         elif self._series is not None:
-            self._abandon(self._series, "its other pieces did not come")
+            self._abandon(self._series, "the remaining fragments did not arrive")
 
     def delivered(self) -> None:
         """The sample was taken."""
@@ -109,15 +109,15 @@ class Reassembler:
         """Why the series can't be completed with this piece, if so."""
         size, chunk_size = len(fragment.chunk.payload), len(first.chunk.payload)
         if not 2 <= first.total <= self._mask:
-            return f"it is told to have {first.total} pieces"
+            return f"invalid fragment count {first.total}"
         if chunk_size and chunk_size * (first.total - 1) >= self._limit:
-            return f"it is larger than the {self._limit} octets that this node takes"
+            return f"the sample exceeds this node's limit of {self._limit} bytes"
         if position != self._received:
-            return f"piece {self._received} did not come"
+            return f"fragment {self._received} did not arrive"
         if fragment.total != first.total or size > chunk_size or (size < chunk_size and position != first.total - 1):
-            return f"piece {position} does not fit to the first one"
+            return f"fragment {position} is inconsistent with the first fragment"
         if len(self._payload) + size > self._limit:
-            return f"it is larger than the {self._limit} octets that this node takes"
+            return f"the sample exceeds this node's limit of {self._limit} bytes"
         return ""
 
     def _drop_orphan(self, fragment: Fragment) -> None:
@@ -125,7 +125,7 @@ class Reassembler:
         self.interrupted()
         if fragment.base != self._abandoned:
             self._abandoned = fragment.base
-            self._lost(IncompleteSample(fragment.base, fragment.total, 0, "its first piece did not come"))
+            self._lost(IncompleteSample(fragment.base, fragment.total, 0, "the first fragment did not arrive"))
 
     def _abandon(self, first: Fragment, reason: str) -> None:
         self._abandoned = first.base

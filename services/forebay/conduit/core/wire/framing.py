@@ -48,7 +48,9 @@ class FrameBuffer:
     def end(self) -> Malformed | None:
         """The stream has ended: what is wrong with it, such as a datagram that was cut short."""
         if self.problem is None and self._octets:
-            self.problem = Malformed(self._passed, f"the stream ends after {len(self._octets)} octets of a datagram")
+            self.problem = Malformed(
+                self._passed, f"the stream ends after {len(self._octets)} bytes of an incomplete datagram"
+            )
         return self.problem
 
     def _whole(self) -> tuple[list[bytes], int]:
@@ -71,7 +73,7 @@ class FrameBuffer:
             return None
         length = sum((octet & 0x7F) << 7 * index for index, octet in enumerate(head[:size]))
         if not size or not head[size - 1] or length > self._limit:
-            reason = f"a length of a datagram in the stream is not 1 to {self._limit}"
+            reason = f"invalid frame length: must be between 1 and {self._limit}"
             self.problem = Malformed(self._passed + at, reason)
             return None
         return size, length

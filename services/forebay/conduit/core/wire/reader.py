@@ -46,9 +46,9 @@ class Reader:
                 if number >= limit:
                     break
             if not octet:
-                raise UnreadableError(f"{name} has zeros at its upper end")
+                raise UnreadableError(f"{name} has a non-minimal encoding")
         if number >= limit:
-            raise UnreadableError(f"{name} is not below {limit}")
+            raise UnreadableError(f"{name} must be less than {limit}")
         return number
 
     def low_bits(self, name: str, bits: int) -> int:
@@ -64,7 +64,7 @@ class Reader:
 
     def number(self) -> int:
         """The number of a sample."""
-        return self.vle("the number of a sample", self.numbers)
+        return self.vle("the sequence number", self.numbers)
 
     def id(self, name: str) -> int:
         """The id of a resource, or below 0 of a selection."""
@@ -76,7 +76,9 @@ class Reader:
         start = self.at
         end = start + size
         if end > len(self.data):
-            raise UnreadableError(f"{name} has {size} octets, the datagram ends after {len(self.data) - start}")
+            raise UnreadableError(
+                f"{name} is {size} bytes long, but only {len(self.data) - start} remain in the datagram"
+            )
         self.at = end
         return self.data[start:end]
 
@@ -89,5 +91,5 @@ class Reader:
         found = self.vle(name)
         left = len(self.data) - self.at
         if found > left:
-            raise UnreadableError(f"{name} is {found}, the datagram ends after {left} octets")
+            raise UnreadableError(f"{name} is {found}, but only {left} bytes remain in the datagram")
         return found
