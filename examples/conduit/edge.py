@@ -1,6 +1,6 @@
-"""A device at the edge, with no service and no gRPC: `edge.py PEER...`, as `edge.py udp/127.0.0.1:7448`.
+"""An edge device with an embedded node. Usage: `edge.py PEER...`, such as `edge.py udp/127.0.0.1:7448`.
 
-It tells the temperature of its oven ten times a second, under /edge/oven/temp, and does what /edge/oven/set says.
+It publishes an oven's temperature to /edge/oven/temp ten times per second, and reads the target from /edge/oven/set.
 """
 
 import asyncio
@@ -10,26 +10,26 @@ from forebay.client.conduit import ConduitNodeSettings, Delivery, Node
 
 
 class Oven:
-    """Gets as warm as it is told, by and by."""
+    """A simulated oven that gradually approaches its target temperature."""
 
     def __init__(self) -> None:
-        self.temperature = self.wanted = 20.0
+        self.temperature = self.target = 20.0
 
-    async def told(self, delivery: Delivery) -> None:
-        """Be as warm as the last sample says."""
-        self.wanted = float(delivery.payloads[-1])
-        print(f"now for {self.wanted:g} degrees", flush=True)
+    async def set_target(self, delivery: Delivery) -> None:
+        """Use the latest sample as the target temperature."""
+        self.target = float(delivery.payloads[-1])
+        print(f"target set to {self.target:g} degrees", flush=True)
 
     def measure(self) -> bytes:
-        """The temperature now."""
-        self.temperature += (self.wanted - self.temperature) / 2
+        """Return the current temperature."""
+        self.temperature += (self.target - self.temperature) / 2
         return f"{self.temperature:.1f}".encode()
 
 
 async def main(*peers: str) -> None:
     oven = Oven()
     async with Node(ConduitNodeSettings(peers=peers)) as node:
-        node.subscribe("/edge/oven/set", oven.told)
+        node.subscribe("/edge/oven/set", oven.set_target)
         publisher = node.publisher("/edge/oven/temp")
         while True:
             await publisher.write([oven.measure()])

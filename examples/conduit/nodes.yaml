@@ -1,4 +1,4 @@
-# Two nodes that look for each other. A device at the edge joins either of them, or both.
+# Two nodes that connect to each other. An edge device can connect to either or both.
 # NAME-conduitnode-pods is the headless Kubernetes Service of a ConduitNode; `forebay up` resolves such names too.
 apiVersion: forebay.dev/v1alpha1
 kind: ConduitNode
@@ -24,7 +24,7 @@ spec:
   scouting: {interval: 1s, resolveInterval: 2s}
   peers: ["udp/press-conduitnode-pods:7448"]
 ---
-# Takes samples of publishers with `congestion: spill` that the window has no room for, in order.
+# Queues the samples of publishers with `congestion: spill` while the transmit window is full.
 apiVersion: forebay.dev/v1alpha1
 kind: Spill
 metadata:

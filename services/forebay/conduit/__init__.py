@@ -1,1 +1,1 @@
-"""Sessions and reliable conduits over UDP, unicast and multicast, for lossy links."""
+"""The conduit service: reliable publish/subscribe over UDP unicast and multicast, for lossy networks."""

@@ -1,4 +1,4 @@
-"""Addresses of peers as people write them."""
+"""Conversion between transport addresses and their text form, such as `udp/192.0.2.7:7448`."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ if TYPE_CHECKING:
 
 
 def address_text(address: Any) -> str:
-    """`udp/host:port`, or `tcp/host:port`; those of IPv4 as such, also where one socket takes both."""
+    """Format an address as `udp/host:port` or `tcp/host:port`, showing IPv4-mapped addresses as IPv4."""
     return str(to_locator(address))
 
 
 def to_locator(address: Any) -> Locator:
-    """What a transport knows as an address: a locator of a stream, or where a datagram came from."""
+    """Convert a transport address, which is a TCP locator or a UDP socket address, to a normalised locator."""
     transport, host, port = address if isinstance(address, Locator) else ("udp", *address[:2])
     found = ip_address(host.partition("%")[0])
     plain = found.ipv4_mapped if isinstance(found, IPv6Address) else None
@@ -27,7 +27,7 @@ def to_locator(address: Any) -> Locator:
 
 
 def find_address(text: str, peers: Iterable[Peer]) -> Hashable:
-    """The address of the peer that is there; None when there is none, or the text is no address."""
+    """Return the transport address of the peer at `text`, or None if there is none or the text is invalid."""
     wanted = parse_locator(text)
     if wanted is None:
         return None

@@ -1,4 +1,4 @@
-"""What one node reads out of a configuration document: itself, its Spill and its keys."""
+"""Selects a node's ConduitNode, Spill and authentication keys from a configuration document."""
 
 from __future__ import annotations
 
@@ -22,50 +22,50 @@ if TYPE_CHECKING:
 
 
 def no_other_pods(_: ConduitNode) -> list[str]:
-    """No other node runs of the resource."""
+    """Return no endpoints: the default for a node that runs as a single process."""
     return []
 
 
 @dataclass(frozen=True)
 class Surroundings:
-    """What a configuration does not say."""
+    """Settings that come from the hosting process rather than from the configuration."""
 
     managed_url: ManagedUrl | None = None
-    """Where the server of a managed Spill listens; None where no servers are run."""
+    """Provides the URL of a managed Spill's server; None if the host does not run such servers."""
     address: str = "127.0.0.1"
-    """Where it listens for peers when the ConduitNode names no address."""
+    """Address to listen on for peers if the ConduitNode specifies none."""
     ordinal: int = 0
-    """Its number among the pods of the resource."""
+    """Index of this pod among the pods of the resource."""
     others: Callable[[ConduitNode], list[str]] = no_other_pods
-    """Places of the other pods of the resource, as `udp/host:port`."""
+    """Returns the endpoints of the resource's other pods, as `udp/host:port`."""
     aliases: Mapping[str, str] = field(default_factory=dict)
-    """Addresses of the services in this process, by the names of their Kubernetes Services."""
+    """Addresses of the services in this process, by Kubernetes Service name."""
 
 
 @dataclass(frozen=True)
 class NodeConfig:
-    """What a sound ConduitNode means here."""
+    """The settings derived from a valid ConduitNode."""
 
     settings: NodeSettings
     transport: TransportSettings
     keys: dict[int, bytes] = field(repr=False)
-    """By id; empty: datagrams are not sealed, or a key is missing for the moment."""
+    """Authentication keys by ID; empty without authentication."""
 
 
 @dataclass
 class Selection(BaseSelection[ConduitNode]):
-    """What was found for one node."""
+    """The part of a configuration document that concerns one node."""
 
     config: NodeConfig | None = None
-    """None when it has a fault, or a key is missing for the moment."""
+    """None if the ConduitNode is invalid or a key is currently missing."""
     durability: Durability | None = None
-    """Of its Spill; None where it has none that can be used."""
+    """The Spill's durability; None without a usable Spill."""
     url: str = field(default="", repr=False)
-    """Of its Redis; empty when it has none, or that cannot be told."""
+    """The Spill's Redis URL; empty if there is no Spill or the URL cannot be resolved."""
 
 
 def select(document: ConfigDocument, identity: NamespacedName, environment: Surroundings) -> Selection:
-    """What belongs to the node of an identity; every fault is in the result of the resource that has it."""
+    """Select the resources of one node. Each validation error is reported in the result of its resource."""
     selection = Selection(document)
 
     def accept(resource: object) -> None:
@@ -81,7 +81,7 @@ def select(document: ConfigDocument, identity: NamespacedName, environment: Surr
 
 
 def build_config(node: ConduitNode, document: ConfigDocument, environment: Surroundings) -> NodeConfig:
-    """What it means here. Raises `FieldError`."""
+    """Derive a node's settings. Raises `FieldError`."""
     spec = node.spec
     transport = transport_settings(spec, environment.address, environment.others(node))
     peers = (each._replace(host=environment.aliases.get(each.host, each.host)) for each in transport.peers)
@@ -91,7 +91,7 @@ def build_config(node: ConduitNode, document: ConfigDocument, environment: Surro
 
 
 def _keys(node: ConduitNode, document: ConfigDocument) -> dict[int, bytes]:
-    """Raises `FieldError`."""
+    """Read the authentication keys from their Secrets. Raises `FieldError`."""
     found: dict[int, bytes] = {}
     for at, each in enumerate(node.spec.authentication.keys if node.spec.authentication else ()):
         reference, name = each.key_from.secret_ref, f"spec.authentication.keys[{at}].keyFrom.secretRef"

@@ -1,4 +1,4 @@
-"""What clients declare, from their requests."""
+"""Handles the Declare requests of gRPC clients."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 class DeclarationHandler:
-    """Declares for one client. All of it raises `ServiceError`."""
+    """Makes declarations on behalf of one client. All methods raise `ServiceError`."""
 
     def __init__(self, node: ServiceNode, client: Attachment) -> None:
         self._node = node
@@ -31,7 +31,7 @@ class DeclarationHandler:
         self._participant = node.runtime.participant
 
     async def resource(self, request: pb.DeclareResourceRequest) -> pb.DeclareResourceResponse:
-        """Define a resource, and wait until all peers have answered."""
+        """Define a resource and wait until all peers have replied."""
         qos = parse_qos(request)
 
         def make() -> Resource:
@@ -56,7 +56,7 @@ class DeclarationHandler:
         return pb.DeclareResourceResponse(declaration=number, rid=resource.definition.rid)
 
     def selection(self, request: pb.DeclareSelectionRequest) -> pb.DeclareSelectionResponse:
-        """Bind a number to a pattern."""
+        """Bind an ID to a pattern."""
         participant = self._participant
 
         def make() -> SimpleDeclaration:
@@ -103,7 +103,7 @@ class DeclarationHandler:
         return pb.DeclareSubscriberResponse(declaration=number)
 
     def token(self, request: pb.DeclareTokenRequest) -> pb.DeclareTokenResponse:
-        """Declare that something is alive."""
+        """Declare a liveliness token."""
 
         def make() -> SimpleDeclaration:
             token = self._participant.declare_token(request.uri, time.monotonic())
@@ -113,7 +113,7 @@ class DeclarationHandler:
         return pb.DeclareTokenResponse(declaration=number)
 
     def answering(self, uri: str, stream: AnswerStream) -> int:
-        """Have a stream answer queries; returns the number of the declaration."""
+        """Register a stream as a query handler and return the declaration number."""
         return self._declare(stream.quota, self._node.limits.resources, lambda: stream.open(uri), "uri")
 
     def _declare(self, quota: Quota, limit: int, make: Callable[[], Declared], field: str) -> int:
@@ -124,7 +124,7 @@ class DeclarationHandler:
 
 
 def _check(resource: Resource, uri: str) -> None:
-    """Raises `AlreadyExistsError` when it was refused."""
+    """Raise `AlreadyExistsError` if the resource was refused."""
     definition = resource.definition
     if definition.status:
         problem = f"the resource {uri} was refused: {definition.reason}"

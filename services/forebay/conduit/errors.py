@@ -1,7 +1,4 @@
-"""What callers of the service are told of the errors of a node.
-
-The tree of what a node raises is in `conduit.core.errors`; each becomes the `ServiceError` that fits.
-"""
+"""Maps the errors of the protocol core (`conduit.core.errors`) to the service errors that gRPC clients see."""
 
 from __future__ import annotations
 
@@ -36,12 +33,12 @@ RETRY_SECONDS = 1.0
 
 
 class NodeEndedError(ConduitError):
-    """The node has ended while samples waited for room."""
+    """The node stopped while samples were waiting for window space."""
 
 
 @contextmanager
 def translate_errors(field: str) -> Iterator[None]:
-    """Turns what a node raises into what a caller is told; `field` of the request is where a fault lies."""
+    """Convert `ConduitError` to `ServiceError`, attributing invalid input to the request's `field`."""
     try:
         yield
     except ConduitError as error:
@@ -49,7 +46,7 @@ def translate_errors(field: str) -> Iterator[None]:
 
 
 def service_error(error: ConduitError, field: str) -> ServiceError:
-    """What a caller is told of an error."""
+    """Return the service error that corresponds to a core error."""
     text = str(error)
     match error:
         case UnknownDeclarationError() | UnknownPublisherError() | UnknownPeerError():
@@ -77,10 +74,10 @@ def _reason(error: ConduitError) -> str:
 
 
 def invalid(field: str, problem: str) -> InvalidArgumentError:
-    """What is wrong with one field of a request."""
+    """Build the error for an invalid request field."""
     return InvalidArgumentError(f"{field} {problem}", violations=[FieldViolation(field, problem)])
 
 
 def stopping() -> UnavailableError:
-    """The service ends, and so do its streams."""
+    """Build the error that ends streams when the service shuts down."""
     return UnavailableError("the service is shutting down: attach again", retry_after=RETRY_SECONDS)

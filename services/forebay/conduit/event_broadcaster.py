@@ -1,4 +1,4 @@
-"""Changes for whoever watches, each with a queue of its own."""
+"""Fan-out of events to watchers, each with its own bounded queue."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ T = TypeVar("T")
 
 
 class EventQueue(Generic[T]):
-    """What one watcher has not seen yet."""
+    """The events that one watcher has not read yet."""
 
     def __init__(self, limit: int) -> None:
         self.changed = asyncio.Event()
         self.overrun = False
-        """Whether more has come than may wait."""
+        """Whether events were dropped because the queue was full."""
         self._capacity = limit
         self._waiting: deque[T] = deque()
 
     def put(self, change: T) -> None:
-        """Something has changed."""
+        """Add an event, or set `overrun` if the queue is full."""
         if len(self._waiting) < self._capacity:
             self._waiting.append(change)
         else:
@@ -32,28 +32,28 @@ class EventQueue(Generic[T]):
         self.changed.set()
 
     def take(self) -> list[T]:
-        """All changes that were not taken."""
+        """Remove and return all queued events."""
         taken = list(self._waiting)
         self._waiting.clear()
         return taken
 
 
 class EventBroadcaster(Generic[T]):
-    """Watchers do not hold up each other, nor whoever tells."""
+    """Sends events to all watchers. A slow watcher blocks neither the others nor the sender."""
 
     def __init__(self, limit: int) -> None:
-        """`limit`: changes that wait for one watcher."""
+        """`limit` is the queue size per watcher."""
         self._capacity = limit
         self._watches: set[EventQueue[T]] = set()
 
     def broadcast(self, change: T) -> None:
-        """Tell all watchers."""
+        """Send an event to all watchers."""
         for watch in self._watches:
             watch.put(change)
 
     @contextmanager
     def watched(self) -> Iterator[EventQueue[T]]:
-        """Watch meanwhile."""
+        """Register a watcher for the duration of the context."""
         watch: EventQueue[T] = EventQueue(self._capacity)
         self._watches.add(watch)
         try:

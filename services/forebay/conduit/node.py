@@ -1,4 +1,4 @@
-"""A node as it works for clients over gRPC: its station, what clients have, and what waits in the Spill."""
+"""The node behind the gRPC service: the runtime, the attached clients and the spill queues."""
 
 from __future__ import annotations
 
@@ -40,15 +40,15 @@ if TYPE_CHECKING:
     from forebay.spill import Spill
 
 MAX_PEER_EVENTS = 10_000
-"""Changes of peers that wait for one watcher."""
+"""Maximum peer events queued per watcher."""
 DRAIN_TIMEOUT = 5.0
-"""Seconds that peers have in the end to acknowledge what was published."""
+"""Seconds to wait at shutdown for peers to acknowledge published samples."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class PublisherOptions(NamedTuple):
-    """Which publisher a client wants."""
+    """The options of a client's publisher."""
 
     resource: int | str
     conduit: int
@@ -60,7 +60,7 @@ class PublisherOptions(NamedTuple):
 
 
 class ServiceNode(Listener):
-    """Made within a running event loop; it works from `start` to `close`."""
+    """A node that serves clients from `start` to `close`. Create it within a running event loop."""
 
     def __init__(
         self,
@@ -74,12 +74,12 @@ class ServiceNode(Listener):
         self.runtime = NodeRuntime(settings, transport, self)
         self.attachments = Attachments()
         self.peers: EventBroadcaster[PeerEvent] = EventBroadcaster(MAX_PEER_EVENTS)
-        """Changes of sessions."""
+        """Session events."""
         self.counters = Tally()
         self.spill_manager: SpillManager | None = None
-        """What waits in the Spill; None: it has none."""
+        """None if the node has no Spill."""
         self._resources: dict[DeclaredResource, Definition] = {}
-        """Those that the configuration has."""
+        """The resources declared in the configuration."""
         self._keys: Mapping[int, bytes] = {}
         self._clock = clock
         self._tasks = tasks
@@ -88,11 +88,11 @@ class ServiceNode(Listener):
 
     @property
     def peer_id(self) -> bytes:
-        """By what peers know it."""
+        """The node's peer ID."""
         return self.runtime.core.settings.session.peer_id
 
     async def start(self) -> None:
-        """Open the sockets, and begin to seek peers. Raises `OSError`."""
+        """Open the sockets and start scouting. Raises `OSError`."""
         await self.runtime.open()
         self._open = True
 
@@ -103,7 +103,7 @@ class ServiceNode(Listener):
         keys: Mapping[int, bytes],
         resources: Sequence[DeclaredResource],
     ) -> None:
-        """Change what may be changed while it works; no session ends for it. `keys`: the first one seals."""
+        """Apply the settings that can change without closing sessions. The first of `keys` signs datagrams."""
         self.limits = clients
         seeking = (transport.peers, transport.resolve_interval)
         if seeking != (self.runtime.settings.peers, self.runtime.settings.resolve_interval):
@@ -115,7 +115,7 @@ class ServiceNode(Listener):
         self._declare(resources)
 
     def _declare(self, resources: Sequence[DeclaredResource]) -> None:
-        """Declare these resources, and no others of the configuration."""
+        """Make the resources declared from the configuration match `resources`."""
         now, participant = time.monotonic(), self.runtime.participant
         for removed in set(self._resources).difference(resources):
             with suppress(UnknownDeclarationError):
@@ -129,26 +129,26 @@ class ServiceNode(Listener):
         self.runtime.advance()
 
     def problems(self) -> list[tuple[str, str]]:
-        """Resources of the configuration that are not in force, by URI, with the reason."""
+        """Return the URI and reason of each configured resource that was refused."""
         return [(each.uri, each.reason) for each in self._resources.values() if each.status]
 
     def spill(self, publisher: int, samples: Sequence[bytes]) -> None:
-        """The core lays samples aside."""
+        """Append samples to a publisher's spill queue."""
         if self.spill_manager and (spill_queue := self.spill_manager.find_queue(publisher)):
             spill_queue.put(samples)
 
     def room(self, publisher: int) -> None:
-        """The core has room for samples that were laid aside."""
+        """Notify a publisher's spill queue that the window has space."""
         if self.spill_manager and (spill_queue := self.spill_manager.find_queue(publisher)):
             spill_queue.room()
 
     def peer_changed(self, event: PeerEvent) -> None:
-        """Tell who watches."""
+        """Broadcast a session event to the watchers."""
         self.peers.broadcast(event)
         self._wake_spill_manager()
 
     def declaration_changed(self, event: DeclarationEvent) -> None:
-        """Tell clients what was refused, or contradicts something else."""
+        """Forward refusals and conflicts to all clients."""
         if event.change in {DeclarationChange.CONFLICT, DeclarationChange.REFUSED}:
             for client in self.attachments:
                 client.emit(event)
@@ -191,7 +191,7 @@ class ServiceNode(Listener):
         return PublisherHandle(self.runtime, number, self.counters)
 
     def spill_to(self, spill: Spill, name: str) -> None:
-        """Have publishers spill there from now on; `name`: the node's, over all its lives."""
+        """Start spilling to `spill`, and recover earlier spools. `name` identifies the node across restarts."""
         self.spill_manager = SpillManager(spill, name, self._clock)
         self._spilling = self._tasks.spawn("spill", self.spill_manager.run)
         self._tasks.spawn("spill recovery", self._resume)
@@ -201,18 +201,18 @@ class ServiceNode(Listener):
         await self.spill_manager.resume(self._recover_publisher, self.limits.spill_buffer_bytes)
 
     def _recover_publisher(self, owner: SpoolOwner) -> PublisherHandle:
-        """A publisher for what an earlier life has left."""
+        """Declare a publisher for a spool left by an earlier process."""
         options = PublisherOptions(
             owner.resource, owner.conduit, owner.reliable, Congestion.SPILL, 0, owner.switching, 0
         )
         return self._publish(options)
 
     async def close(self) -> None:
-        """Let peers acknowledge what was published, end the sessions, and close the sockets."""
+        """Wait for peers to acknowledge published samples, then close the sessions and sockets."""
         if not self._open:
             return
         if self._spilling:
-            # Nothing more goes to the window: what is in it is to be acknowledged.
+            # Stop refilling the window, so that it can drain.
             self._spilling.cancel()
             await asyncio.wait([self._spilling])
         with suppress(TimeoutError, ConduitError):

@@ -1,4 +1,4 @@
-"""What requests ask for, in the terms of the node."""
+"""Validates gRPC requests and converts their fields to the types of the core."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ DURABILITIES = {
 
 
 def parse_resource(request: pb.DeclarePublisherRequest | pb.DeclareSubscriberRequest) -> int | str:
-    """The id, or the URI. Raises `InvalidArgumentError`."""
+    """Return the resource ID or URI. Raises `InvalidArgumentError`."""
     match request.WhichOneof("resource"):
         case "uri":
             return request.uri
@@ -52,14 +52,14 @@ def parse_resource(request: pb.DeclarePublisherRequest | pb.DeclareSubscriberReq
 
 
 def parse_qos(request: pb.DeclareResourceRequest) -> DeclaredQos:
-    """What is told of a resource. Raises `InvalidArgumentError`."""
+    """Return the QoS of a resource. Raises `InvalidArgumentError`."""
     if request.durability not in DURABILITIES:
         raise invalid("durability", f"is {request.durability}: must be a Durability value")
     return DeclaredQos(request.reliable if request.HasField("reliable") else None, DURABILITIES[request.durability])
 
 
 def parse_publisher(request: pb.DeclarePublisherRequest, defaults: ClientSettings) -> PublisherOptions:
-    """Which publisher is wanted. Raises `InvalidArgumentError`."""
+    """Return the publisher options, with defaults applied. Raises `InvalidArgumentError`."""
     congestion = defaults.congestion
     if request.congestion:
         if request.congestion not in CONGESTIONS:
@@ -78,7 +78,7 @@ def parse_publisher(request: pb.DeclarePublisherRequest, defaults: ClientSetting
 
 
 def parse_mode(request: pb.DeclareSubscriberRequest) -> tuple[SubscriptionMode, Period | None]:
-    """How a subscriber gets samples, and when. Raises `InvalidArgumentError`."""
+    """Return the subscription mode and period. Raises `InvalidArgumentError`."""
     try:
         mode = SubscriptionMode(request.mode or SubscriptionMode.PUSH)
     except ValueError:
@@ -96,7 +96,7 @@ def parse_mode(request: pb.DeclareSubscriberRequest) -> tuple[SubscriptionMode, 
 
 
 def parse_queue(request: pb.DeclareSubscriberRequest, limit: int) -> tuple[int, Slow]:
-    """How many samples may wait, and what becomes of more. Raises `InvalidArgumentError`."""
+    """Return the queue size and the slow-subscriber policy. Raises `InvalidArgumentError`."""
     if request.queued_samples > limit:
         raise invalid("queued_samples", f"is {request.queued_samples}: must be at most limits.queuedSamples ({limit})")
     if request.slow not in SLOW:
@@ -105,7 +105,7 @@ def parse_queue(request: pb.DeclareSubscriberRequest, limit: int) -> tuple[int, 
 
 
 def parse_seconds(field: str, duration: Duration) -> float:
-    """A length of time. Raises `InvalidArgumentError`."""
+    """Convert a duration to seconds. Raises `InvalidArgumentError` if it is out of range."""
     length = duration.ToNanoseconds() / 1e9
     if not 0 <= length <= MAX_SECONDS:
         raise invalid(field, f"is {length:g} s: must be between 0 and {MAX_SECONDS} s")

@@ -1,4 +1,4 @@
-"""The conduit service: what the runtime hosts, put together from a configuration."""
+"""The conduit service: starts and reconfigures a node from its ConduitNode resource."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class ConduitNodeService(BaseService[ConduitNode, Selection]):
-    """One node of a configuration's ConduitNode."""
+    """Runs one node of a ConduitNode."""
 
     name = "conduitnode"
     kind = "ConduitNode"
@@ -53,13 +53,13 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
         self._servicer = ConduitServicer()
         self._config: NodeConfig | None = None
         self._startup_spec: dict[str, object] = {}
-        """What of its spec holds for as long as it runs, by field."""
+        """Values of the restart-only fields when the node started."""
         self._spill = SpillBinding(self.name, directory, "/".join(identity))
         self.node: ServiceNode | None = None
-        """None until it is configured."""
+        """None until the first valid configuration."""
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
-        """ConduitService."""
+        """Register ConduitService with the gRPC server."""
         add_ConduitServiceServicer_to_server(self._servicer, server)
         return [SERVICE]
 
@@ -79,7 +79,7 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
         return selection.results_with(await self._apply_selection(resource, config, selection))
 
     async def _apply_selection(self, resource: ConduitNode, config: NodeConfig, selection: Selection) -> Violations:
-        """Bring everything in line with a configuration."""
+        """Apply a configuration to the node, starting it if necessary, and return the errors."""
         violations: Violations = {}
         ours = violations.setdefault(("ConduitNode", self._identity[1]), [])
         problem = await self._open_node(resource, config) if self.node is None else None
@@ -100,7 +100,7 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
         return violations
 
     async def _open_node(self, resource: ConduitNode, config: NodeConfig) -> FieldViolation | None:
-        """Open the node; what keeps it from that."""
+        """Start the node, or return the error that prevents it."""
         clients = client_settings(resource.spec)
         node = ServiceNode(config.settings, config.transport, clients, self._clock, self._tasks)
         try:
@@ -115,7 +115,7 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
         return None
 
     def _restart_violations(self, resource: ConduitNode) -> Iterable[FieldViolation]:
-        """What only a restart changes."""
+        """Yield an error for each changed field that requires a restart."""
         for name, value in lasting(resource.spec).items():
             if value != self._startup_spec[name]:
                 yield FieldViolation(
@@ -123,28 +123,28 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
                 )
 
     def quiesce(self) -> None:
-        """Let streams end; clients attach again, here or elsewhere."""
+        """End all streams, so that clients attach again, here or elsewhere."""
         self._servicer.end()
 
     async def drain(self) -> None:
-        """End the sessions once peers have what was published."""
+        """Close the sessions once peers have acknowledged the published samples."""
         if self.node:
             await self.node.close()
         await super().drain()
 
     def collect(self) -> Iterable[Metric]:
-        """All figures of this moment."""
+        """Return the current metrics."""
         return service_metrics(self.node) if self.node else ()
 
     def degradations(self) -> Sequence[Degradation]:
-        """What the service does without."""
+        """Return the service's current degradations."""
         if self.node is None or self._applied is None:
             return [NOT_CONFIGURED]
         return degradations(self.node, self._applied)
 
 
 def degradations(node: ServiceNode, resource: ConduitNode) -> list[Degradation]:
-    """What a configured node does without now."""
+    """Return the current degradations of a configured node."""
     found = [
         Degradation("ResourceRefused", f"resource {uri} was refused: {reason}; change or remove its id")
         for uri, reason in node.problems()

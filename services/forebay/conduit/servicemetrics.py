@@ -1,4 +1,4 @@
-"""The metrics of a node, its peers and its clients."""
+"""Prometheus metrics of a node, its peers and its clients."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ OUTCOMES = ("accepted", "dropped", "expired", "refused")
 
 
 def service_metrics(node: ServiceNode) -> Iterable[Metric]:
-    """Everything, all of one moment."""
+    """Yield a consistent snapshot of all metrics."""
     clients, counters = node.attachments, node.counters
     yield _gauge("peers", "Peers with an established session.", len(node.runtime.peers))
     yield _gauge("resources", "Known resources, declared by this node or by peers.", resources(node))

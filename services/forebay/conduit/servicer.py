@@ -1,4 +1,4 @@
-"""ConduitService over gRPC: requests in, the node's answers out."""
+"""The gRPC handlers of ConduitService."""
 
 import asyncio
 import time
@@ -49,17 +49,17 @@ DEFAULT_CLOSE_REASON = "closed at a client's request"
 
 
 class Stream(Protocol):
-    """What goes on until the service ends."""
+    """A long-running response stream."""
 
     def end(self) -> None:
-        """The service ends."""
+        """End the stream because the service is shutting down."""
 
 
 S = TypeVar("S", bound=Stream)
 
 
 class ConduitServicer(GeneratedServicer):
-    """Thin: checks requests, and leads streams to the node."""
+    """Validates requests and connects streams to the node. The proto file documents each method."""
 
     def __init__(self) -> None:
         self.node: ServiceNode | None = None
@@ -68,7 +68,7 @@ class ConduitServicer(GeneratedServicer):
         self._streams: set[Stream] = set()
 
     def end(self) -> None:
-        """Let long streams end."""
+        """End all long-running streams."""
         self._ending.set()
         for stream in self._streams:
             stream.end()
@@ -96,7 +96,7 @@ class ConduitServicer(GeneratedServicer):
     async def DeclareSelection(
         self, request: pb.DeclareSelectionRequest, context: Context
     ) -> pb.DeclareSelectionResponse:
-        """Bind a number to a pattern."""
+        """Bind an ID to a pattern."""
         return self._handler(request.client, context).selection(request)
 
     async def DeclarePublisher(
@@ -112,11 +112,11 @@ class ConduitServicer(GeneratedServicer):
         return self._handler(request.client, context).subscriber(request)
 
     async def DeclareToken(self, request: pb.DeclareTokenRequest, context: Context) -> pb.DeclareTokenResponse:
-        """Declare that something is alive."""
+        """Declare a liveliness token."""
         return self._handler(request.client, context).token(request)
 
     async def Undeclare(self, request: pb.UndeclareRequest, context: Context) -> pb.UndeclareResponse:
-        """Forget something."""
+        """Withdraw a declaration."""
         node, client = self._client(request.client, context)
         node.attachments.undeclare(client, request.declaration)
         return pb.UndeclareResponse()
@@ -158,7 +158,7 @@ class ConduitServicer(GeneratedServicer):
                     node.attachments.undeclare(client, request.subscriber)
 
     async def Pull(self, request: pb.PullRequest, context: Context) -> pb.PullResponse:
-        """Ask for what peers keep."""
+        """Request the samples that peers have buffered."""
         node, client = self._client(request.client, context)
         subscriber = node.attachments.get(client, request.subscriber, Subscriber)
         with translate_errors("subscriber"):
@@ -167,7 +167,7 @@ class ConduitServicer(GeneratedServicer):
         return pb.PullResponse()
 
     async def Query(self, request: pb.QueryRequest, context: Context) -> AsyncIterator[pb.QueryResponse]:
-        """Ask all peers."""
+        """Query all peers."""
         node = self._node()
         with self._running(QueryStream(node.runtime)) as stream, translate_errors("uri"):
             async for response in stream.run(request):
@@ -191,7 +191,7 @@ class ConduitServicer(GeneratedServicer):
                     node.attachments.undeclare(client, number)
 
     async def WatchPeers(self, request: pb.WatchPeersRequest, context: Context) -> AsyncIterator[pb.WatchPeersResponse]:
-        """Tell of peers as they come and go."""
+        """Stream the current peers, then each session change."""
         node = self._node()
         with node.peers.watched() as watch, self._set_on_shutdown(watch.changed):
             yield pb.WatchPeersResponse(events=map(connected_event, node.runtime.peers))
@@ -204,7 +204,7 @@ class ConduitServicer(GeneratedServicer):
     async def ListDeclarations(
         self, request: pb.ListDeclarationsRequest, context: Context
     ) -> pb.ListDeclarationsResponse:
-        """List declarations by pages."""
+        """List one page of declarations."""
         node = self._node()
         if request.page_size > MAX_PAGE_SIZE:
             raise invalid("page_size", f"is {request.page_size}: must be at most {MAX_PAGE_SIZE}")
@@ -229,7 +229,7 @@ class ConduitServicer(GeneratedServicer):
                 yield known
 
     async def CloseSession(self, request: pb.CloseSessionRequest, context: Context) -> pb.CloseSessionResponse:
-        """End a session."""
+        """Close the session with a peer."""
         node = self._node()
         peers, reason = node.runtime.peers, request.reason or DEFAULT_CLOSE_REASON
         match request.WhichOneof("peer"):
@@ -249,12 +249,12 @@ class ConduitServicer(GeneratedServicer):
         return pb.CloseSessionResponse(peer_id=peer_id)
 
     async def GetNode(self, request: pb.GetNodeRequest, context: Context) -> pb.GetNodeResponse:
-        """Tell how the node is."""
+        """Return the node's status."""
         return node_status(self._node())
 
     @contextmanager
     def _running(self, stream: S) -> Iterator[S]:
-        """Ends the stream with the service."""
+        """Register a stream to be ended at shutdown."""
         self._streams.add(stream)
         try:
             yield stream
@@ -263,12 +263,12 @@ class ConduitServicer(GeneratedServicer):
 
     @contextmanager
     def _set_on_shutdown(self, changed: asyncio.Event) -> Iterator[None]:
-        """Sets the event, too, when the service ends."""
+        """Set an event if the service shuts down during the context."""
         with self._running(_ShutdownNotifier(changed)):
             yield
 
     async def _wait_for_event(self, changed: asyncio.Event) -> bool:
-        """Wait for news. Raises `UnavailableError` when it is the end of the service."""
+        """Wait for an event and clear it. Raises `UnavailableError` at shutdown."""
         await changed.wait()
         changed.clear()
         if self._ending.is_set():
@@ -279,7 +279,7 @@ class ConduitServicer(GeneratedServicer):
         return DeclarationHandler(*self._client(token, context))
 
     def _client(self, token: bytes, context: Context) -> tuple[ServiceNode, Attachment]:
-        """The node, and who calls. Raises `NotFoundError`."""
+        """Return the node and the caller's attachment. Raises `NotFoundError`."""
         node = self._node()
         return node, node.attachments.find(token, caller_of(context).names)
 

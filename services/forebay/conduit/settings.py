@@ -1,4 +1,4 @@
-"""What can be set of the service beside its node."""
+"""Defaults and limits for the gRPC clients of a node."""
 
 from __future__ import annotations
 
@@ -10,19 +10,19 @@ from forebay.conduit.core.conduits.publisher import Congestion
 
 @dataclass(frozen=True)
 class ClientSettings:
-    """What clients may have, and what holds for those that do not say."""
+    """Publisher defaults and client quotas."""
 
     congestion: Congestion = Congestion.BLOCK
-    """Of publishers that do not say."""
+    """Default congestion policy."""
     deadline: float = inf
-    """Likewise: seconds that samples wait for room."""
+    """Default number of seconds that samples wait for window space."""
     resources: int = 10_000
-    """Resources, selections and tokens that clients have together."""
+    """Maximum resources, selections and tokens of all clients together."""
     publishers: int = 10_000
-    """Publishers that clients have together."""
+    """Maximum publishers of all clients together."""
     subscribers: int = 10_000
-    """Subscribers that clients have together."""
+    """Maximum subscribers of all clients together."""
     queued_samples: int = 16_384
-    """Samples that wait for one subscriber to be read."""
+    """Maximum unread samples per subscriber."""
     spill_buffer_bytes: int = 16 << 20
-    """Octets of samples of one publisher that are on their way to the Spill, or back."""
+    """Maximum bytes per publisher held in memory on their way to the Spill."""

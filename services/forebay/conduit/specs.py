@@ -1,4 +1,4 @@
-"""What the spec of a ConduitNode means for its parts."""
+"""Converts a ConduitNode spec into core, transport and client settings."""
 
 from __future__ import annotations
 
@@ -33,13 +33,13 @@ if TYPE_CHECKING:
     from forebay.api.v1alpha1.conduits import Extras as ExtrasSpec
 
 DERIVED_ID_BYTES = 15
-"""Of an id that is made of a uid; one more octet tells pods of a resource apart."""
+"""Length of the part of a peer ID that is derived from the UID. One more byte holds the pod ordinal."""
 ANY = "::"
-"""The address that stands for all, of IPv4 too."""
+"""The dual-stack wildcard address."""
 
 
 def derive_peer_id(node: ConduitNode, ordinal: int) -> bytes:
-    """By what peers know the pod of that number: the same after a restart."""
+    """Return the peer ID of a pod. It is stable across restarts."""
     spec = node.spec
     if spec.peer_id:
         return bytes.fromhex(spec.peer_id) + (bytes([ordinal]) if ordinal else b"")
@@ -47,7 +47,7 @@ def derive_peer_id(node: ConduitNode, ordinal: int) -> bytes:
 
 
 def node_settings(spec: ConduitNodeSpec, peer_id: bytes, keys: Mapping[int, bytes]) -> NodeSettings:
-    """The core's part; `keys` seal datagrams, if there are any. Raises `FieldError`."""
+    """Build the core settings. Raises `FieldError`."""
     bits = LONG_NUMBER_BITS if spec.numbers is NumberLength.LONG else DEFAULT_NUMBER_BITS
     multicast = spec.listeners.multicast
     conduits = tuple(conduit_settings(each, bits, f"spec.conduits[{at}]") for at, each in enumerate(spec.conduits))
@@ -73,7 +73,7 @@ def node_settings(spec: ConduitNodeSpec, peer_id: bytes, keys: Mapping[int, byte
 
 
 def conduit_settings(conduit: Conduit, number_bits: int, field: str) -> ConduitSettings:
-    """One conduit. Raises `FieldError`."""
+    """Build the settings of one conduit. Raises `FieldError`."""
     window, synch = conduit.window, conduit.synch
     try:
         return ConduitSettings(
@@ -93,7 +93,7 @@ def conduit_settings(conduit: Conduit, number_bits: int, field: str) -> ConduitS
 
 
 def build_extras(spec: ExtrasSpec) -> Extras:
-    """What is offered to nodes of our own kind."""
+    """Return the extensions to offer to other Forebay nodes."""
     chosen = {
         Extra.FRAGMENTS: spec.fragments.enabled,
         Extra.HISTORY: spec.history,
@@ -106,18 +106,18 @@ def build_extras(spec: ExtrasSpec) -> Extras:
 
 
 def transport_settings(spec: ConduitNodeSpec, address: str, others: Sequence[str]) -> TransportSettings:
-    """Where it listens, and whom it seeks; `address`: where the spec names none. Raises `FieldError`."""
+    """Build the transport settings. `address` is the default listen address. Raises `FieldError`."""
     listeners = spec.listeners
     udp, tcp, group = listeners.udp, listeners.tcp, listeners.multicast
     host = udp.address or address
     if group and ":" in host:
         if udp.address or host != ANY:
             raise FieldError("spec.listeners.udp.address", f"is {host}: multicast requires an IPv4 address")
-        host = "0.0.0.0"  # noqa: S104 the same of IPv4
+        host = "0.0.0.0"  # noqa: S104 the IPv4 wildcard
     return TransportSettings(
         listen=Endpoint("udp", host, udp.port),
         group=Endpoint("udp", group.group, group.port) if group else None,
-        interface=(group and group.interface) or "0.0.0.0",  # noqa: S104 the system's own choice
+        interface=(group and group.interface) or "0.0.0.0",  # noqa: S104 the kernel picks the interface
         streams=Endpoint("tcp", tcp.address or address, tcp.port) if tcp else None,
         max_streams=spec.limits.peers,
         socket_octets=spec.limits.socket_buffer,
@@ -127,7 +127,7 @@ def transport_settings(spec: ConduitNodeSpec, address: str, others: Sequence[str
 
 
 def client_settings(spec: ConduitNodeSpec) -> ClientSettings:
-    """What clients may have."""
+    """Build the client defaults and quotas."""
     congestion, limits = spec.congestion, spec.limits
     return ClientSettings(
         congestion=Congestion(congestion.policy.value),
@@ -141,12 +141,12 @@ def client_settings(spec: ConduitNodeSpec) -> ClientSettings:
 
 
 def declared_qos(resource: DeclaredResource) -> DeclaredQos:
-    """What is told of a resource that the node declares as it starts."""
+    """Return the QoS of a resource that is declared in the spec."""
     return DeclaredQos(resource.reliable, Durability[resource.durability.name] if resource.durability else None)
 
 
 def lasting(spec: ConduitNodeSpec) -> dict[str, Any]:
-    """What holds for as long as the service runs, by its field."""
+    """Return the values that can only change with a restart, by field path."""
     listeners, scouting, limits = spec.listeners, spec.scouting, spec.limits
     secret = spec.authentication
     return {

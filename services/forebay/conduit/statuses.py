@@ -1,4 +1,4 @@
-"""How peers, declarations and the node are, as the API tells it."""
+"""Builds the protobuf responses that describe the node, its peers and its declarations."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ KINDS = {
 
 
 def node_status(node: ServiceNode) -> pb.GetNodeResponse:
-    """How a node is."""
+    """Build the response to GetNode."""
     runtime, counters, clients = node.runtime, node.counters, node.attachments
     streams, authenticator = runtime.engine.stream_address, runtime.core.authenticator
     group = runtime.settings.group_address
@@ -65,12 +65,12 @@ def node_status(node: ServiceNode) -> pb.GetNodeResponse:
 
 
 def resources(node: ServiceNode) -> int:
-    """How many resources are known."""
+    """Return the number of known resources."""
     return len(node.runtime.core.declarations.routing.names.resources)
 
 
 def peer_status(node: ServiceNode, peer: Peer) -> pb.PeerStatus:
-    """How a peer is."""
+    """Build the status of one peer."""
     writer = node.runtime.core.transmission.find(-peer.index - 1)
     status = pb.PeerStatus(
         peer_id=peer.peer_id,
@@ -86,7 +86,7 @@ def peer_status(node: ServiceNode, peer: Peer) -> pb.PeerStatus:
 
 
 def connected_event(peer: Peer) -> pb.PeerEvent:
-    """A peer that was there before anybody watched."""
+    """Build a CONNECTED event for a session that predates the watch."""
     event = pb.PeerEvent(change=pb.PEER_CHANGE_CONNECTED, peer_id=peer.peer_id, address=address_text(peer.address))
     since = time.time() - (time.monotonic() - peer.established_at)
     event.time.FromMilliseconds(round(since * 1000))
@@ -94,7 +94,7 @@ def connected_event(peer: Peer) -> pb.PeerEvent:
 
 
 def peer_event(event: PeerEvent) -> pb.PeerEvent:
-    """A change of a session, which has just happened."""
+    """Convert a session event, stamping it with the current time."""
     message = pb.PeerEvent(
         change=PEER_CHANGES[event.change],
         peer_id=event.peer_id,
@@ -107,30 +107,30 @@ def peer_event(event: PeerEvent) -> pb.PeerEvent:
 
 
 def declaration_event(event: DeclarationEvent, own: bytes) -> pb.DeclarationEvent:
-    """What has happened to a declaration; `own`: the node's id."""
+    """Convert a declaration event. `own` is this node's peer ID."""
     declaration = pb.Declaration(peer_id=event.peer_id or own, kind=KINDS[event.kind], rid=event.rid, uri=event.uri)
     return pb.DeclarationEvent(change=CHANGES[event.change], declaration=declaration, reason=event.reason)
 
 
 def declaration(known: KnownDeclaration, own: bytes) -> pb.Declaration:
-    """A declaration; `own`: the node's id."""
+    """Convert a declaration. `own` is this node's peer ID."""
     mode = cast("pb.SubscriptionMode", known.mode)
     return pb.Declaration(peer_id=known.peer_id or own, kind=KINDS[known.kind], rid=known.rid, uri=known.uri, mode=mode)
 
 
 Key = tuple[str, str, int, bytes]
-"""By what declarations are in order: URI, kind, number and peer."""
+"""Sort key of a declaration: URI, kind, ID and peer."""
 
 
 def sort_key(known: KnownDeclaration) -> Key:
-    """Where a declaration is among all."""
+    """Return the sort key of a declaration."""
     return known.uri, known.kind.value, known.rid, known.peer_id
 
 
 def paginate(found: Iterable[KnownDeclaration], after: str, count: int) -> tuple[list[KnownDeclaration], str]:
-    """The first `count` behind the place `after`, and the place of the last one if there are more.
+    """Return up to `count` declarations after the page token `after`, and the next token, or "" at the end.
 
-    Raises `ValueError` when `after` is no place.
+    Raises `ValueError` if the token is invalid.
     """
     if after:
         cursor = decode_page_token(after)
@@ -140,12 +140,12 @@ def paginate(found: Iterable[KnownDeclaration], after: str, count: int) -> tuple
 
 
 def encode_page_token(known: KnownDeclaration) -> str:
-    """The place of a declaration, as text."""
+    """Return the token of the page that follows a declaration."""
     uri, kind, rid, peer_id = sort_key(known)
     return f"{uri} {kind} {rid} {peer_id.hex()}"
 
 
 def decode_page_token(token: str) -> Key:
-    """The place that a token tells. Raises `ValueError`."""
+    """Return the sort key in a page token. Raises `ValueError`."""
     uri, kind, rid, peer_id = token.split(" ")
     return uri, kind, int(rid), bytes.fromhex(peer_id)

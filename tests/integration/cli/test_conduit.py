@@ -111,7 +111,7 @@ async def test_a_device_at_the_edge_is_heard_and_told_what_to_do(example):
         assert {line.split()[1] for line in lines} == {declared["peer_id"][:16]}
         told = await example.conduit("pub", "/edge/oven/set", "180", "--output", "json")
         assert told.json()["accepted"] == 1
-        assert await line_of(edge) == "now for 180 degrees"
+        assert await line_of(edge) == "target set to 180 degrees"
         node = (await example.conduit("peers", "--output", "json")).json()
         assert declared["peer_id"] in [peer["peer_id"] for peer in node["peers"]]
         table = (await example.conduit("peers")).out

@@ -1,1 +1,1 @@
-"""`forebay conduit`."""
+"""The `forebay conduit` commands."""

@@ -1,4 +1,4 @@
-"""A bridge from conduit to zenoh, as this process."""
+"""Runs the zenoh bridge for `forebay conduit bridge`."""
 
 import asyncio
 import signal
@@ -25,7 +25,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class BridgeOptions(NamedTuple):
-    """What the command line tells of a bridge."""
+    """The command-line options of the bridge."""
 
     network: str
     outward: list[str]
@@ -40,11 +40,11 @@ class BridgeOptions(NamedTuple):
     connect: list[str]
     zenoh_listen: list[str]
     keys: list[str]
-    """Each ID=FILE."""
+    """Authentication keys, each as ID=FILE."""
 
 
 async def run_bridge(options: BridgeOptions) -> None:
-    """Bring samples over until a signal ends it. Raises `InputError`, `BridgeSettingError`."""
+    """Run the bridge until SIGINT or SIGTERM. Raises `InputError`, `BridgeSettingError`."""
     if find_spec("zenoh") is None:
         raise InputError("zenoh is not installed", install_hint("zenoh"))
     bridge = build_bridge(options)
@@ -62,7 +62,7 @@ async def run_bridge(options: BridgeOptions) -> None:
 
 
 def build_bridge(options: BridgeOptions) -> "Bridge":
-    """The bridge. Raises `InputError`, `BridgeSettingError`."""
+    """Create the bridge. Raises `InputError`, `BridgeSettingError`."""
     from forebay.client.bridge import Bridge, BridgeSettings, ZenohSettings
 
     settings = BridgeSettings(options.network, tuple(options.outward), tuple(options.inward), options.prefix)
@@ -75,7 +75,7 @@ def build_bridge(options: BridgeOptions) -> "Bridge":
 
 
 def parse_key(text: str) -> tuple[int, bytes]:
-    """A key by its id, from ID=FILE. Raises `InputError`, `OSError`."""
+    """Parse ID=FILE and return the key ID and the file's content. Raises `InputError`, `OSError`."""
     number, separator, file = text.partition("=")
     if not (separator and number.isascii() and number.isdecimal()):
         raise InputError(f"invalid --key {text}", "Specify ID=FILE, such as 1=/etc/forebay/key.")
@@ -83,7 +83,7 @@ def parse_key(text: str) -> tuple[int, bytes]:
 
 
 def as_input_error(make: Callable[[], T]) -> T:
-    """What is made. Raises `InputError` when a setting of the node is wrong."""
+    """Return `make()`, converting an invalid node setting to `InputError`."""
     try:
         return make()
     except ConduitError as error:

@@ -1,10 +1,10 @@
-"""What the options of `forebay conduit` may be."""
+"""Enumerated option values of `forebay conduit`."""
 
 from enum import StrEnum
 
 
 class CongestionChoice(StrEnum):
-    """What becomes of samples that the window has no room for."""
+    """Values of `--congestion`."""
 
     BLOCK = "block"
     DROP = "drop"
@@ -13,7 +13,7 @@ class CongestionChoice(StrEnum):
 
 
 class SlowChoice(StrEnum):
-    """What becomes of samples that are not read soon enough."""
+    """Values of `--slow`."""
 
     DROP = "drop"
     HOLD = "hold"
@@ -21,14 +21,14 @@ class SlowChoice(StrEnum):
 
 
 class ModeChoice(StrEnum):
-    """How samples come."""
+    """Values of `--mode`."""
 
     PUSH = "push"
     PULL = "pull"
 
 
 class KindChoice(StrEnum):
-    """Kinds of declarations."""
+    """Values of `--kind`."""
 
     RESOURCE = "resource"
     PUBLISHER = "publisher"

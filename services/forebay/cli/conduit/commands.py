@@ -1,4 +1,4 @@
-"""`forebay conduit`: using a running node of conduit, or being one at the edge."""
+"""Command and option definitions of `forebay conduit`."""
 
 from collections.abc import Coroutine
 from pathlib import Path
@@ -122,7 +122,7 @@ def conduit() -> None:
 def bridge(
     peer: PeersOption = None,
     group: GroupOption = "",
-    interface: InterfaceOption = "0.0.0.0",  # noqa: S104 the system's own choice
+    interface: InterfaceOption = "0.0.0.0",  # noqa: S104 the kernel picks the interface
     listen: BridgeListenOption = "udp/0.0.0.0:0",
     key: KeysOption = None,
     connect: ConnectOption = None,
@@ -134,10 +134,10 @@ def bridge(
     prefix: PrefixOption = "",
     network: NetworkOption = "conduit",
 ) -> None:
-    """Bring samples over between nodes of conduit and programs with zenoh 1.x, until Ctrl-C.
+    """Forward samples between conduit nodes and zenoh 1.x applications until Ctrl-C.
 
-    The URI /plant/oven is the key plant/oven. It needs the zenoh extra. While zenoh is away, samples for it are left
-    out and counted: nodes are not held up.
+    The URI /plant/oven maps to the key plant/oven. Requires the zenoh extra. While zenoh is unavailable, samples for it
+    are dropped and counted, so conduit nodes are not blocked.
     """
     import uvloop
 
@@ -217,9 +217,9 @@ def pub(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Publish samples, and tell what became of them. Exit status 1 when some were not accepted.
+    """Publish samples and print the outcome. Exits with status 1 if any were not accepted.
 
-    What nobody subscribes to goes nowhere, and counts as accepted.
+    Samples without subscribers are discarded and count as accepted.
     """
     from forebay.cli.conduit.edge import edge_settings
     from forebay.cli.conduit.publish import PublishOptions, publish_by_service, publish_embedded
@@ -269,7 +269,7 @@ def sub(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Print samples as they come, each with its URI and the id of the peer that published it."""
+    """Print samples as they arrive, each with its URI and the ID of the publishing peer."""
     from forebay.cli.conduit.edge import edge_settings
     from forebay.cli.conduit.subscribe import SubscribeOptions, subscribe_by_service, subscribe_embedded
 
@@ -287,7 +287,7 @@ def peers(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show the node, and the peers that it has sessions with."""
+    """Show the node's status and its connected peers."""
     from forebay.cli.conduit.views import show_peers, watch_peers
 
     _run((watch_peers if watch else show_peers)(address, tls, output))
@@ -305,7 +305,7 @@ def declarations(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show what the node and its peers have declared, by URI."""
+    """List the declarations of the node and its peers, sorted by URI."""
     from forebay.cli.conduit.views import show_declarations
 
     _run(show_declarations(prefix, kind, peer, address, tls, output))
@@ -322,7 +322,7 @@ def query(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Ask all peers, and print their answers as they come. Exit status 1 when a peer did not answer."""
+    """Query all peers and print their replies. Exits with status 1 if a peer did not reply."""
     from forebay.cli.conduit.views import run_query
 
     _run(run_query(pattern, payload, deadline, address, tls, output))
@@ -338,7 +338,7 @@ def close(
     address: ConduitAddressOption = DEFAULT_CONDUIT,
     tls: TlsOption = None,
 ) -> None:
-    """End the session with a peer. One that looks for the node has another session soon."""
+    """Close the session with a peer. A peer that is still scouting reconnects soon afterwards."""
     from forebay.cli.conduit.views import close_session
 
     _run(close_session(peer, reason, address, tls))

@@ -1,4 +1,4 @@
-"""A node of conduit that is this command, without a service."""
+"""Settings and error handling for the embedded node that `pub` and `sub` run with `--join`."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -11,10 +11,7 @@ from forebay.conduit.core.errors import ConduitError
 
 
 def edge_settings(listen: str, join: Sequence[str], keys: Sequence[str]) -> ConduitNodeSettings:
-    """Where it listens, and whom it seeks: peers, and a group at most; `keys`: each ID=FILE.
-
-    Raises `InputError`, `OSError`.
-    """
+    """Build the node settings from `--udp`, `--join` and `--key`. Raises `InputError`, `OSError`."""
     groups = [endpoint for endpoint in join if _is_group(endpoint)]
     if len(groups) > 1:
         raise InputError("--join specifies several multicast groups", "A node can join only one group.")
@@ -32,7 +29,7 @@ def _is_group(endpoint: str) -> bool:
 
 @contextmanager
 def edge_errors() -> Iterator[None]:
-    """Turns what a node raises into what a user is told."""
+    """Convert the errors of an embedded node to `InputError`."""
     try:
         yield
     except ConduitError as error:

@@ -1,4 +1,4 @@
-"""Publishing what files, lines or the command line hold, by a service or as a node at the edge."""
+"""Implements `forebay conduit pub`, through a service or an embedded node."""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
@@ -24,12 +24,12 @@ CONGESTIONS = {
     CongestionChoice.SPILL: pb.CONGESTION_SPILL,
 }
 DRAIN_SECONDS = 30.0
-"""At the end, for peers to acknowledge what was published."""
+"""Maximum wait for the peers' acknowledgements before exiting."""
 
 
 @dataclass(frozen=True)
 class PublishOptions:
-    """What is published, and how."""
+    """The publisher options from the command line."""
 
     uri: str
     reliable: bool | None
@@ -40,7 +40,7 @@ class PublishOptions:
     history: int
 
     def source(self, samples: Sequence[str], paths: Sequence[Path], *, lines: bool) -> AsyncIterator[bytes]:
-        """The samples. Raises `InputError`."""
+        """Return the samples from the arguments and files. Raises `InputError` if there are neither."""
         if not (samples or paths):
             raise InputError("there is nothing to publish", "Specify samples or --file; - is standard input.")
         return bodies_of(samples, paths, lines)
@@ -48,7 +48,7 @@ class PublishOptions:
 
 @dataclass
 class PublishCounts:
-    """Samples, by what became of them."""
+    """Sample counts by outcome."""
 
     accepted: int = 0
     spilled: int = 0
@@ -58,7 +58,7 @@ class PublishCounts:
     problem: str = ""
 
     def add(self, published: PublishResult) -> None:
-        """A batch is settled."""
+        """Count the outcome of a batch."""
         self.accepted += published.accepted
         self.spilled += published.spilled
         self.dropped += published.dropped
@@ -67,7 +67,7 @@ class PublishCounts:
         self.problem = self.problem or published.problem
 
     def show(self, output: Output) -> None:
-        """Print them. Raises `UndoneError` when some were not accepted."""
+        """Print the counts. Raises `UndoneError` if any sample was not accepted."""
         counts = {name: value for name, value in vars(self).items() if name != "problem"}
         if output is Output.JSON:
             print_json(vars(self))
@@ -80,7 +80,7 @@ class PublishCounts:
 async def publish_by_service(
     options: PublishOptions, source: AsyncIterator[bytes], address: str, tls: Path | None, output: Output
 ) -> None:
-    """Publish by a node that runs as a service. Raises `ServiceError`, `UndoneError`."""
+    """Publish through a running service. Raises `ServiceError`, `UndoneError`."""
     counts = PublishCounts()
     congestion = CONGESTIONS[options.congestion] if options.congestion else None
     async with (
@@ -108,7 +108,7 @@ async def publish_embedded(
     wait_seconds: float,
     output: Output,
 ) -> None:
-    """Publish as a node. Raises `InputError`, `UndoneError`."""
+    """Publish through an embedded node. Raises `InputError`, `UndoneError`."""
     if options.congestion is CongestionChoice.SPILL:
         raise InputError("--congestion spill needs a service", "Omit --join, or choose another congestion policy.")
     counts = PublishCounts()
@@ -132,7 +132,7 @@ async def publish_embedded(
 
 
 async def _write_sample(publisher: Publisher, sample: bytes) -> PublishResult:
-    """What became of a sample."""
+    """Write one sample and return its outcome."""
     try:
         accepted = await publisher.write([sample])
     except ExpiredError:
@@ -143,7 +143,7 @@ async def _write_sample(publisher: Publisher, sample: bytes) -> PublishResult:
 
 
 async def _wait_for_subscriber(node: Node, uri: str, wait_seconds: float) -> None:
-    """Wait until somebody subscribes. Raises `InputError` when nobody does."""
+    """Wait until a peer subscribes to `uri`. Raises `InputError` on timeout."""
     participant = node.participant
 
     def subscribed() -> bool:

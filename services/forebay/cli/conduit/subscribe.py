@@ -1,4 +1,4 @@
-"""Printing samples as they come, from a service or as a node at the edge."""
+"""Implements `forebay conduit sub`, through a service or an embedded node."""
 
 from base64 import b64encode
 from dataclasses import dataclass
@@ -17,12 +17,12 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 MODES = {ModeChoice.PUSH: pb.SUBSCRIPTION_MODE_PUSH, ModeChoice.PULL: pb.SUBSCRIPTION_MODE_PULL}
 SLOW = {SlowChoice.DROP: pb.SLOW_DROP, SlowChoice.HOLD: pb.SLOW_HOLD, SlowChoice.END: pb.SLOW_END}
 SHORT_ID_BYTES = 8
-"""Octets of a peer's id that a line has room for."""
+"""Number of peer ID bytes shown in text output."""
 
 
 @dataclass(frozen=True)
 class SubscribeOptions:
-    """What is subscribed to."""
+    """The subscriber options from the command line."""
 
     pattern: str
     limit: int | None
@@ -32,7 +32,7 @@ class SubscribeOptions:
 
 
 class SamplePrinter:
-    """Prints samples, until there are as many as are wanted."""
+    """Prints samples up to the `--limit`."""
 
     def __init__(self, options: SubscribeOptions, output: Output) -> None:
         self._left = options.limit
@@ -40,7 +40,7 @@ class SamplePrinter:
         self._missed = 0
 
     def show(self, uri: str, rid: int, peer_id: bytes, samples: "list[bytes] | Any") -> bool:
-        """Print some; whether they are all that is wanted."""
+        """Print samples and return whether the limit is reached."""
         for sample in samples:
             self._print(uri or f"#{rid}", peer_id, sample)
             if self._left is not None:
@@ -50,7 +50,7 @@ class SamplePrinter:
         return False
 
     def report_missed(self, missed: int) -> None:
-        """So many were left out until now."""
+        """Print a notice if the total of dropped samples has increased."""
         if missed > self._missed and self._output is Output.TABLE:
             print(f"({missed - self._missed} samples dropped: they arrive faster than they are read)", flush=True)
         self._missed = missed
@@ -64,7 +64,7 @@ class SamplePrinter:
 
 
 def sample_to_json(sample: bytes) -> dict[str, str]:
-    """A sample as JSON holds it: its text, or base64 where it is none."""
+    """Return a sample as `text`, or as `base64` if it is not valid UTF-8."""
     try:
         return {"text": sample.decode()}
     except UnicodeDecodeError:
@@ -72,7 +72,7 @@ def sample_to_json(sample: bytes) -> dict[str, str]:
 
 
 async def subscribe_by_service(options: SubscribeOptions, address: str, tls: Path | None, output: Output) -> None:
-    """Subscribe by a node that runs as a service. Raises `ServiceError`."""
+    """Subscribe through a running service. Raises `ServiceError`."""
     printer = SamplePrinter(options, output)
     async with (
         ConduitClient.connect(address, tls) as client,
@@ -93,7 +93,7 @@ async def subscribe_by_service(options: SubscribeOptions, address: str, tls: Pat
 
 
 async def subscribe_embedded(options: SubscribeOptions, settings: ConduitNodeSettings, output: Output) -> None:
-    """Subscribe as a node: what it does not read stays with the senders. Raises `InputError`."""
+    """Subscribe through an embedded node, which applies backpressure to the senders. Raises `InputError`."""
     if options.mode is ModeChoice.PULL:
         raise InputError("--mode pull needs a service", "Omit --join or --mode.")
     printer = SamplePrinter(options, output)

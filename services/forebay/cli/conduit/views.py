@@ -1,4 +1,4 @@
-"""Showing the peers and declarations of a running node, asking its peers, and ending sessions."""
+"""Implements the `peers`, `declarations`, `query` and `close` commands of `forebay conduit`."""
 
 import sys
 from pathlib import Path
@@ -39,7 +39,7 @@ async def show_peers(address: str, tls: Path | None, output: Output) -> None:
 
 
 def node_rows(node: pb.GetNodeResponse) -> list[tuple[str, object]]:
-    """Its places and figures by name."""
+    """Return the node's addresses and counters as table rows."""
     endpoints = [("datagrams", node.address), ("streams", node.stream_address), ("group", node.group)]
     return [
         *((name, endpoint) for name, endpoint in endpoints if endpoint),
@@ -55,14 +55,14 @@ def node_rows(node: pb.GetNodeResponse) -> list[tuple[str, object]]:
 
 
 def peer_row(peer: pb.PeerStatus) -> tuple[object, ...]:
-    """A peer as a row of a table."""
+    """Format a peer as a table row."""
     lease = f"{peer.lease.ToMilliseconds() / 1000:g} s" if peer.HasField("lease") else "unlimited"
     extras = " ".join(peer.extras)
     return (peer.peer_id.hex(), peer.address, lease, peer.since.ToJsonString(), peer.unacknowledged, extras)
 
 
 async def watch_peers(address: str, tls: Path | None, output: Output) -> None:
-    """Print peers, and each that comes or goes, for ever."""
+    """Print the current peers, then each session change until interrupted."""
     async with ConduitClient.connect(address, tls) as client:
         async for events in client.watch_peers():
             for event in events:
@@ -73,7 +73,7 @@ async def watch_peers(address: str, tls: Path | None, output: Output) -> None:
 
 
 def peer_line(event: pb.PeerEvent) -> str:
-    """A change of a session as a line."""
+    """Format a session event as one line."""
     more = f": {event.reason}" if event.reason else ""
     if event.previous and event.previous != event.peer_id:
         more = f" (previously {event.previous.hex()})"
@@ -97,7 +97,7 @@ async def show_declarations(
 
 
 def declaration_row(each: pb.Declaration, own: bytes) -> tuple[object, ...]:
-    """A declaration as a row of a table."""
+    """Format a declaration as a table row."""
     who = "this node" if each.peer_id == own else each.peer_id.hex()
     mode = short_name(_MODE, each.mode) if each.mode else ""
     return (each.uri, short_name(_KIND, each.kind), each.rid, who, mode)
@@ -106,7 +106,7 @@ def declaration_row(each: pb.Declaration, own: bytes) -> tuple[object, ...]:
 async def run_query(
     pattern: str, payload: str, deadline: float, address: str, tls: Path | None, output: Output
 ) -> None:
-    """Print answers as they come. Raises `UndoneError` when a peer did not answer."""
+    """Send a query and print the replies. Raises `UndoneError` if a peer did not reply in full."""
     silent: list[str] = []
     async with ConduitClient.connect(address, tls) as client:
         async for response in client.query(pattern, payload.encode(), deadline=deadline):
@@ -118,7 +118,7 @@ async def run_query(
 
 
 def print_reply(reply: pb.Reply, output: Output) -> None:
-    """Print one answer, on a line of its own."""
+    """Print one reply on one line."""
     if output is Output.JSON:
         print_json_line({"uri": reply.uri, "peer": reply.peer_id.hex(), **sample_to_json(reply.payload)})
     else:
@@ -127,7 +127,7 @@ def print_reply(reply: pb.Reply, output: Output) -> None:
 
 
 async def close_session(peer: str, reason: str, address: str, tls: Path | None) -> None:
-    """End a session, and tell whose it was."""
+    """Close a session and print the peer's ID."""
     async with ConduitClient.connect(address, tls) as client:
         if "/" in peer:
             peer_id = await client.close_session(address=peer, reason=reason)
@@ -137,7 +137,7 @@ async def close_session(peer: str, reason: str, address: str, tls: Path | None) 
 
 
 def parse_peer_id(where: str, text: str) -> bytes:
-    """An id of hexadecimal digits. Raises `InputError`."""
+    """Parse a hexadecimal peer ID. Raises `InputError`."""
     try:
         return bytes.fromhex(text)
     except ValueError:
@@ -147,7 +147,7 @@ def parse_peer_id(where: str, text: str) -> bytes:
 
 
 def hex_ids(value: Any) -> Any:
-    """Octets, which are ids, as hexadecimal digits."""
+    """Recursively convert bytes values, which are peer IDs, to hexadecimal strings."""
     if isinstance(value, dict):
         return {name: hex_ids(each) for name, each in value.items()}
     if isinstance(value, list):

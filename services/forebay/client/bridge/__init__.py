@@ -1,6 +1,7 @@
-"""A bridge between nodes of conduit and programs with zenoh 1.x: samples go over both ways, under names that map.
+"""A bridge that forwards samples in both directions between conduit nodes and zenoh 1.x applications.
 
-It needs the extra `zenoh`. It is a node among the others, and a session of zenoh: neither network goes through it.
+It requires the `zenoh` extra. The bridge is an ordinary conduit node plus a zenoh session, so neither network depends
+on it.
 """
 
 from forebay.client.bridge.bridge import Bridge

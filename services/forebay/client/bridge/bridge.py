@@ -1,4 +1,4 @@
-"""Samples on their way over, in both directions."""
+"""Forwards samples between a conduit node and a zenoh session."""
 
 from __future__ import annotations
 
@@ -31,9 +31,9 @@ if TYPE_CHECKING:
 NETWORK_TAG_BYTES = 8
 RANDOM_ID_BYTES = 8
 KEY_CACHE_SIZE = 4096
-"""Names whose URIs are remembered, for each pattern."""
+"""Number of key-to-URI conversions cached per pattern."""
 RETRY_DELAY = 0.01
-"""Seconds until samples are tried again for which the node's own subscribers had no room."""
+"""Seconds before retrying a write that raised `WindowFullError`."""
 LOG_INTERVAL = 60.0
 
 log = structlog.stdlib.get_logger(__name__)
@@ -41,31 +41,39 @@ log = structlog.stdlib.get_logger(__name__)
 
 @dataclass
 class BridgeCounters:
-    """Samples, counted."""
+    """Counts of forwarded and dropped samples."""
 
     outward: int = 0
-    """That went to zenoh."""
+    """Forwarded to zenoh."""
     inward: int = 0
-    """That came from zenoh, and were written."""
+    """Forwarded from zenoh."""
     unnamed: int = 0
-    """Left out: their resource or key has no name on the other side."""
+    """Dropped because the URI or key has no equivalent on the other side."""
     away: int = 0
-    """Left out: there was no session of zenoh."""
+    """Dropped because there was no zenoh session."""
     refused: int = 0
-    """Left out: no peer takes samples so large."""
+    """Dropped because they were too large for the peers."""
     deleted: int = 0
-    """Left out: keys that were deleted, for which conduit has no word."""
+    """Zenoh deletions, which have no equivalent in conduit."""
 
 
 class Bridge:
-    """A node of conduit and a session of zenoh, and samples that go over.
+    """A conduit node and a zenoh session that forward samples to each other while `run` is running.
 
-    Peers tell a bridge by the first half of its id, which is made of the network's name: none takes from another what
-    that has brought. Use `run`.
+    The first half of the bridge's peer ID is a hash of the network name. To prevent loops, a bridge ignores samples
+    from other bridges of the same network.
+
+    Args:
+        settings: The patterns to forward and the key mapping.
+        node: Settings of the conduit node. Its `peer_id` is replaced.
+        session: Settings of the zenoh session.
+
+    Raises:
+        BridgeSettingError: The zenoh settings are invalid.
+        SettingError: The node settings are invalid.
     """
 
     def __init__(self, settings: BridgeSettings, node: ConduitNodeSettings, session: ZenohSettings) -> None:
-        """Raises `BridgeSettingError`, `SettingError`."""
         self.counters = BridgeCounters()
         self._settings = settings
         self._mapper = KeyMapper(settings.prefix)
@@ -78,7 +86,11 @@ class Bridge:
         self.zenoh = ZenohSession(session, self._tag, handlers, settings.waiting_samples)
 
     async def run(self) -> None:
-        """Bring samples over until this is cancelled. Raises `OSError` when the node cannot listen."""
+        """Forward samples until cancelled.
+
+        Raises:
+            OSError: The node cannot open its sockets.
+        """
         async with self.node:
             for pattern in self._settings.outward:
                 self.node.subscribe(pattern, self._forward_to_zenoh)
@@ -91,7 +103,7 @@ class Bridge:
                 await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _forward_to_zenoh(self, delivery: Delivery) -> None:
-        """Samples for zenoh. While there is no session they are left out: conduit is not held up."""
+        """Publish a delivery to zenoh. Without a session it is dropped, so that conduit is not blocked."""
         if delivery.peer_id.startswith(self._tag):
             return
         key, count = self._mapper.to_key(delivery.uri) if delivery.uri else None, len(delivery.payloads)
@@ -103,7 +115,7 @@ class Bridge:
         self.counters.away += count - sent
 
     async def _forward_to_conduit(self, to_uri: KeyConverter, samples: Sequence[zenoh.Sample]) -> None:
-        """Samples of zenoh; it is held up while the window has no room for them."""
+        """Write zenoh samples to conduit, blocking zenoh while the window is full."""
         for key, run in groupby(samples, lambda sample: str(sample.key_expr)):
             uri, found = to_uri(key), list(run)
             payloads = [each.payload.to_bytes() for each in found if each.kind == zenoh.SampleKind.PUT]
@@ -131,7 +143,7 @@ class Bridge:
         self.counters.inward += len(payloads) - write.failed
 
     async def _write_individually(self, uri: str, payloads: Sequence[bytes]) -> None:
-        """One of them is too large: the others go."""
+        """Write the samples one by one, so that only the oversized ones are dropped."""
         if len(payloads) == 1:
             self.counters.refused += 1
             return
@@ -139,8 +151,10 @@ class Bridge:
             await self._write(uri, [payload])
 
     def _key_converter(self, pattern: str) -> KeyConverter:
-        """Which URI a key has, None where it has none. It is empty where it does not match the pattern: key expressions
-        are wider than those.
+        """Return a cached function from key to URI.
+
+        It returns None for a key without a URI, and "" for one that does not match `pattern`. The latter occurs because
+        the key expression can be wider than the pattern.
         """
         matcher, mapper = Pattern(pattern), self._mapper
 
@@ -152,7 +166,7 @@ class Bridge:
         return to_uri
 
     async def _log_drops(self) -> None:
-        """Log now and then what was left out."""
+        """Periodically log the counters if samples were dropped."""
         reported = replace(self.counters)
         while True:
             await asyncio.sleep(LOG_INTERVAL)

@@ -1,8 +1,8 @@
-"""What can go wrong with a bridge, beside the errors of a node.
+"""Errors raised by the bridge, in addition to those of a node.
 
 ForebayError
 └── BridgeError
-    └── BridgeSettingError      a setting that no bridge can be made with
+    └── BridgeSettingError    a bridge or zenoh setting is invalid
 """
 
 from __future__ import annotations
@@ -11,8 +11,8 @@ from forebay.runtime import ForebayError
 
 
 class BridgeError(ForebayError):
-    """Base of the errors of this package."""
+    """Base class of the bridge's errors."""
 
 
 class BridgeSettingError(BridgeError):
-    """A setting that no bridge can be made with; the message names it, and what to take."""
+    """A bridge or zenoh setting is invalid. The message names the setting and the valid values."""

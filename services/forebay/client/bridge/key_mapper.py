@@ -1,4 +1,4 @@
-"""Names on both sides: the URI `/plant/oven-1` is the key `plant/oven-1` of zenoh, behind a prefix if there is one."""
+"""Maps conduit URIs to zenoh keys and back: `/plant/oven-1` is `plant/oven-1`, after an optional prefix."""
 
 from __future__ import annotations
 
@@ -10,29 +10,29 @@ _WILDCARDS = re.compile(r"[*?]+")
 
 
 class KeyMapper:
-    """Maps names. Keys may hold characters that URIs may not: those have no URI."""
+    """Converts between URIs and keys. A key with characters that are invalid in a URI has no URI."""
 
     def __init__(self, prefix: str = "") -> None:
-        """`prefix`: what all keys begin with, without a slash at the end."""
+        """`prefix` is the common prefix of all keys, without a trailing slash."""
         self._prefix = f"{prefix}/" if prefix else ""
 
     def to_key(self, uri: str) -> str | None:
-        """The key of a URI; None for a pattern, which is no name of one resource."""
+        """Return the key of a URI, or None for a pattern."""
         return None if is_pattern(uri) else self._prefix + uri[1:]
 
     def to_uri(self, key: str) -> str | None:
-        """The URI of a key; None when it has none."""
+        """Return the URI of a key, or None if it has none."""
         if not key.startswith(self._prefix):
             return None
         uri = f"/{key[len(self._prefix) :]}"
         return None if is_pattern(uri) or uri_error(uri) else uri
 
     def to_key_expression(self, pattern: str) -> str:
-        """A key expression that includes the keys of all URIs that match a pattern, and maybe of others."""
+        """Return a key expression that covers the keys of all URIs matching a pattern, and possibly more."""
         parts = []
         for part in pattern.removeprefix("/").split("/"):
             if part != "**" and "**" in part:
-                # It spans slashes in the midst of a part, which nothing of zenoh does.
+                # Zenoh has no wildcard that spans slashes from inside a segment.
                 parts.append("**")
                 break
             parts.append(part if part in ("*", "**") else _WILDCARDS.sub("$*", part))

@@ -1,4 +1,4 @@
-"""What can be set of a bridge."""
+"""Settings of the bridge and of its zenoh session."""
 
 from __future__ import annotations
 
@@ -21,21 +21,24 @@ _PREFIX = re.compile(r"[^/*$?#]+(/[^/*$?#]+)*")
 
 @dataclass(frozen=True)
 class BridgeSettings:
-    """What goes over, and under which names."""
+    """The patterns that a bridge forwards, and their mapping to zenoh keys."""
 
     network: str = "conduit"
-    """Name of the network of conduit nodes. What a bridge of a network has brought over, no other bridge of that
-    network brings back. Networks that are to talk by way of zenoh need different names."""
+    """Name of the conduit network.
+
+    Bridges with the same name ignore each other's samples, so networks that communicate through zenoh need different
+    names.
+    """
     outward: tuple[str, ...] = EVERYTHING
-    """Patterns of URIs whose samples go to zenoh; no two of them match the same URI."""
+    """URI patterns to forward to zenoh. They must not overlap."""
     inward: tuple[str, ...] = EVERYTHING
-    """Patterns of URIs whose samples come from zenoh; no two of them match the same URI."""
+    """URI patterns to forward from zenoh. They must not overlap."""
     prefix: str = ""
-    """What stands before the URI in keys of zenoh, such as `plant/conduit`; empty: nothing."""
+    """Optional prefix of the zenoh keys, such as `plant/conduit`."""
     conduit: int = 0
-    """The conduit that samples of zenoh are written to."""
+    """Number of the conduit that samples from zenoh are written to."""
     waiting_samples: int = 16384
-    """Samples of zenoh that wait for each pattern; then zenoh has to wait."""
+    """Maximum zenoh samples queued per pattern before zenoh is blocked."""
 
     def __post_init__(self) -> None:
         _check_patterns("outward", self.outward)
@@ -51,14 +54,14 @@ class BridgeSettings:
 
 @dataclass(frozen=True)
 class ZenohSettings:
-    """How the session of zenoh is opened. What is left out is as the file, or else zenoh itself, has it."""
+    """Settings of the zenoh session. Omitted values come from `file`, or else from zenoh's defaults."""
 
     file: Path | None = None
-    """A configuration of zenoh, in JSON5."""
+    """A zenoh configuration file in JSON5."""
     mode: str = ""
     """`peer` or `client`."""
     connect: tuple[str, ...] = ()
-    """Endpoints to connect to, as `tcp/router.example.com:7447`."""
+    """Endpoints to connect to, such as `tcp/router.example.com:7447`."""
     listen: tuple[str, ...] = ()
     """Endpoints to listen on."""
 

@@ -1,4 +1,4 @@
-"""The session of zenoh: opened again and again until it is there, read on threads of its own, written to from any."""
+"""The bridge's zenoh session: opened with retries, read on worker threads, and writable from any thread."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ if TYPE_CHECKING:
     from forebay.client.bridge.settings import ZenohSettings
 
     SampleHandler = Callable[[Sequence[zenoh.Sample]], Awaitable[None]]
-    """Takes samples, in order; it waits as long as there is no room for them."""
+    """Processes samples in order, waiting while there is no capacity for them."""
 
 MAX_BATCH = 256
-"""Samples that are handed over at once, at most."""
+"""Maximum samples per handler call."""
 POLL_INTERVAL = 5.0
 RETRY = BackoffSettings(first=0.5, longest=15.0)
 
@@ -33,29 +33,31 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class ZenohSession:
-    """One session of zenoh. Zenoh itself connects again when a connection is lost."""
+    """A zenoh session that is reopened when it closes. Zenoh itself reconnects after a lost connection."""
 
     def __init__(
         self, settings: ZenohSettings, tag: bytes, handlers: Sequence[tuple[str, SampleHandler]], waiting: int
     ) -> None:
-        """`tag` goes with each sample, and what has it is not brought back; `handlers`, each of a key expression;
-        `waiting`: samples that wait for each of them. Raises `BridgeSettingError`.
+        """`tag` is attached to published samples, and received samples that carry it are ignored.
+
+        `handlers` pairs key expressions with callbacks, and `waiting` is the queue size of each. Raises
+        `BridgeSettingError`.
         """
         configuration(settings)
         self._settings = settings
         self._tag = tag
         self._handlers = handlers
         self._waiting = waiting
-        self._backoff = Backoff(RETRY, SystemClock(), Random())  # noqa: S311 what it spreads guards nothing
+        self._backoff = Backoff(RETRY, SystemClock(), Random())  # noqa: S311 only for jitter
         self._session: zenoh.Session | None = None
 
     @property
     def is_open(self) -> bool:
-        """Whether there is a session."""
+        """Whether the session is open."""
         return self._session is not None
 
     async def run(self) -> None:
-        """Have a session, until this is cancelled."""
+        """Keep a session open until cancelled."""
         while True:
             try:
                 session = await asyncio.to_thread(zenoh.open, configuration(self._settings))
@@ -68,22 +70,22 @@ class ZenohSession:
             await self._serve(session)
 
     def put(self, key: str, payloads: Sequence[bytes]) -> int:
-        """Publish samples, and wait while zenoh has no room; how many went, which are fewer while there is no session.
+        """Publish samples, blocking while zenoh is congested, and return how many were sent.
 
-        For any thread but the loop's.
+        The count is short if there is no session. Do not call this on the event loop thread.
         """
         session, block, remote = self._session, zenoh.CongestionControl.BLOCK, zenoh.Locality.REMOTE
         sent = 0
         with suppress(zenoh.ZError):
             for payload in payloads if session else ():
-                # What is left over from a session that has just been closed raises.
+                # A session that has just been closed raises ZError.
                 assert session is not None  # noqa: S101
                 session.put(key, payload, congestion_control=block, attachment=self._tag, allowed_destination=remote)
                 sent += 1
         return sent
 
     async def _serve(self, session: zenoh.Session) -> None:
-        """Read until the session is closed, by itself or since this is cancelled."""
+        """Read until the session closes or the task is cancelled."""
         tasks = [asyncio.create_task(self._read(session, key, handle)) for key, handle in self._handlers]
         tasks.append(asyncio.create_task(_closed(session)))
         self._session = session
@@ -95,14 +97,14 @@ class ZenohSession:
             log.warning("zenoh session closed")
         finally:
             self._session = None
-            # It ends the threads that read.
+            # Closing the session ends the reader threads.
             await asyncio.to_thread(session.close)
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _read(self, session: zenoh.Session, key: str, handle: SampleHandler) -> None:
-        # Bounded, and who fills it waits: zenoh is held up, and nothing is lost here.
+        # The channel is bounded and blocks its producer, so zenoh gets backpressure and nothing is lost here.
         channel: FifoChannel[zenoh.Sample] = FifoChannel(self._waiting)
         selector = zenoh.KeyExpr.autocanonize(key)
         subscriber = session.declare_subscriber(selector, channel, allowed_origin=zenoh.Locality.REMOTE)
@@ -114,13 +116,13 @@ class ZenohSession:
                 await handle(foreign)
 
     def _is_foreign(self, sample: zenoh.Sample) -> bool:
-        """Whether it comes from elsewhere than a bridge of the same network."""
+        """Return whether a sample did not come from a bridge of the same network."""
         attachment = sample.attachment
         return attachment is None or attachment.to_bytes() != self._tag
 
 
 async def _closed(session: zenoh.Session) -> None:
-    """Wait until a session has been closed, where nobody reads it."""
+    """Poll until a session is closed. This detects the closure even if there are no readers."""
     while True:
         await asyncio.sleep(POLL_INTERVAL)
         if session.is_closed():
@@ -128,7 +130,7 @@ async def _closed(session: zenoh.Session) -> None:
 
 
 def configuration(settings: ZenohSettings) -> zenoh.Config:
-    """The configuration of a session. Raises `BridgeSettingError`."""
+    """Build the zenoh configuration. Raises `BridgeSettingError`."""
     try:
         config = zenoh.Config.from_file(settings.file) if settings.file else zenoh.Config()
         if settings.mode:
@@ -142,7 +144,7 @@ def configuration(settings: ZenohSettings) -> zenoh.Config:
 
 
 def _received(subscriber: zenoh.Subscriber[zenoh.handlers.Handler[zenoh.Sample]]) -> list[zenoh.Sample]:
-    """What there is, waiting for the first of it; nothing once the session is closed."""
+    """Wait for a sample and return all available ones, or an empty list once the session is closed."""
     batch: list[zenoh.Sample] = []
     with suppress(zenoh.ZError):
         batch.append(subscriber.recv())

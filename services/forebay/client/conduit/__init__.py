@@ -1,4 +1,4 @@
-"""A node of conduit for asyncio programs: no service is needed, and no gRPC."""
+"""An embedded conduit node for asyncio programs. It needs neither a running service nor gRPC."""
 
 from forebay.client.conduit.errors import ExpiredError, NodeClosedError, SpillFullError
 from forebay.client.conduit.node import Node

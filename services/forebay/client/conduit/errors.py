@@ -1,9 +1,9 @@
-"""What can go wrong with a node on real sockets, beside the errors of the core.
+"""Errors raised by an embedded node, in addition to those of `forebay.conduit.core.errors`.
 
-ConduitError               of `forebay.conduit.core.errors`
-├── NodeClosedError        a node was used that has not begun, or has ended
-├── ExpiredError           samples had no room in the window until their deadline
-└── SpillFullError         as much is laid aside as may
+ConduitError
+├── NodeClosedError    the node is not open
+├── ExpiredError       samples did not fit into the window before their deadline
+└── SpillFullError     the publisher's spill buffer is full
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ from forebay.conduit.core.errors import ConduitError
 
 
 class NodeClosedError(ConduitError):
-    """A node, or something of it, was used that has not begun, or has ended: use it within its `async with`."""
+    """The node is not open. Use it, and its publishers and subscriptions, inside `async with`."""
 
 
 class ExpiredError(ConduitError):
-    """The first `written` samples of a write were sent; the others had no room in the window until their deadline."""
+    """The deadline passed while the window was full. Only the first `written` samples of the write were sent."""
 
     def __init__(self, written: int, expired: int) -> None:
         super().__init__(
@@ -28,7 +28,7 @@ class ExpiredError(ConduitError):
 
 
 class SpillFullError(ConduitError):
-    """As much is laid aside as may; none of the samples was taken."""
+    """The publisher's in-memory spill buffer is full. No sample of the write was accepted."""
 
     def __init__(self, octets: int, limit: int) -> None:
         super().__init__(

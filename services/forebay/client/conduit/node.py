@@ -1,4 +1,4 @@
-"""A node on real sockets, for asyncio programs."""
+"""The embedded node: publish and subscribe directly over UDP or TCP from an asyncio program."""
 
 from __future__ import annotations
 
@@ -35,11 +35,11 @@ if TYPE_CHECKING:
 
 PEER_ID_BYTES = 16
 REASSEMBLY_BYTES = 8 << 20
-"""Of samples of one peer that are being put together, at least."""
+"""Minimum reassembly memory per peer."""
 
 
 class _NodeListener(Listener):
-    """Hears the core for the node."""
+    """Forwards the core's callbacks to the node's publishers and event handlers."""
 
     def __init__(
         self,
@@ -70,10 +70,15 @@ class _NodeListener(Listener):
 
 
 class Node:
-    """A peer among zhe programs and nodes like itself; use it within `async with`.
+    """A conduit node that runs inside this process and talks to Forebay and zhe peers. Use it with `async with`.
 
-    `on_peer` hears of peers that connected, disconnected or reconnected, `on_declaration` of what is declared; both
-    run on the loop, and neither may wait.
+    Args:
+        settings: Addresses, peers and limits.
+        on_peer: Called when a peer connects, disconnects or reconnects. It runs on the event loop and must not block.
+        on_declaration: Called when a declaration changes. It runs on the event loop and must not block.
+
+    Raises:
+        SettingError: A setting is invalid.
     """
 
     def __init__(
@@ -85,7 +90,7 @@ class Node:
     ) -> None:
         self.settings = settings
         self.peer_id = settings.peer_id or os.urandom(PEER_ID_BYTES)
-        """What peers know it by."""
+        """The node's peer ID."""
         self._publishers: dict[int, Publisher] = {}
         self._listener = _NodeListener(self._publishers, on_peer, on_declaration)
         self._runtime = NodeRuntime(core_settings(settings, self.peer_id), settings.transport, self._listener)
@@ -94,7 +99,7 @@ class Node:
         self._open = False
 
     async def __aenter__(self) -> Self:
-        """Open the sockets, and begin to seek peers. Raises `OSError`."""
+        """Open the sockets and start scouting. Raises `OSError`."""
         await self._runtime.open()
         self._open = True
         return self
@@ -102,7 +107,10 @@ class Node:
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """Tell the peers, end all iterators, and close the sockets; `drained` before it waits for acknowledgements."""
+        """Notify the peers, end all subscriptions and close the sockets.
+
+        Await `drained` first to avoid losing samples.
+        """
         self._open = False
         for subscription in list(self._subscriptions):
             subscription.close()
@@ -115,45 +123,53 @@ class Node:
 
     @property
     def address(self) -> tuple[str, int]:
-        """Where its datagrams come in."""
+        """The bound UDP host and port."""
         return self._runtime.address
 
     @property
     def stream_address(self) -> tuple[str, int] | None:
-        """Where it takes streams."""
+        """The bound TCP host and port, or None."""
         return self._runtime.engine.stream_address
 
     @property
     def participant(self) -> Participant:
-        """The core's node for programs: call `advance` after anything that is done with it."""
+        """The lower-level API, for queries, pulls and tokens. Call `advance` after using it."""
         return self._runtime.participant
 
     @property
     def peers(self) -> dict[bytes, Any]:
-        """Addresses of the peers with a session, by their ids."""
+        """Addresses of the connected peers, by peer ID."""
         return {peer.peer_id: peer.address for peer in self._runtime.peers}
 
     @property
     def lost(self) -> int:
-        """Datagrams that could not be sent: what is reliable comes again."""
+        """Number of datagrams that could not be sent. Reliable samples in them are retransmitted."""
         return self._runtime.engine.lost
 
     @property
     def broken(self) -> int:
-        """Samples of which not all pieces have come: nothing of them was handed over."""
+        """Number of fragmented samples that were discarded because they were incomplete."""
         return self._runtime.core.reception.reassembly.broken
 
     def advance(self) -> None:
-        """Send what there is to send."""
+        """Send pending datagrams and reschedule the timers. Call this after using `participant`."""
         self._runtime.advance()
 
     async def until(self, condition: Callable[[], bool]) -> None:
-        """Wait for something that comes with a change of peers or declarations."""
+        """Wait until a condition on the peers or declarations is true.
+
+        Args:
+            condition: Evaluated now and after every peer or declaration event.
+        """
         while not condition():
             await self._listener.changes.wait()
 
     async def drained(self) -> None:
-        """Wait until all peers have acknowledged all that was written to them."""
+        """Wait until all peers have acknowledged everything written so far.
+
+        Raises:
+            NodeClosedError: The node is not open.
+        """
         self._check_open()
         await self._runtime.engine.drained()
 
@@ -168,7 +184,26 @@ class Node:
         switching: bool = False,
         history: int = 0,
     ) -> Publisher:
-        """Declare a publisher: see `Participant.declare_publisher`."""
+        """Declare a publisher.
+
+        Args:
+            resource: A URI, or the ID of a resource or selection.
+            reliable: Whether samples are acknowledged and retransmitted. By default the resource's definition decides,
+                and otherwise they are.
+            congestion: Policy for samples that do not fit into the transmit window.
+            deadline: Seconds that samples wait for window space, with `Congestion.BLOCK`.
+            conduit: Number of the multicast conduit to send on.
+            switching: Whether to use a peer's unicast conduit while that peer is the only subscriber.
+            history: Number of recent reliable samples to retain for late subscribers.
+
+        Returns:
+            The publisher. If peers refuse its resource, later writes raise `UnknownPublisherError`.
+
+        Raises:
+            InvalidUriError: The URI is invalid.
+            UnknownPeerError: The conduit does not exist.
+            NodeClosedError: The node is not open.
+        """
         self._check_open()
         number = self._runtime.participant.declare_publisher(
             resource,
@@ -192,10 +227,21 @@ class Node:
         *,
         history: int = 0,
     ) -> Subscription:
-        """Declare a subscriber, and iterate over what it gets; or give a callback, which gets one after the other.
+        """Declare a subscriber.
 
-        A coroutine function runs on the loop; any other one runs on a thread, so that it may take its time.
-        Raises `InvalidUriError`.
+        Args:
+            resource: A URI, a pattern, or the ID of a resource or selection.
+            callback: Called with one delivery at a time. A coroutine function runs on the event loop. Any other
+                callable runs on a thread and may block. Exceptions are logged.
+            history: Number of recent samples per resource to request from publishers that retain them.
+
+        Returns:
+            The subscription. Without a callback, iterate over it with `async for`.
+
+        Raises:
+            InvalidUriError: The URI or pattern is invalid.
+            SettingError: The node already subscribes to the resource in another mode.
+            NodeClosedError: The node is not open.
         """
         self._check_open()
         subscription = Subscription(self.settings.queue_samples, self._forget)
@@ -210,29 +256,39 @@ class Node:
         return subscription
 
     def close_session(self, reason: str, *, peer_id: bytes | None = None, address: Any = None) -> None:
-        """End the session with the peer of that id, or at that address. Raises `UnknownPeerError`."""
+        """Close the session with a peer.
+
+        Args:
+            reason: Text for the peer event.
+            peer_id: The peer's ID.
+            address: The peer's address as in `peers`. Used if `peer_id` is omitted.
+
+        Raises:
+            UnknownPeerError: There is no such session.
+            NodeClosedError: The node is not open.
+        """
         self._check_open()
         self._runtime.close_session(reason, peer_id=peer_id, address=address)
 
     def write(self, number: int, samples: Sequence[bytes]) -> Write:
-        """For publishers."""
+        """Write samples for a publisher. Internal: use `Publisher.write`."""
         self._check_open()
         return self._runtime.write(number, samples)
 
     async def written(self, write: Write) -> None:
-        """For publishers."""
+        """Wait until no sample of a write is pending. Internal: used by `Publisher`."""
         await self._runtime.written(write)
 
     def unspill(self, number: int, samples: Sequence[bytes]) -> int:
-        """For publishers."""
+        """Write spilled samples and return how many were consumed. Internal: used by `Publisher`."""
         return self._runtime.core.unspill(number, samples, time.monotonic())
 
     def spill_ended(self, number: int) -> None:
-        """For publishers."""
+        """Resume direct writes for a publisher. Internal: used by `Publisher`."""
         self._runtime.core.spill_ended(number)
 
     def forget_publisher(self, number: int) -> None:
-        """For publishers."""
+        """Remove a publisher. Internal: use `Publisher.close`."""
         self._check_open()
         self._runtime.participant.forget_publisher(number, time.monotonic())
         del self._publishers[number]
@@ -255,7 +311,7 @@ class Node:
 
 
 def core_settings(settings: ConduitNodeSettings, peer_id: bytes) -> NodeSettings:
-    """The core's part of the settings."""
+    """Convert the public settings to the settings of the protocol core."""
     offered = Extra.QUERIES | Extra.LIVELINESS | Extra.HISTORY
     if settings.largest_sample:
         offered |= Extra.FRAGMENTS

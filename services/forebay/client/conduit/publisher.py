@@ -1,4 +1,4 @@
-"""Writing samples of one resource, with back-pressure."""
+"""The publisher of an embedded node: writes the samples of one resource, with backpressure."""
 
 from __future__ import annotations
 
@@ -15,37 +15,37 @@ if TYPE_CHECKING:
     from forebay.conduit.core.conduits.publisher import Write
 
 WRITES_PER_YIELD = 64
-"""Writes after which the loop has its turn, though the window has room: else nothing would be received."""
+"""Writes after which to yield to the event loop even if the window has space, so that receiving continues."""
 UNSPILL_BATCH = 256
-"""Samples that go back to the window in one go."""
+"""Spilled samples moved to the window at a time."""
 
 
 class Writer(Protocol):
-    """The node, for its publishers."""
+    """The node, as its publishers use it."""
 
     def write(self, number: int, samples: Sequence[bytes]) -> Write:
-        """Write samples, and send what is full."""
+        """Write samples and send the completed datagrams."""
 
     def unspill(self, number: int, samples: Sequence[bytes]) -> int:
-        """Write samples that were laid aside; how many were taken."""
+        """Write spilled samples and return how many were consumed."""
 
     def spill_ended(self, number: int) -> None:
-        """Nothing is laid aside any more."""
+        """Resume direct writes, because the spill buffer is empty."""
 
     async def written(self, write: Write) -> None:
-        """Wait until nothing of a write waits for room."""
+        """Wait until no sample of a write is pending."""
 
     def forget_publisher(self, number: int) -> None:
-        """Forget it."""
+        """Remove a publisher."""
 
 
 class Publisher:
-    """Writes samples; see `Node.publisher`."""
+    """Writes the samples of one resource. Create it with `Node.publisher`."""
 
     def __init__(self, number: int, writer: Writer, congestion: Congestion, spill_octets: int) -> None:
         self.number = number
         self.dropped = 0
-        """Samples that found the window full, with `DROP`."""
+        """Number of samples dropped because the window was full, with `Congestion.DROP`."""
         self._writer = writer
         self._spills = congestion is Congestion.SPILL
         self._limit = spill_octets
@@ -55,13 +55,25 @@ class Publisher:
 
     @property
     def aside(self) -> int:
-        """Samples that are laid aside."""
+        """Number of samples in the in-memory spill buffer."""
         return len(self._spilled)
 
     async def write(self, samples: Sequence[bytes]) -> int:
-        """Write samples, in order; returns how many were sent, or laid aside. What nobody subscribes to goes nowhere.
+        """Write samples in order. With `Congestion.BLOCK`, wait while the window is full.
 
-        Raises `ExpiredError`, `WindowFullError`, `SpillFullError`, `SampleTooLargeError`, `UnknownPublisherError`.
+        Args:
+            samples: The payloads.
+
+        Returns:
+            The number of samples sent or spilled. Samples without subscribers are discarded and count as sent.
+
+        Raises:
+            ExpiredError: The deadline passed while the window was full.
+            WindowFullError: The window is full with `Congestion.ERROR`, or too many writes are waiting.
+            SpillFullError: The spill buffer is full, with `Congestion.SPILL`.
+            SampleTooLargeError: A sample exceeds the size that the conduit or a peer accepts.
+            UnknownPublisherError: The publisher is closed or its resource was refused.
+            NodeClosedError: The node is not open.
         """
         if self._spills and self._spilled_bytes >= self._limit:
             raise SpillFullError(self._spilled_bytes, self._limit)
@@ -79,17 +91,22 @@ class Publisher:
         return write.written + write.spilled
 
     def close(self) -> None:
-        """Forget it; what is laid aside is dropped."""
+        """Remove the publisher and discard its spilled samples.
+
+        Raises:
+            UnknownPublisherError: The publisher is already closed or its resource was refused.
+            NodeClosedError: The node is not open.
+        """
         self._spilled.clear()
         self._writer.forget_publisher(self.number)
 
     def spill(self, samples: Sequence[bytes]) -> None:
-        """The node lays samples aside."""
+        """Append samples to the spill buffer. Internal: called by the node."""
         self._spilled += samples
         self._spilled_bytes += sum(map(len, samples))
 
     def room(self) -> None:
-        """There is room for samples that were laid aside."""
+        """Move spilled samples to the window. Internal: called by the node when there is space."""
         aside = self._spilled
         while aside:
             batch = [aside[position] for position in range(min(len(aside), UNSPILL_BATCH))]

@@ -1,4 +1,4 @@
-"""What can be set of a node on real sockets."""
+"""Settings of an embedded node."""
 
 from __future__ import annotations
 
@@ -17,45 +17,51 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class ConduitNodeSettings:
-    """A node: where it listens, whom it seeks, and its limits. Times are in seconds."""
+    """Addresses, peers and limits of an embedded node. Times are in seconds.
+
+    Raises:
+        SettingError: A value is invalid.
+    """
 
     listen: str = "udp/0.0.0.0:0"
-    """Where datagrams come in and go out; port 0: any free one."""
+    """UDP endpoint to bind; port 0 picks a free port."""
     group: str | None = None
-    """Multicast place, such as `udp/239.255.0.1:7447`; None: what is for all goes to each peer by itself."""
-    interface: str = "0.0.0.0"  # noqa: S104 the system's own choice
-    """IPv4 address of the interface that multicast goes over; 127.0.0.1: it stays on this machine."""
+    """Multicast group, such as `udp/239.255.0.1:7447`. If None, each peer is sent its own copy."""
+    interface: str = "0.0.0.0"  # noqa: S104 the kernel picks the interface
+    """IPv4 address of the multicast interface. With 127.0.0.1, multicast stays on this host."""
     streams: str | None = None
-    """Where streams are taken, such as `tcp/0.0.0.0:7447`; None: nowhere, though the node may open some."""
+    """TCP endpoint to listen on, such as `tcp/0.0.0.0:7447`. If None, only outgoing connections are possible."""
     peers: tuple[str, ...] = ()
-    """Places that are sought one by one; names are looked up again, and stand for all their addresses."""
+    """Endpoints of the peers to connect to. Host names are resolved periodically, to all of their addresses."""
     resolve_interval: float = 30.0
-    """Time between two look-ups of names; it is also how long one may take."""
+    """Time between DNS lookups, and the timeout of each."""
     lease: float = 5.0
-    """How long others take the node for alive after its last datagram."""
+    """Time that peers consider this node alive after its last datagram."""
     scout_interval: float = 3.0
-    """Time between two SCOUTs."""
+    """Time between discovery (SCOUT) messages."""
     max_peers: int = 256
-    """Peers at once."""
+    """Maximum number of peers."""
     peer_id: bytes = b""
-    """Own id, 1 to 16 octets; empty: another one for each node."""
+    """This node's ID, 1 to 16 bytes. If empty, a random ID is used."""
     conduits: tuple[ConduitSettings, ...] = (ConduitSettings(), ConduitSettings())
-    """The conduits to all peers, by their number."""
+    """Settings of the multicast conduits, by number."""
     unicast: ConduitSettings = field(default_factory=lambda: ConduitSettings(window_octets=65536))
-    """The conduit to each peer alone."""
+    """Settings of each peer's unicast conduit."""
     largest_sample: int = 4 << 20
-    """Octets of the largest sample that is taken in pieces, from nodes of our own kind; 0: none is."""
+    """Maximum size in bytes of a fragmented sample; 0 disables fragmentation. Only Forebay peers support it."""
     long_numbers: bool = True
-    """Whether samples to and from one node of our own kind alone are counted in 28 bits, for fast or slow networks."""
+    """Whether to use 28-bit sequence numbers on unicast conduits to Forebay peers, for high rates or long delays."""
     keys: Mapping[int, bytes] = field(default_factory=dict, repr=False)
-    """Keys that datagrams are sealed with, by id: each 16 to 64 octets, the first one seals. None: they are not sealed,
-    and a node that seals is not spoken to."""
+    """Authentication keys by ID, each 16 to 64 bytes.
+
+    The first one signs datagrams. If empty, authentication is off and the node cannot talk to peers that require it.
+    """
     queue_samples: int = 16384
-    """Samples that wait for one subscriber to take them; more stay with their senders."""
+    """Maximum unread samples per subscription. Beyond it, senders get backpressure."""
     spill_octets: int = 16 << 20
-    """Octets of one publisher's samples that are laid aside with `Congestion.SPILL`."""
+    """Size in bytes of each publisher's in-memory spill buffer, with `Congestion.SPILL`."""
     socket_octets: int = 4 << 20
-    """What the system is asked to keep of datagrams that come in; it may keep less."""
+    """Requested UDP receive buffer size in bytes. The kernel may grant less."""
 
     def __post_init__(self) -> None:
         for setting, text in (("listen", self.listen), ("group", self.group), ("streams", self.streams)):
@@ -76,7 +82,7 @@ class ConduitNodeSettings:
 
     @property
     def transport(self) -> TransportSettings:
-        """The part of the sockets."""
+        """The socket-related settings, parsed."""
         return TransportSettings(
             listen=parse_endpoint(self.listen, "listen"),
             group=parse_endpoint(self.group, "group") if self.group else None,

@@ -1,4 +1,4 @@
-"""Samples on their way from the node to who has subscribed."""
+"""The subscription of an embedded node: a bounded queue of deliveries, read by iteration or by a callback."""
 
 from __future__ import annotations
 
@@ -17,21 +17,21 @@ if TYPE_CHECKING:
 
 
 Callback = Callable[["Delivery"], object]
-"""A coroutine function, which runs on the loop, or any other, which runs on a thread."""
+"""A coroutine function, which runs on the event loop, or any other callable, which runs on a thread."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class Subscription:
-    """An asynchronous iterator of deliveries, each with one or more samples of one resource from one peer, in order.
+    """An async iterator of `Delivery` objects. Create it with `Node.subscribe`.
 
-    When as much waits as may, more stays with its senders: the node goes on to receive everything else.
+    While its queue is full, further samples stay with their senders. The node keeps receiving on other conduits.
     """
 
     def __init__(self, limit: int, forget: Callable[[Subscription], None]) -> None:
-        """`limit`: samples that wait; `forget` is called when it ends."""
+        """`limit` is the queue size in samples; `forget` is called on close."""
         self.number = 0
-        """The node's number of it."""
+        """The subscriber's number in the node."""
         self._limit = limit
         self._forget = forget
         self._waiting: deque[Delivery] = deque()
@@ -40,7 +40,7 @@ class Subscription:
         self._closed = False
 
     def take(self, delivery: Delivery) -> int:
-        """The node's handler: how many samples there is room for."""
+        """Queue a delivery and return how many samples fit. Internal: called by the node."""
         payloads = delivery.payloads
         room = self._limit - self._samples
         if len(payloads) > room:
@@ -53,7 +53,7 @@ class Subscription:
         return len(payloads)
 
     def close(self) -> None:
-        """End it; what waits can still be taken."""
+        """Unsubscribe. Iteration ends after the deliveries that are already queued."""
         if not self._closed:
             self._closed = True
             self._forget(self)
@@ -63,7 +63,7 @@ class Subscription:
         return self
 
     async def __anext__(self) -> Delivery:
-        """The next delivery."""
+        """Wait for and return the next delivery."""
         while not self._waiting:
             if self._closed:
                 raise StopAsyncIteration
@@ -74,7 +74,7 @@ class Subscription:
 
 
 async def run_callback(callback: Callback, subscription: Subscription) -> None:
-    """Call it for each delivery. Its errors are logged: the deliveries after it still come."""
+    """Call `callback` for each delivery. An exception is logged and does not stop later deliveries."""
     waits = iscoroutinefunction(callback)
     async for delivery in subscription:
         try:

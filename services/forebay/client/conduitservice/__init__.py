@@ -1,4 +1,8 @@
-"""A client of ConduitService: a program that publishes and subscribes by a node that runs as a service."""
+"""The gRPC client of ConduitService: publish, subscribe and query through a node that runs as a service.
+
+Errors of the node arrive as a `ServiceError` with a `reason`, such as `NOT_AGREED` or `INVALID_URI`. An oversized
+sample is reported in `PublishResult.reason`.
+"""
 
 from forebay.client.conduitservice.attachment import Attachment
 from forebay.client.conduitservice.client import ConduitClient

@@ -1,4 +1,4 @@
-"""A program's attachment to a node: what it declares lives as long."""
+"""A client's attachment to a node, which owns its publishers, subscribers and other declarations."""
 
 import asyncio
 import math
@@ -29,19 +29,19 @@ from forebay.runtime import NotFoundError, ServiceError
 
 
 class Attachment:
-    """Use it within `async with`. All methods raise `ServiceError`.
+    """A session with the service. Create it with `ConduitClient.attach` and use it with `async with`.
 
-    When the service is lost, it is attached again by itself, and all that was declared is declared again; until then
-    publishers and subscriptions wait.
+    If the connection is lost, it reattaches and repeats all declarations, while publishers and subscriptions wait.
+    Methods raise `ClosedError` outside the `async with` block.
     """
 
     def __init__(self, stub: ConduitServiceStub, program: str, patience: float = math.inf) -> None:
-        """`patience`: seconds for which it tries to attach again, once the service was lost."""
+        """`patience` is the number of seconds to keep trying to reattach."""
         self._stub = stub
         self._stream = AttachmentStream(stub, program, patience)
         self._handles = count(1)
         self._rids: dict[int, int] = {}
-        """Ids of selections as the program was told, and as they are now."""
+        """Current selection IDs, by the ID first returned to the application."""
 
     async def __aenter__(self) -> Self:
         await self._stream.begin()
@@ -57,16 +57,24 @@ class Attachment:
 
     @property
     def peer_id(self) -> bytes:
-        """Id of the node."""
+        """The node's peer ID."""
         return self._stream.peer_id
 
     @property
     def attachments(self) -> int:
-        """How often it was attached: more than once after the service was lost."""
+        """Number of successful attaches; greater than 1 after a reconnect."""
         return self._stream.attachments
 
     def events(self) -> AsyncIterator[pb.DeclarationEvent]:
-        """What was refused, or contradicts something else: what nobody has read yet, and then each as it comes."""
+        """Iterate over refusals and conflicts of declarations.
+
+        Returns:
+            An async iterator of the unread events, followed by new ones as they arrive.
+
+        Raises:
+            ServiceError: Reattaching failed.
+            ClosedError: The attachment is closed.
+        """
         return self._stream.events()
 
     async def resource(
@@ -78,7 +86,22 @@ class Attachment:
         durability: pb.Durability | None = None,
         unicast: bool = False,
     ) -> pb.DeclareResourceResponse:
-        """Define a resource; returns once all peers have taken it, with its number."""
+        """Define a resource and wait until all peers have accepted it.
+
+        Args:
+            uri: The resource's URI.
+            rid: The resource ID. By default the node chooses one.
+            reliable: Whether its samples are reliable. By default each publisher decides.
+            durability: Advertised to peers and compared with their definitions. It retains no samples; use a
+                publisher's `history` for that.
+            unicast: Whether to allow at most one subscriber.
+
+        Returns:
+            The resource ID in `rid`, and the number for `undeclare` in `declaration`.
+
+        Raises:
+            ServiceError: The URI is invalid, a peer refused the definition, or a quota is used up.
+        """
         request = pb.DeclareResourceRequest(uri=uri, rid=rid, reliable=reliable, durability=durability, unicast=unicast)
 
         async def declare(stub: ConduitServiceStub, client: bytes) -> pb.DeclareResourceResponse:
@@ -92,7 +115,18 @@ class Attachment:
         return pb.DeclareResourceResponse(declaration=handle, rid=declared.answer.rid)
 
     async def selection(self, pattern: str, *, globally: bool = False) -> pb.DeclareSelectionResponse:
-        """Bind a number to a pattern of URIs."""
+        """Bind an ID to a URI pattern.
+
+        Args:
+            pattern: A pattern such as `/plant/*/temp`.
+            globally: Whether the ID is valid for all nodes.
+
+        Returns:
+            The negative selection ID in `rid`, and the number for `undeclare` in `declaration`.
+
+        Raises:
+            ServiceError: The pattern is invalid or a quota is used up.
+        """
         first: list[int] = []
 
         async def declare(stub: ConduitServiceStub, client: bytes) -> pb.DeclareSelectionResponse:
@@ -106,7 +140,17 @@ class Attachment:
         return pb.DeclareSelectionResponse(declaration=handle, rid=first[0])
 
     async def token(self, uri: str) -> int:
-        """Tell that something is alive; returns the number of the declaration."""
+        """Declare a liveliness token, which peers see until it is undeclared or the attachment ends.
+
+        Args:
+            uri: The token's URI.
+
+        Returns:
+            The number for `undeclare`.
+
+        Raises:
+            ServiceError: The URI is invalid or a quota is used up.
+        """
 
         async def declare(stub: ConduitServiceStub, client: bytes) -> pb.DeclareTokenResponse:
             return await stub.DeclareToken(pb.DeclareTokenRequest(client=client, uri=uri), timeout=TIMEOUT)
@@ -124,9 +168,23 @@ class Attachment:
         switching: bool = False,
         history: int = 0,
     ) -> Publisher:
-        """Declare a publisher of a URI, or of a resource's number.
+        """Declare a publisher.
 
-        `deadline`: seconds that a batch waits for room; 0: for ever; None: as the node's `congestion` says.
+        Args:
+            resource: A URI, or the ID of a resource or selection.
+            reliable: Whether samples are acknowledged and retransmitted. By default the resource's definition decides,
+                and otherwise they are.
+            congestion: Policy for samples that do not fit into the transmit window. Default: the node's policy.
+            deadline: Seconds that a batch waits for window space; 0 is unlimited. Default: the node's deadline.
+            conduit: Number of the multicast conduit to send on.
+            switching: Whether to use a peer's unicast conduit while that peer is the only subscriber.
+            history: Number of recent reliable samples to retain for late subscribers.
+
+        Returns:
+            The publisher.
+
+        Raises:
+            ServiceError: An argument is invalid, a quota is used up, or the policy is spill and the node has no Spill.
         """
 
         def request() -> pb.DeclarePublisherRequest:
@@ -154,7 +212,22 @@ class Attachment:
         queued_samples: int = 0,
         period: pb.Period | None = None,
     ) -> Subscription:
-        """Declare a subscriber of a URI, a pattern or a number, and iterate over what it gets."""
+        """Declare a subscriber.
+
+        Args:
+            resource: A URI, a pattern, or the ID of a resource or selection.
+            mode: The delivery mode. Default: push.
+            history: Number of recent samples per resource to request from publishers that retain them.
+            slow: Policy when the subscriber's queue is full. Default: end the subscription with an error.
+            queued_samples: Size of that queue; 0 uses the node's `limits.queuedSamples`.
+            period: The schedule, for the periodic modes.
+
+        Returns:
+            The subscription. Iterate over it with `async for`.
+
+        Raises:
+            ServiceError: An argument is invalid or a quota is used up.
+        """
 
         def request() -> pb.DeclareSubscriberRequest:
             return pb.DeclareSubscriberRequest(
@@ -171,7 +244,19 @@ class Attachment:
         return subscription
 
     async def answer(self, uri: str, answer: Answer) -> QueryResponder:
-        """Answer queries of peers for a URI or pattern, one after the other; errors of `answer` are logged."""
+        """Answer the queries of peers, one at a time.
+
+        Args:
+            uri: The URI or pattern to answer for.
+            answer: A coroutine function that takes a `PeerQuery` and returns pairs of URI and payload. If it raises,
+                the error is logged and the reply is empty.
+
+        Returns:
+            The responder. Close it to stop answering.
+
+        Raises:
+            ServiceError: The URI is invalid or a quota is used up.
+        """
 
         def forget(answering: QueryResponder) -> None:
             for handle in [handle for handle, other in self._stream.declarations.items() if other is answering]:
@@ -182,14 +267,22 @@ class Attachment:
         return answering
 
     async def undeclare(self, number: int) -> None:
-        """Forget a resource, a selection or a token; publishers and subscriptions are closed."""
+        """Withdraw a resource, selection or token. Use `close` for publishers and subscriptions.
+
+        Args:
+            number: The declaration number.
+
+        Raises:
+            NotFoundError: There is no such declaration.
+            ServiceError: The service rejected the call.
+        """
         declarations = self._stream.declarations
         if number not in declarations:
             raise NotFoundError(f"the client has no declaration {number}: declare it first", reason="NOT_DECLARED")
         await self._undeclare(declarations.pop(number))
 
     async def _declare(self, declared: Redeclarable) -> int:
-        """Declare something for as long as the attachment lasts; returns the number that the program knows it by."""
+        """Declare something for the life of the attachment and return the application's handle for it."""
         stream, client = self._stream, b""
         with service_errors():
             while not client or client != stream.client:
@@ -207,7 +300,7 @@ class Attachment:
             try:
                 await self._stub.Undeclare(request, timeout=TIMEOUT)
             except AioRpcError as error:
-                # It is gone with the service, or the attachment.
+                # A declaration disappears anyway with the service or the attachment.
                 if not is_lost(error):
                     raise
 

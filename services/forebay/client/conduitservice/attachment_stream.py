@@ -1,4 +1,4 @@
-"""The stream that attaches a program to a node: made again, with all that was declared, for as long as it is used."""
+"""Keeps the Attach stream open: reconnects after a failure and repeats all declarations."""
 
 import asyncio
 import math
@@ -20,66 +20,66 @@ from forebay.runtime.cancellation import cancellable, cut_off, failed
 
 BACKOFF = BackoffSettings(0.2, 2.0)
 MAX_EVENTS = 1000
-"""Events that wait to be read; of more the oldest are let go."""
+"""Maximum unread events. Beyond it the oldest are dropped."""
 UNAVAILABLE_CODES = frozenset(
     {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.CANCELLED, grpc.StatusCode.DEADLINE_EXCEEDED}
 )
 DETACHED_REASONS = frozenset({"NOT_ATTACHED", "NOT_DECLARED"})
-"""Reasons by which a service tells that it has lost the attachment, or is another one."""
+"""Error reasons which mean that the service lost the attachment or is a different instance."""
 
 StreamLostCallback = Callable[[bytes, AioRpcError], None]
-"""Tells that a stream of a client was lost, and why: see `AttachmentStream.cut`."""
+"""Reports a lost stream, with its client token and the cause: see `AttachmentStream.cut`."""
 
 
 TIMEOUT = 60.0
-"""Seconds that a declaration may take: peers are asked, and those that are gone do not answer."""
+"""Timeout of a declaration in seconds. It is long because the node waits for peers, which may be unreachable."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class Redeclarable(Protocol):
-    """Something that is declared, and declared again after the service was lost."""
+    """A declaration that is repeated after reattaching."""
 
     writes: bool
-    """It is declared again behind all others, which may be for what it writes at once."""
+    """If True, it is redeclared last, so that subscribers are in place for what it sends immediately."""
     number: int
-    """The service's, of now."""
+    """Declaration number in the current attachment."""
     client: bytes
-    """Whose it is there."""
+    """Token of the attachment that it is declared under."""
 
     @property
     def over(self) -> bool:
-        """Whether it is not to be declared again."""
+        """Whether it is closed and must not be redeclared."""
         ...
 
     async def declare(self, stub: ConduitServiceStub, client: bytes) -> None:
-        """Declare it for a client. Raises `AioRpcError`."""
+        """Declare it under a client token. Raises `AioRpcError`."""
 
     def lost(self) -> None:
-        """The service was lost: it is to be declared again."""
+        """Handle the loss of the connection. `declare` is called again after reattaching."""
 
     def fail(self, error: Exception) -> None:
-        """It cannot be."""
+        """Handle a permanent failure."""
 
 
 class AttachmentStream:
     """Keeps one program attached to a node."""
 
     def __init__(self, stub: ConduitServiceStub, program: str, patience: float = math.inf) -> None:
-        """`patience`: seconds for which it tries to attach again, once the service was lost."""
+        """`patience` is the number of seconds to keep trying to reattach."""
         self.declarations: dict[int, Redeclarable] = {}
-        """By the numbers that the program knows; in the order in which they were declared."""
+        """Declarations in their original order, by the handle that the application knows."""
         self.client = b""
-        """Who the program is for the service of now."""
+        """Token of the current attachment."""
         self.peer_id = b""
         self.attachments = 0
-        """How often it was attached."""
+        """Number of successful attaches."""
         self._stub = stub
         self._program = program
         self._retrying = Retrying("attaching", BACKOFF, patience, SystemClock())
         self._call: Any = None
         self._cause: AioRpcError | None = None
-        """Why the call was cut."""
+        """The error for which the call was cancelled."""
         self._attached = asyncio.Event()
         self._events: deque[pb.DeclarationEvent] = deque(maxlen=MAX_EVENTS)
         self._changed = asyncio.Event()
@@ -87,14 +87,14 @@ class AttachmentStream:
         self._running: asyncio.Task[None] | None = None
 
     async def begin(self) -> None:
-        """Attach, and stay so. Raises `ServiceError` when the service is not there."""
+        """Attach and stay attached. Raises `ServiceError` if the service is unavailable."""
         with service_errors():
             await self._attach()
         self._attached.set()
         self._running = asyncio.get_running_loop().create_task(self._run(), name="conduit: attached")
 
     async def close(self) -> None:
-        """End it."""
+        """Detach."""
         self._fail(ClosedError("the attachment is closed"))
         if self._running:
             self._running.cancel()
@@ -103,7 +103,7 @@ class AttachmentStream:
             self._call.cancel()
 
     async def attached(self) -> bytes:
-        """Wait until it is attached; returns who the program is. Raises `ServiceError`, `ClosedError`."""
+        """Wait until attached and return the client token. Raises `ServiceError`, `ClosedError`."""
         if self._running is None:
             raise ClosedError("the attachment is not open: use it within `async with`")
         await self._attached.wait()
@@ -112,16 +112,16 @@ class AttachmentStream:
         return self.client
 
     def cut(self, client: bytes, cause: AioRpcError) -> None:
-        """Something of that client broke: attach anew, if it is still the one of now.
+        """Reattach because another stream failed, unless `client` is already outdated.
 
-        Other streams may learn before this one why the service ends: whoever is told of the loss is told their reason.
+        That stream may learn before this one why the service is stopping, so `cause` is the error that gets reported.
         """
         if client == self.client and self._call:
             self._cause = self._cause or cause
             self._call.cancel()
 
     async def events(self) -> AsyncIterator[pb.DeclarationEvent]:
-        """What is told of declarations. Raises `ServiceError`, `ClosedError` at the end."""
+        """Yield declaration events. Raises `ServiceError` or `ClosedError` when the attachment ends."""
         while True:
             while self._events:
                 yield self._events.popleft()
@@ -158,13 +158,13 @@ class AttachmentStream:
         return response
 
     async def _follow(self) -> None:
-        """Take what is told, until the service is lost."""
+        """Queue events until the stream fails."""
         while True:
             self._events.extend((await self._read()).events)
             self._changed.set()
 
     async def _reattach(self, error: AioRpcError) -> None:
-        """Attach again. Raises `ServiceError` when that is of no use any more."""
+        """Reattach with backoff. Raises `ServiceError` on a permanent error or timeout."""
         while not self._attached.is_set():
             await self._retrying.wait_after(
                 error if error.code() in RETRIED or not is_lost(error) else failed(str(error.details()))
@@ -202,13 +202,13 @@ class AttachmentStream:
 
 
 def is_lost(error: AioRpcError) -> bool:
-    """Whether a call failed since the service is away, or has lost the attachment: not for what was asked."""
+    """Return whether a call failed because the service or attachment was lost, rather than because of the request."""
     failure = from_rpc_error(error)
     return error.code() in UNAVAILABLE_CODES or failure.reason in DETACHED_REASONS or is_torn(error.code(), failure)
 
 
 class DeclareResponse(Protocol):
-    """What the service says of a declaration."""
+    """A response that carries a declaration number."""
 
     declaration: int
 
@@ -217,29 +217,29 @@ A = TypeVar("A", bound=DeclareResponse)
 
 
 class UnaryDeclaration(Generic[A]):
-    """Something that a program has declared."""
+    """A declaration without a stream of its own: a resource, selection or token."""
 
     writes = False
 
     def __init__(self, declared: str, declare: Callable[[ConduitServiceStub, bytes], Awaitable[A]]) -> None:
-        """`declared`: for the log; `declare` is called with the client that it is for."""
+        """The first argument is a label for the log; `declare` makes the call for a client token."""
         self.number = 0
-        """The service's, of now."""
+        """Declaration number in the current attachment."""
         self.client = b""
         self.over = False
         self.answer: A
-        """What the service of now has said."""
+        """The response in the current attachment."""
         self._label = declared
         self._declare = declare
 
     async def declare(self, stub: ConduitServiceStub, client: bytes) -> None:
-        """Declare it for a client. Raises `AioRpcError`."""
+        """Declare it under a client token. Raises `AioRpcError`."""
         self.answer = await self._declare(stub, client)
         self.number, self.client = self.answer.declaration, client
 
     def lost(self) -> None:
-        """The service was lost."""
+        """Handle the loss of the connection. `declare` is called again after reattaching."""
 
     def fail(self, error: Exception) -> None:
-        """It is declared no more."""
+        """Handle a permanent failure."""
         log.warning("declaration lost", what=self._label, problem=str(error))

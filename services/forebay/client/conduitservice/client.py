@@ -1,4 +1,4 @@
-"""A node that runs as a service: what it shows, and the way to attach to it."""
+"""The ConduitService client: attaches to a node, and inspects its peers and declarations."""
 
 import math
 from collections.abc import AsyncIterator
@@ -14,38 +14,58 @@ from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime.grpcserver import LARGE_MESSAGE_LIMIT
 
 TIMEOUT = 30.0
-"""Seconds that a call may take; streams have no end."""
+"""Timeout of unary calls in seconds. Streams have none."""
 PAGE = 1000
 
 
 class ConduitClient(ServiceClient):
-    """Publishes, subscribes, asks, and shows what a node knows. All methods raise `ServiceError`.
+    """A gRPC client of a conduit node. Create it within a running event loop.
 
-    Made within a running event loop:
+    To run a node inside your program instead, use `forebay.client.conduit.Node`.
 
+    Example:
+        ```python
         async with ConduitClient.connect("127.0.0.1:7449") as client, client.attach("press") as attachment:
             publisher = await attachment.publisher("/plant/press/force")
             await publisher.publish([b"17", b"18"])
-
-    A program at the edge needs no service: see `forebay.client.conduit.Node`.
+        ```
     """
 
     message_limit = LARGE_MESSAGE_LIMIT
 
     def attach(self, program: str = "", *, patience: float = math.inf) -> Attachment:
-        """An attachment, to be used within `async with`: what is declared by it is forgotten with it.
+        """Create an attachment, which is needed to publish, subscribe and answer queries.
 
-        `patience`: seconds for which it tries to attach again, once the service was lost; 0: it does not.
+        Args:
+            program: A display name for this client.
+            patience: Seconds to keep trying to reattach after the connection is lost; 0 disables reattaching.
+
+        Returns:
+            The attachment, for use with `async with`. Its declarations are withdrawn when it closes.
         """
         return Attachment(self._stub(), program, patience)
 
     async def node(self) -> pb.GetNodeResponse:
-        """The node as it is now, with the peers that it has sessions with."""
+        """Get the node's status.
+
+        Returns:
+            The node's addresses, counters and connected peers.
+
+        Raises:
+            ServiceError: The call failed.
+        """
         with service_errors():
             return await self._stub().GetNode(pb.GetNodeRequest(), timeout=TIMEOUT)
 
     async def watch_peers(self) -> AsyncIterator[list[pb.PeerEvent]]:
-        """First the peers that there are sessions with, which may be none, then every change."""
+        """Watch peers connect and disconnect.
+
+        Yields:
+            Lists of events. The first list, which may be empty, has the peers that are already connected.
+
+        Raises:
+            ServiceError: The stream failed, or the events were not read fast enough.
+        """
         call = self._stub().WatchPeers(pb.WatchPeersRequest())
         try:
             with service_errors():
@@ -57,7 +77,19 @@ class ConduitClient(ServiceClient):
     async def declarations(
         self, prefix: str = "", *, peer_id: bytes = b"", kind: pb.DeclarationKind | None = None
     ) -> AsyncIterator[pb.Declaration]:
-        """What is declared, by URI; fetched by pages. Only URIs with the prefix, of one peer, or of one kind."""
+        """List the declarations of the node and its peers, fetching pages as needed.
+
+        Args:
+            prefix: List only URIs with this prefix.
+            peer_id: List only the declarations of this peer.
+            kind: List only this kind of declaration.
+
+        Yields:
+            The declarations, sorted by URI.
+
+        Raises:
+            ServiceError: The call failed.
+        """
         request = pb.ListDeclarationsRequest(prefix=prefix, peer_id=peer_id, kind=kind, page_size=PAGE)
         while True:
             with service_errors():
@@ -69,7 +101,19 @@ class ConduitClient(ServiceClient):
             request.page_token = response.next_page_token
 
     async def query(self, uri: str, payload: bytes = b"", *, deadline: float = 10.0) -> AsyncIterator[pb.QueryResponse]:
-        """Ask all peers for a URI or pattern, and wait so many seconds; the last response has `end`."""
+        """Send a query to all peers.
+
+        Args:
+            uri: The URI or pattern to query.
+            payload: An argument for the peers' handlers.
+            deadline: Seconds to wait for replies, at most 300.
+
+        Yields:
+            Responses with replies. The last one has `end` set and lists the peers that did not reply in full.
+
+        Raises:
+            ServiceError: An argument is invalid, no peer supports queries, or too many queries are open.
+        """
         length = Duration()
         length.FromTimedelta(timedelta(seconds=deadline))
         call = self._stub().Query(pb.QueryRequest(uri=uri, payload=payload, deadline=length))
@@ -81,7 +125,20 @@ class ConduitClient(ServiceClient):
             call.cancel()
 
     async def close_session(self, *, peer_id: bytes = b"", address: str = "", reason: str = "") -> bytes:
-        """End the session with the peer of that id, or at that address, `udp/host:port`; returns the peer's id."""
+        """Close the session with a peer.
+
+        Args:
+            peer_id: The peer's ID. Used if `address` is empty.
+            address: The peer's address, as `udp/host:port`.
+            reason: Text for the peer event.
+
+        Returns:
+            The peer's ID.
+
+        Raises:
+            NotFoundError: There is no such session.
+            ServiceError: The call failed.
+        """
         request = pb.CloseSessionRequest(reason=reason)
         if address:
             request.address = address

@@ -1,4 +1,4 @@
-"""Publishing by a node: batches go out, and what became of each comes back."""
+"""Publishes batches through the service's Publish stream, and resends unconfirmed ones after a reconnect."""
 
 import asyncio
 from collections import deque
@@ -16,27 +16,26 @@ from forebay.runtime.cancellation import cut_off, failed
 
 
 class PublishResult(NamedTuple):
-    """What became of a batch: the first samples were accepted, the others were not."""
+    """The outcome of a batch, in samples. The accepted samples are always a prefix of the batch."""
 
     accepted: int
-    """They were sent, or are sent once there is room, or nobody subscribes to them."""
+    """Samples that were sent, are queued for sending, or had no subscriber."""
     spilled: int = 0
-    """Of the accepted ones those that wait in the Spill."""
+    """Accepted samples that went to the Spill."""
     dropped: int = 0
     expired: int = 0
-    """They had no room until their deadline."""
+    """Samples whose deadline passed while the window was full."""
     refused: int = 0
     reason: str = ""
-    """Why they were refused, for programs."""
+    """Reason for the refusal: `WINDOW_FULL`, `SAMPLE_TOO_LARGE` or `TOO_MANY_SAMPLES`."""
     problem: str = ""
-    """Why, with the remedy."""
+    """Description of the refusal, with the remedy."""
     again: bool = False
-    """The service was lost before it had told what became of the batch, which was sent again: samples of it may have
-    gone out twice."""
+    """Whether the batch was resent after a lost connection, so that its samples may have been published twice."""
 
 
 class _PendingBatch:
-    """A batch whose outcome has not come."""
+    """A batch whose outcome has not arrived."""
 
     __slots__ = ("again", "samples", "settled")
 
@@ -47,9 +46,9 @@ class _PendingBatch:
 
 
 class Publisher:
-    """Batches are published in the order of the calls; several calls may wait at once. See `Attachment.publisher`.
+    """Publishes batches in call order; calls may overlap. Create it with `Attachment.publisher`.
 
-    What has no outcome when the service is lost is sent again, before all else, once there is one again.
+    After a reconnect, batches without an outcome are resent before any new ones.
     """
 
     writes = True
@@ -60,11 +59,11 @@ class Publisher:
         forget: Callable[["Publisher"], Awaitable[None]],
         cut: StreamLostCallback,
     ) -> None:
-        """`request` declares it; `cut` is told of the client whose stream was lost, and why."""
+        """`request` builds the declaration; `cut` is called with the client token and cause if the stream is lost."""
         self.number = 0
-        """Of the declaration, as the service of now has it."""
+        """Declaration number in the current attachment."""
         self.client = b""
-        """Whose it is there."""
+        """Token of the attachment that it is declared under."""
         self._request = request
         self._forget = forget
         self._on_stream_lost = cut
@@ -78,11 +77,33 @@ class Publisher:
         self._running: asyncio.Task[None] | None = None
 
     async def publish(self, samples: Sequence[bytes]) -> PublishResult:
-        """Publish a batch, and wait until the node has taken it, or has not. Raises `ServiceError`, `ClosedError`."""
+        """Publish a batch and wait for its outcome.
+
+        Args:
+            samples: The payloads, at most 65,536.
+
+        Returns:
+            The outcome. Dropped, expired and refused samples are reported here and do not raise.
+
+        Raises:
+            ServiceError: The publisher or its attachment failed permanently.
+            ClosedError: The publisher is closed.
+        """
         return await (await self.send(samples))
 
     async def send(self, samples: Sequence[bytes]) -> asyncio.Future[PublishResult]:
-        """Publish a batch, and wait until it is on its way; what becomes of it comes later."""
+        """Send a batch without waiting for its outcome.
+
+        Args:
+            samples: The payloads, at most 65,536.
+
+        Returns:
+            A future for the outcome.
+
+        Raises:
+            ServiceError: The publisher or its attachment failed permanently.
+            ClosedError: The publisher is closed.
+        """
         async with self._order_lock:
             await self._ready.wait()
             async with self._write_lock:
@@ -94,13 +115,13 @@ class Publisher:
         return batch.settled
 
     async def close(self) -> None:
-        """Undeclare it; batches on their way may be lost."""
+        """Undeclare the publisher. Batches in flight may be lost, and their futures raise `ClosedError`."""
         self.fail(ClosedError("the publisher was closed"))
         await self._stop()
         await self._forget(self)
 
     async def declare(self, stub: ConduitServiceStub, client: bytes) -> None:
-        """Declare it for a client, and send what has no outcome. Raises `AioRpcError`."""
+        """Declare the publisher and resend pending batches. Internal: called on each attach. Raises `AioRpcError`."""
         request = self._request()
         request.client = client
         self.number = (await stub.DeclarePublisher(request, timeout=TIMEOUT)).declaration
@@ -111,21 +132,21 @@ class Publisher:
 
     @property
     def over(self) -> bool:
-        """Whether it takes nothing any more."""
+        """Whether the publisher is closed or has failed."""
         return self._error is not None
 
     def lost(self) -> None:
-        """The service was lost: batches wait."""
+        """Pause sending. Internal: called when the connection to the service is lost."""
         if not self._error:
             self._ready.clear()
 
     def fail(self, error: Exception) -> None:
-        """It takes nothing any more."""
+        """Fail all pending and future batches. Internal: called by the attachment."""
         self._error = self._error or error
         for batch in self._pending:
             if not batch.settled.done():
                 batch.settled.set_exception(error)
-                # Nobody may wait for it.
+                # Mark the exception as retrieved, in case nobody awaits the future.
                 batch.settled.exception()
         self._pending.clear()
         self._ready.set()
@@ -136,7 +157,7 @@ class Publisher:
             await asyncio.wait([self._running])
 
     async def _run(self, call: Any, client: bytes) -> None:
-        """One stream, to its end."""
+        """Run one Publish stream until it ends."""
         beginning = asyncio.ensure_future(self._begin(call, client))
         try:
             await self._read(call)
@@ -151,13 +172,13 @@ class Publisher:
             call.cancel()
 
     async def _begin(self, call: Any, client: bytes) -> None:
-        """Name the publisher, send again what has no outcome, and let others write."""
+        """Send the opening request and the pending batches, then allow new writes."""
         async with self._write_lock:
             self._call = call
             if self._pending and self._pending[0] is self._opening:
                 self._pending.popleft()
             batches = list(self._pending)
-            # It has no samples, and an outcome of its own.
+            # The opening request has no samples but gets an outcome of its own.
             self._opening = _PendingBatch(())
             self._pending.appendleft(self._opening)
             ok = await self._write(call, pb.PublishRequest(client=client, publisher=self.number))
@@ -168,7 +189,7 @@ class Publisher:
                 self._ready.set()
 
     async def _write(self, call: Any, request: pb.PublishRequest) -> bool:
-        """Whether it could be written: if not, the reading tells why."""
+        """Write a request and return whether that succeeded. On failure, the reader reports the cause."""
         try:
             with cut_off(lambda: failed("the stream was cut off")):
                 await call.write(request)
@@ -177,7 +198,7 @@ class Publisher:
         return True
 
     async def _read(self, call: Any) -> None:
-        """What became of batches. Raises `AioRpcError` at its end."""
+        """Resolve batches as their outcomes arrive. Raises `AioRpcError` when the stream ends."""
         with cut_off(lambda: failed("the stream was cut off")):
             async for response in call:
                 for result in response.results:

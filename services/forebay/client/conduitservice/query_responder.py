@@ -1,4 +1,4 @@
-"""Answering queries of peers by a node."""
+"""Answers the queries of peers through the service's Answer stream."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
@@ -15,24 +15,24 @@ from forebay.runtime import from_rpc_error
 from forebay.runtime.cancellation import cut_off, failed
 
 Answer = Callable[[pb.PeerQuery], Awaitable[Iterable[tuple[str, bytes]]]]
-"""What there is to say to a query: URIs and payloads."""
+"""A coroutine function that returns the replies to a query, as pairs of URI and payload."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class QueryResponder:
-    """One query is answered after the other; see `Attachment.answer`."""
+    """Answers queries one at a time. Create it with `Attachment.answer`."""
 
     writes = False
 
     def __init__(
         self, uri: str, answer: Answer, forget: Callable[["QueryResponder"], None], cut: StreamLostCallback
     ) -> None:
-        """`cut` is told of the client whose stream was lost, and why."""
+        """`cut` is called with the client token and the cause when the stream is lost."""
         self.number = 0
-        """The service has none for it: it lasts as long as its stream."""
+        """Always 0: the handler has no declaration number and lasts as long as its stream."""
         self.client = b""
-        """Whose it is there."""
+        """Token of the attachment that it is declared under."""
         self.over = False
         self._uri = uri
         self._answer = answer
@@ -41,26 +41,26 @@ class QueryResponder:
         self._running: asyncio.Task[None] | None = None
 
     async def close(self) -> None:
-        """Answer no more; queries that wait are answered with nothing."""
+        """Stop answering. Open queries get an empty reply."""
         self.over = True
         self._forget(self)
         await self._stop()
 
     async def declare(self, stub: ConduitServiceStub, client: bytes) -> None:
-        """Answer for a client. Raises `AioRpcError`."""
+        """Open the Answer stream. Internal: called on each attach. Raises `AioRpcError`."""
         await self._stop()
         self.client, call = client, stub.Answer()
         with suppress(AioRpcError, asyncio.InvalidStateError):
-            # Why it cannot be written is told by the reading.
+            # If the write fails, the following read reports the cause.
             await call.write(pb.AnswerRequest(client=client, uri=self._uri))
         await self._read(call)
         self._running = asyncio.ensure_future(self._run(call, client))
 
     def lost(self) -> None:
-        """The service was lost."""
+        """Do nothing. Internal: called when the connection to the service is lost."""
 
     def fail(self, error: Exception) -> None:
-        """Nothing is answered any more."""
+        """Stop answering permanently. Internal: called by the attachment."""
         if not self.over:
             log.warning("stopped answering queries", uri=self._uri, problem=str(error))
         self.over = True
@@ -95,7 +95,7 @@ class QueryResponder:
         return response
 
     async def _answer_query(self, query: pb.PeerQuery) -> pb.QueryAnswer:
-        """The answer to one query. Errors are logged: there is nothing to say then."""
+        """Return the replies to one query. If the handler raises, log the error and reply with nothing."""
         try:
             found = await self._answer(query)
             replies = [pb.Reply(uri=uri, payload=payload) for uri, payload in found]

@@ -1,4 +1,4 @@
-"""What a subscriber gets by a node."""
+"""Receives a subscriber's samples through the service's Subscribe stream."""
 
 import asyncio
 from collections import deque
@@ -18,9 +18,10 @@ from forebay.runtime.grpcserver import LARGE_MESSAGE_LIMIT
 
 
 class Subscription:
-    """An asynchronous iterator of deliveries; see `Attachment.subscribe`. It raises `ServiceError` when it ends.
+    """An async iterator of `Delivery` messages. Create it with `Attachment.subscribe`.
 
-    When the service is lost it goes on once there is one again; what came in between is not made up for.
+    Iteration resumes after a reconnect, without the samples published in between. It stops when the subscription is
+    closed, and raises `ServiceError` on a permanent failure.
     """
 
     writes = False
@@ -31,13 +32,13 @@ class Subscription:
         forget: Callable[["Subscription"], Awaitable[None]],
         cut: StreamLostCallback,
     ) -> None:
-        """`request` declares it; `cut` is told of the client whose stream was lost, and why."""
+        """`request` builds the declaration; `cut` is called with the client token and cause if the stream is lost."""
         self.number = 0
-        """Of the declaration, as the service of now has it."""
+        """Declaration number in the current attachment."""
         self.client = b""
-        """Whose it is there."""
+        """Token of the attachment that it is declared under."""
         self.missed = 0
-        """Samples that were dropped, with SLOW_DROP, since they were not read soon enough."""
+        """Number of samples dropped because they were read too slowly, with `SLOW_DROP`."""
         self._request = request
         self._forget = forget
         self._on_stream_lost = cut
@@ -52,7 +53,7 @@ class Subscription:
         return self
 
     async def __anext__(self) -> pb.Delivery:
-        """The next delivery."""
+        """Wait for and return the next delivery."""
         while not self._waiting:
             await self._ready.wait()
             if isinstance(self._error, ClosedError):
@@ -63,20 +64,27 @@ class Subscription:
         return self._waiting.popleft()
 
     async def pull(self, limit: int = 0) -> None:
-        """Ask peers for what they keep: at most so many samples of each; 0: all."""
+        """Request the samples that peers have buffered for a pull subscription. They arrive through the iterator.
+
+        Args:
+            limit: Maximum samples from each peer; 0 requests all.
+
+        Raises:
+            ServiceError: No peer supports pulls, or the call failed.
+        """
         with service_errors():
             request = pb.PullRequest(client=self.client, subscriber=self.number, limit=limit)
             await self._stub.Pull(request, timeout=TIMEOUT)
 
     async def close(self) -> None:
-        """Undeclare it."""
+        """Undeclare the subscriber and stop the iteration."""
         self.fail(ClosedError("the subscription was closed"))
         if self._call:
             self._call.cancel()
         await self._forget(self)
 
     async def declare(self, stub: ConduitServiceStub, client: bytes) -> None:
-        """Declare it for a client, and read. Raises `AioRpcError`."""
+        """Declare the subscriber and open its stream. Internal: called on each attach. Raises `AioRpcError`."""
         request = self._request()
         request.client = client
         self.number = (await stub.DeclareSubscriber(request, timeout=TIMEOUT)).declaration
@@ -93,21 +101,21 @@ class Subscription:
 
     @property
     def over(self) -> bool:
-        """Whether it gets nothing any more."""
+        """Whether the subscription is closed or has failed."""
         return self._error is not None
 
     def lost(self) -> None:
-        """The service was lost: whoever reads waits."""
+        """Pause reading. Internal: called when the connection to the service is lost."""
         if not self._error:
             self._ready.clear()
 
     def fail(self, error: Exception) -> None:
-        """It gets nothing any more."""
+        """End the subscription with an error. Internal: called by the attachment."""
         self._error = self._error or error
         self._ready.set()
 
     async def _read(self) -> None:
-        """Some deliveries, or the end of the stream."""
+        """Read one response, or handle the end of the stream."""
         call, client = self._call, self.client
         try:
             with cut_off(lambda: failed("the stream was cut off")):
@@ -125,7 +133,7 @@ class Subscription:
         self._waiting += response.deliveries
 
     async def _response(self, call: Any) -> Any:
-        """Whoever waits for it may be cancelled: the stream goes on."""
+        """Wait for the next response. Cancelling the caller does not cancel the stream."""
         if self._reading is None:
             self._reading = asyncio.ensure_future(call.read())
             self._reading.add_done_callback(_retrieve_exception)
@@ -137,6 +145,6 @@ class Subscription:
 
 
 def _retrieve_exception(reading: asyncio.Future[Any]) -> None:
-    """Nobody may wait for it any more."""
+    """Mark a read's exception as retrieved, in case nobody awaits it any more."""
     if not reading.cancelled():
         reading.exception()

@@ -1,1 +1,1 @@
-"""Clients over gRPC: what they have declared, what they publish, and what waits for them to read."""
+"""Server-side state of gRPC clients: attachments, declarations, and the publish, subscribe and query streams."""

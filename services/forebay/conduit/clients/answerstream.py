@@ -1,4 +1,4 @@
-"""One Answer stream: queries of peers go out, and the answers of a client come in."""
+"""The Answer stream: forwards the queries of peers to a client, and the client's replies to the peers."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ if TYPE_CHECKING:
     from forebay.conduit.transport.node_runtime import NodeRuntime
 
 MAX_OPEN_QUERIES = 1024
-"""Queries that wait for answers; of more the oldest are answered with nothing."""
+"""Maximum unanswered queries. Beyond it the oldest get an empty reply."""
 
 
 class AnswerStream:
-    """It is what the client has declared, too: forgotten with its attachment."""
+    """One Answer call. It is also a declaration of the client, and is withdrawn with the attachment."""
 
     quota = Quota.RESOURCES
 
@@ -38,7 +38,7 @@ class AnswerStream:
         self._number = -1
         self._numbers = count(1)
         self._open_queries: dict[int, IncomingQuery] = {}
-        """Queries without an answer, the oldest first."""
+        """Unanswered queries, oldest first."""
         self._next_response = pb.AnswerResponse()
         self._unsent: deque[pb.PeerQuery] = deque(maxlen=MAX_OPEN_QUERIES)
         self._changed = asyncio.Event()
@@ -46,17 +46,17 @@ class AnswerStream:
         self._forgotten = False
 
     def open(self, uri: str) -> AnswerStream:
-        """Queries come from now on. Raises `InvalidUriError`."""
+        """Start receiving queries for a URI or pattern. Raises `InvalidUriError`."""
         self._number = self._runtime.participant.declare_queryable(uri, self._on_query)
         return self
 
     def end(self) -> None:
-        """The service stops."""
+        """End the stream because the service is shutting down."""
         self._ended = True
         self._changed.set()
 
     def forget(self) -> None:
-        """Queries come no more, and those that wait are answered with nothing."""
+        """Stop receiving queries, and send an empty reply to the open ones."""
         self._forgotten = True
         with suppress(UnknownDeclarationError):
             self._runtime.participant.forget_queryable(self._number)
@@ -66,9 +66,9 @@ class AnswerStream:
         self._changed.set()
 
     async def run(self, requests: AsyncIterator[pb.AnswerRequest]) -> AsyncGenerator[pb.AnswerResponse, None]:
-        """Responses, of which the first is empty.
+        """Yield the responses, starting with an empty one.
 
-        Raises `NotFoundError` when the client is gone, and `UnavailableError` after `end`.
+        Raises `NotFoundError` if the client detaches, and `UnavailableError` after `end`.
         """
         reading = asyncio.ensure_future(self._read(requests))
         reading.add_done_callback(lambda _: self._changed.set())
@@ -90,7 +90,7 @@ class AnswerStream:
             reading.cancel()
 
     def _on_query(self, asked: IncomingQuery) -> None:
-        """A peer asks: it is answered later."""
+        """Queue a peer's query for the client, deferring the reply."""
         if len(self._open_queries) >= MAX_OPEN_QUERIES:
             self._answer(next(iter(self._open_queries)), ())
         number = next(self._numbers)

@@ -1,4 +1,4 @@
-"""Clients that are attached, and what each of them has declared."""
+"""The attached clients and their declarations, with quotas."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ if TYPE_CHECKING:
 TOKEN_BYTES = 16
 MAX_CLIENTS = 10_000
 MAX_EVENTS = 1000
-"""Events that wait for one client to read them; of more the oldest are not told, but counted."""
+"""Maximum unread events per client. Beyond it the oldest are dropped and counted."""
 
 
 class Quota(Enum):
-    """What is counted together."""
+    """A category of declarations that share a limit."""
 
     RESOURCES = "resources"
     PUBLISHERS = "publishers"
@@ -30,35 +30,35 @@ class Quota(Enum):
 
 
 class Declared(Protocol):
-    """Something that a client has declared."""
+    """A client's declaration."""
 
     quota: Quota
 
     def forget(self) -> None:
-        """Forget it."""
+        """Withdraw the declaration."""
 
 
 D = TypeVar("D", bound=Declared)
 
 
 class Attachment:
-    """One client."""
+    """One attached client."""
 
     def __init__(self, program: str, names: tuple[str, ...]) -> None:
-        """`program`: for people; `names`: those of its certificate."""
+        """`program` is a display name; `names` are the names in the client's certificate."""
         self.token = secrets.token_bytes(TOKEN_BYTES)
-        """Whoever knows it may declare for the client."""
+        """Secret that authorises calls on behalf of this client."""
         self.program = program
         self.names = names
         self.declared: dict[int, Declared] = {}
-        """By number."""
+        """Declarations by number."""
         self.wake: Callable[[], None] = _noop
-        """Called when there are events."""
+        """Called when an event is queued."""
         self.missed = 0
         self._events: deque[DeclarationEvent] = deque()
 
     def emit(self, event: DeclarationEvent) -> None:
-        """Something was refused, or contradicts something else."""
+        """Queue a refusal or conflict event."""
         self._events.append(event)
         if len(self._events) > MAX_EVENTS:
             self._events.popleft()
@@ -66,7 +66,7 @@ class Attachment:
         self.wake()
 
     def take(self) -> tuple[list[DeclarationEvent], int]:
-        """Events that were not told yet, and how many are missed before them."""
+        """Remove and return the queued events, and the number dropped before them."""
         events, missed = list(self._events), self.missed
         self._events.clear()
         self.missed = 0
@@ -74,7 +74,7 @@ class Attachment:
 
 
 class Attachments:
-    """All clients. Numbers of declarations are the node's: no two clients have the same."""
+    """All attached clients. Declaration numbers are unique across clients."""
 
     def __init__(self) -> None:
         self._clients: dict[bytes, Attachment] = {}
@@ -88,11 +88,11 @@ class Attachments:
         return iter(self._clients.values())
 
     def usage(self, quota: Quota) -> int:
-        """How many of them clients have."""
+        """Return the number of declarations that count against a quota."""
         return self._counts[quota]
 
     def attach(self, program: str, names: tuple[str, ...]) -> Attachment:
-        """A client is there. Raises `ResourceExhaustedError`."""
+        """Attach a new client. Raises `ResourceExhaustedError`."""
         if len(self._clients) >= MAX_CLIENTS:
             raise ResourceExhaustedError(
                 f"the limit of {MAX_CLIENTS} attached clients is reached: detach some", reason="TOO_MANY_CLIENTS"
@@ -102,20 +102,23 @@ class Attachments:
         return client
 
     def detach(self, client: Attachment) -> None:
-        """It is gone, and all that it has declared with it."""
+        """Detach a client and withdraw all of its declarations."""
         del self._clients[client.token]
         for number in reversed(list(client.declared)):
             self._forget(client, number)
 
     def find(self, token: bytes, names: tuple[str, ...]) -> Attachment:
-        """Who has that token, and shows the same certificate. Raises `NotFoundError`."""
+        """Return the client with this token and the same certificate names. Raises `NotFoundError`."""
         client = self._clients.get(token)
         if client is None or client.names != names:
             raise NotFoundError("the client is not attached: call Attach and declare again", reason="NOT_ATTACHED")
         return client
 
     def declare(self, client: Attachment, quota: Quota, limit: int, make: Callable[[], Declared]) -> int:
-        """What is made is the client's; returns its number. Raises `ResourceExhaustedError`, and what `make` raises."""
+        """Add the declaration that `make` creates and return its number.
+
+        Raises `ResourceExhaustedError` if the quota is used up, and whatever `make` raises.
+        """
         if self._counts[quota] >= limit:
             raise ResourceExhaustedError(
                 f"clients have {self._counts[quota]} {quota.value} and limits.{quota.value} is {limit}: "
@@ -130,13 +133,13 @@ class Attachments:
         return number
 
     def undeclare(self, client: Attachment, number: int) -> None:
-        """Forget a declaration. Raises `NotFoundError`."""
+        """Withdraw a declaration. Raises `NotFoundError`."""
         if number not in client.declared:
             raise missing(number, "declaration")
         self._forget(client, number)
 
     def get(self, client: Attachment, number: int, kind: type[D]) -> D:
-        """A declaration of a kind. Raises `NotFoundError`."""
+        """Return a client's declaration of the given type. Raises `NotFoundError`."""
         found = client.declared.get(number)
         if not isinstance(found, kind):
             raise missing(number, kind.__name__.lower())
@@ -149,9 +152,9 @@ class Attachments:
 
 
 def missing(number: int, kind_name: str) -> NotFoundError:
-    """There is no such declaration."""
+    """Build the error for an unknown declaration."""
     return NotFoundError(f"the client has no {kind_name} {number}: declare it first", reason="NOT_DECLARED")
 
 
 def _noop() -> None:
-    """Nobody reads."""
+    """Do nothing; the default `wake` callback."""

@@ -1,4 +1,4 @@
-"""What clients declare, but for publishers."""
+"""The resources, selections, tokens and subscribers that clients have declared."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class Resource:
         self.definition = definition
         self._runtime = runtime
         self._done = asyncio.Event()
-        # Another client may wait for the same one.
+        # Chain the callback: another client may be waiting for the same definition.
         self._others = definition.done
         definition.done = self._settle
 
@@ -36,51 +36,51 @@ class Resource:
         self._done.set()
 
     async def settled(self) -> None:
-        """Wait until all peers have answered."""
+        """Wait until all peers have replied."""
         if self.definition.status is None:
             await self._done.wait()
 
     def forget(self) -> None:
-        """Forget it."""
+        """Withdraw the declaration."""
         with suppress(UnknownDeclarationError):
             self._runtime.participant.forget_resource(self.definition.number, time.monotonic())
         self._runtime.advance()
 
 
 class SimpleDeclaration:
-    """A selection, or a token: the node has it until it is told to forget its number."""
+    """A selection or liveliness token, which needs no state other than its number."""
 
     quota = Quota.RESOURCES
 
     def __init__(self, runtime: NodeRuntime, number: int, forget: Callable[[int, float], None]) -> None:
         self.number = number
-        """The node's."""
+        """Number in the core."""
         self._runtime = runtime
         self._forget = forget
 
     def forget(self) -> None:
-        """Forget it."""
+        """Withdraw the declaration."""
         with suppress(UnknownDeclarationError):
             self._forget(self.number, time.monotonic())
         self._runtime.advance()
 
 
 class Subscriber:
-    """A subscriber, and what waits to be read."""
+    """A client's subscriber and its queue of unread samples."""
 
     quota = Quota.SUBSCRIBERS
 
     def __init__(self, runtime: NodeRuntime, queue: SubscriberQueue) -> None:
         self.number = -1
-        """The node's."""
+        """Number in the core."""
         self.queue = queue
         self.read = False
-        """Whether a stream reads it."""
+        """Whether a Subscribe stream is reading it."""
         self.forgotten = False
         self._runtime = runtime
 
     def forget(self) -> None:
-        """Forget it."""
+        """Withdraw the declaration."""
         self.forgotten = True
         with suppress(UnknownDeclarationError):
             self._runtime.participant.forget_subscriber(self.number, time.monotonic())

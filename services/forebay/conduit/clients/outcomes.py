@@ -1,4 +1,4 @@
-"""What became of batches, gathered to be told."""
+"""Outcomes of published batches, and their aggregation into responses."""
 
 from __future__ import annotations
 
@@ -8,40 +8,40 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 
 
 class BatchOutcome(NamedTuple):
-    """What became of one batch: the first samples were accepted, the others were not."""
+    """The outcome of one batch. The accepted samples are always a prefix of the batch."""
 
     accepted: int = 0
     spilled: int = 0
-    """Of the accepted ones."""
+    """Accepted samples that went to the Spill."""
     dropped: int = 0
     expired: int = 0
     refused: int = 0
     reason: str = ""
-    """For programs."""
+    """Machine-readable reason for the refusal."""
     problem: str = ""
-    """For people."""
+    """Human-readable description of the refusal."""
 
     @property
     def all_accepted(self) -> bool:
-        """Whether all samples were accepted, and none of them waits in the Spill."""
+        """Whether all samples were accepted without spilling."""
         return not (self.spilled or self.dropped or self.expired or self.refused)
 
 
 class OutcomeBuffer:
-    """Consecutive batches of which there is nothing else to tell than that all was accepted are told as one."""
+    """Outcomes waiting to be sent. Consecutive fully accepted batches are merged into one result."""
 
     def __init__(self) -> None:
         self._number = 0
-        """Of the next batch."""
+        """Number of the next batch."""
         self._results: list[pb.BatchResult] = []
         self._open = False
-        """Whether the last one may be continued."""
+        """Whether the last result can be extended."""
 
     def __len__(self) -> int:
         return len(self._results)
 
     def add(self, outcome: BatchOutcome) -> None:
-        """The next batch is settled."""
+        """Add the outcome of the next batch."""
         if outcome.all_accepted and self._open:
             last = self._results[-1]
             last.count += 1
@@ -52,6 +52,6 @@ class OutcomeBuffer:
         self._number += 1
 
     def take(self) -> list[pb.BatchResult]:
-        """All that was not told yet, in order."""
+        """Remove and return all results, in order."""
         taken, self._results, self._open = self._results, [], False
         return taken

@@ -1,4 +1,4 @@
-"""A publisher of a client: batches in, outcomes out, with back-pressure."""
+"""A client's publisher: writes batches with backpressure and returns their outcomes."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ if TYPE_CHECKING:
     from forebay.conduit.transport.node_runtime import NodeRuntime
 
 MAX_SAMPLES = 65_536
-"""Samples of one batch."""
+"""Maximum samples per batch."""
 
 
 class Publisher:
-    """One batch is published after the other."""
+    """Publishes one batch at a time."""
 
     quota = Quota.PUBLISHERS
 
@@ -35,9 +35,9 @@ class Publisher:
         spill_queue: PublisherSpillQueue | None,
         deadline: float = inf,
     ) -> None:
-        """`spill_queue`: where samples wait that there is no room for; `deadline`: seconds that a batch waits for it."""
+        """`spill_queue` takes the samples that do not fit; a batch waits up to `deadline` seconds for space in it."""
         self.written = False
-        """Whether a stream writes it."""
+        """Whether a Publish stream is writing to it."""
         self._runtime = runtime
         self._handle = handle
         self._counters = counters
@@ -45,7 +45,7 @@ class Publisher:
         self._deadline = deadline
 
     async def publish(self, samples: Sequence[bytes]) -> BatchOutcome:
-        """Publish a batch; it returns once nothing of it waits for room. Raises `UnknownPublisherError`."""
+        """Publish a batch and return its outcome once no sample is pending. Raises `UnknownPublisherError`."""
         if len(samples) > MAX_SAMPLES:
             problem = f"the batch has {len(samples)} samples, but the maximum is {MAX_SAMPLES}: send smaller batches"
             outcome = BatchOutcome(refused=len(samples), reason="TOO_MANY_SAMPLES", problem=problem)
@@ -67,7 +67,7 @@ class Publisher:
             return refusal(error, len(samples))
 
     async def _spill(self, spill_queue: PublisherSpillQueue, samples: Sequence[bytes]) -> BatchOutcome:
-        """Write samples behind those that wait, if any do."""
+        """Write samples, or append them to the spill queue if it is not empty."""
         with suppress(TimeoutError):
             async with asyncio.timeout(None if self._deadline == inf else self._deadline):
                 await spill_queue.until_room()
@@ -94,7 +94,7 @@ class Publisher:
         return outcome
 
     def forget(self) -> None:
-        """Forget it, once what waits is sent."""
+        """Remove the publisher once its spilled samples are sent."""
         if self._spill_queue is None:
             self._handle.forget()
         else:
@@ -102,7 +102,7 @@ class Publisher:
 
 
 def refusal(error: ConduitError, samples: int) -> BatchOutcome:
-    """What became of a batch of so many samples that an error ended. Raises the error when it is of another kind."""
+    """Return the outcome of a batch that an error refused. Re-raise an error that is not a refusal."""
     match error:
         case WindowFullError():
             return BatchOutcome(

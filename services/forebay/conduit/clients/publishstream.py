@@ -1,4 +1,4 @@
-"""One Publish stream: batches in, outcomes out, no faster than the window takes them."""
+"""The Publish stream: reads batches no faster than the window accepts them, and returns their outcomes."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ if TYPE_CHECKING:
     from forebay.conduit.clients.publisher import Publisher
 
 MAX_UNSENT_OUTCOMES = 4096
-"""Outcomes that were not told, beyond which no more is read."""
+"""Number of unsent results at which the stream stops reading requests."""
 
 
 class PublishStream:
-    """Publishes one batch after the other, and writes the outcomes that have gathered meanwhile."""
+    """One Publish call. It publishes batches in order and sends the outcomes that have accumulated."""
 
     def __init__(self, publisher: Publisher) -> None:
         self._publisher = publisher
@@ -33,7 +33,7 @@ class PublishStream:
         self._working: asyncio.Task[None] | None = None
 
     def end(self) -> None:
-        """Take nothing more; what was published has its outcome."""
+        """Stop reading requests. The outcomes of completed batches are still sent."""
         self._ended = True
         if self._working:
             self._working.cancel()
@@ -41,9 +41,9 @@ class PublishStream:
     async def run(
         self, opening: pb.PublishRequest, requests: AsyncIterator[pb.PublishRequest]
     ) -> AsyncGenerator[pb.PublishResponse, None]:
-        """Responses to requests, of which `opening` is the first.
+        """Yield the responses to `opening` and the remaining requests.
 
-        Raises `NotFoundError` when the publisher is gone, and `UnavailableError` after `end`.
+        Raises `NotFoundError` if the publisher was removed, and `UnavailableError` after `end`.
         """
         self._working = working = asyncio.ensure_future(self._work(opening, requests))
         working.add_done_callback(lambda _: self._changed.set())
@@ -72,7 +72,7 @@ class PublishStream:
                 await self._room.wait()
 
     async def _publish(self, request: pb.PublishRequest) -> None:
-        # The first one may have come to name the publisher alone.
+        # The first request may only name the publisher and have no samples.
         outcome = await self._publisher.publish(request.samples[:])
         self._outcomes.add(outcome)
         self._changed.set()

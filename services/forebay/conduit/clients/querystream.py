@@ -1,4 +1,4 @@
-"""One query: answers as they come, within bounds."""
+"""The Query stream: sends a query to the peers and streams their replies, with bounded buffering."""
 
 from __future__ import annotations
 
@@ -21,16 +21,16 @@ if TYPE_CHECKING:
     from forebay.conduit.transport.node_runtime import NodeRuntime
 
 DEADLINE = 10.0
-"""Seconds, when the caller does not say."""
+"""Default deadline in seconds."""
 MAX_DEADLINE = 300.0
 MAX_BYTES = 16 * 1024 * 1024
-"""Octets of answers that wait to be read, beyond which the query ends."""
+"""Size of the unread replies above which the query fails."""
 RESPONSE_BYTES = 1024 * 1024
-"""Octets of one response, about."""
+"""Approximate size of one response."""
 
 
 class QueryStream:
-    """Asks, and gathers the answers."""
+    """One Query call."""
 
     def __init__(self, runtime: NodeRuntime) -> None:
         self._runtime = runtime
@@ -41,12 +41,12 @@ class QueryStream:
         self._ended = False
 
     def end(self) -> None:
-        """The service stops."""
+        """End the stream because the service is shutting down."""
         self._ended = True
         self._changed.set()
 
     async def run(self, request: pb.QueryRequest) -> AsyncGenerator[pb.QueryResponse, None]:
-        """Responses, of which the last has `end`.
+        """Yield the responses. The last one has `end` set.
 
         Raises `InvalidArgumentError`, `ConduitError`, `ResourceExhaustedError` and, after `end`, `UnavailableError`.
         """

@@ -1,4 +1,4 @@
-"""What a subscriber gets, until it is read: as much as may wait, and what becomes of more."""
+"""The bounded queue of a subscriber's unread samples, and its overflow policies."""
 
 from __future__ import annotations
 
@@ -13,35 +13,35 @@ if TYPE_CHECKING:
 
 
 class Slow(Enum):
-    """What becomes of samples that come while as many wait as may."""
+    """Policy for samples that arrive while the queue is full."""
 
     END = "end"
-    """None is taken any more: the subscriber is told so once it has read those that wait."""
+    """Discard all further samples, and end the stream once the queue has been read."""
     DROP = "drop"
-    """The oldest are dropped, and counted."""
+    """Drop and count the oldest samples."""
     HOLD = "hold"
-    """They stay with their senders."""
+    """Refuse the samples, so that their senders keep them."""
 
 
 class SubscriberQueue:
-    """Deliveries in the order in which they came."""
+    """Deliveries in arrival order."""
 
     def __init__(self, limit: int, slow: Slow) -> None:
-        """`limit`: samples that wait."""
+        """`limit` is the capacity in samples."""
         self.wake: Callable[[], None] = _noop
         """Called when there is something to read."""
         self.overrun = False
-        """With END: more have come than may wait."""
+        """With END, whether the queue has overflowed."""
         self.missed = 0
-        """With DROP: samples that were dropped since the last `take_missed`."""
+        """With DROP, the samples dropped since the last `take_missed`."""
         self.samples = 0
-        """How many wait."""
+        """Number of queued samples."""
         self._limit = limit
         self._slow = slow
         self._waiting: deque[Delivery] = deque()
 
     def put(self, delivery: Delivery) -> int:
-        """The node's handler: how many samples are taken."""
+        """Queue a delivery and return how many samples were accepted. This is the core's subscriber handler."""
         if self.overrun:
             return len(delivery.payloads)
         over = self.samples + len(delivery.payloads) - self._limit
@@ -50,7 +50,7 @@ class SubscriberQueue:
         return self._add(delivery)
 
     def drain(self, samples: int, nbytes: int) -> list[Delivery]:
-        """Take the oldest deliveries: about so many samples, and octets of them, but at least one sample."""
+        """Remove the oldest deliveries, up to about `samples` and `nbytes`, but at least one sample."""
         taken: list[Delivery] = []
         while self._waiting and samples > 0 and nbytes > 0:
             if taken and len(self._waiting[0].payloads[0]) > nbytes:
@@ -72,7 +72,7 @@ class SubscriberQueue:
         return len(self._waiting[0].payloads[0]) + len(self._waiting[0].uri.encode()) if self._waiting else 0
 
     def take_missed(self) -> int:
-        """Samples that were dropped since the last call."""
+        """Return and reset the number of dropped samples."""
         missed, self.missed = self.missed, 0
         return missed
 
@@ -99,7 +99,7 @@ class SubscriberQueue:
                 return len(delivery.payloads)
 
     def _drop(self, count: int) -> None:
-        """The oldest that wait."""
+        """Drop the oldest `count` samples."""
         self.missed += count
         self.samples -= count
         while count:
@@ -111,7 +111,7 @@ class SubscriberQueue:
 
 
 def _fitting(payloads: list[bytes], samples: int, nbytes: int) -> int:
-    """How many of the first samples go; at least one."""
+    """Return how many leading payloads fit the limits, but at least one."""
     if len(payloads) <= samples and sum(map(len, payloads)) <= nbytes:
         return len(payloads)
     for position, payload in enumerate(payloads[:samples]):
@@ -122,4 +122,4 @@ def _fitting(payloads: list[bytes], samples: int, nbytes: int) -> int:
 
 
 def _noop() -> None:
-    """Nobody reads."""
+    """Do nothing; the default `wake` callback."""

@@ -1,4 +1,4 @@
-"""One Subscribe stream: what a subscriber gets, in as few messages as it is read."""
+"""The Subscribe stream: sends a subscriber's queued samples in batches."""
 
 from __future__ import annotations
 
@@ -21,15 +21,15 @@ if TYPE_CHECKING:
     from forebay.conduit.core.subscribers import Delivery
 
 BATCH = 4096
-"""Samples of one response, about."""
+"""Approximate maximum samples per response."""
 BATCH_BYTES = 1024 * 1024
-"""Octets of them, about; one sample alone may have more."""
+"""Approximate maximum bytes per response. A single sample may exceed it."""
 ENVELOPE_BYTES = 128
 """Upper bound on the rest of a response with one sample."""
 
 
 class SubscribeStream:
-    """Reads a subscriber's queue."""
+    """One Subscribe call, which reads a subscriber's queue."""
 
     def __init__(self, subscriber: Subscriber, counters: Tally, max_response_bytes: int = 0) -> None:
         self._receive_limit = receive_limit(max_response_bytes)
@@ -39,15 +39,16 @@ class SubscribeStream:
         self._ended = False
 
     def end(self) -> None:
-        """The service stops."""
+        """End the stream because the service is shutting down."""
         self._ended = True
         self._changed.set()
 
     async def run(self) -> AsyncGenerator[pb.SubscribeResponse, None]:
-        """Responses, of which the first tells that it has begun.
+        """Yield the responses, starting with an empty one.
 
-        Raises `ResourceExhaustedError` when it is read too slowly, `NotFoundError` when the subscriber was undeclared,
-        `FailedPreconditionError` at a sample that the client cannot receive, and `UnavailableError` after `end`.
+        Raises `ResourceExhaustedError` if the client reads too slowly, `NotFoundError` if the subscriber was
+        undeclared, `FailedPreconditionError` at a sample that the client cannot receive, and `UnavailableError` after
+        `end`.
         """
         queue = self._subscriber.queue
         queue.wake = self._changed.set
@@ -82,5 +83,5 @@ class SubscribeStream:
 
 
 def delivery_to_proto(delivery: Delivery) -> pb.Delivery:
-    """A delivery as the API tells it."""
+    """Convert a delivery to its protobuf message."""
     return pb.Delivery(peer_id=delivery.peer_id, rid=delivery.rid, uri=delivery.uri, samples=delivery.payloads)

@@ -1,4 +1,4 @@
-"""What clients have published and got since the start."""
+"""Counters of the samples that clients have published and received since startup."""
 
 from __future__ import annotations
 
@@ -11,26 +11,26 @@ if TYPE_CHECKING:
 
 @dataclass
 class Tally:
-    """Samples."""
+    """Sample counts by outcome."""
 
     accepted: int = 0
     spilled: int = 0
-    """Of the accepted ones: those that waited in the Spill."""
+    """Accepted samples that went to the Spill."""
     dropped: int = 0
     expired: int = 0
     refused: int = 0
     delivered: int = 0
-    """Samples that subscribers have got, each counted by itself."""
+    """Samples delivered, counted once per subscriber."""
     missed: int = 0
-    """Samples that subscribers did not get, since they were read too slowly."""
+    """Samples dropped because a subscriber read too slowly."""
 
     @property
     def undelivered(self) -> int:
-        """What was published, and went nowhere, though somebody wanted it."""
+        """Published samples that had subscribers but were dropped or expired."""
         return self.dropped + self.expired
 
     def add(self, outcome: BatchOutcome) -> None:
-        """A batch is settled."""
+        """Count the outcome of a batch."""
         self.accepted += outcome.accepted
         self.spilled += outcome.spilled
         self.dropped += outcome.dropped

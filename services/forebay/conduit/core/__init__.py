@@ -1,1 +1,3 @@
-"""The logic of a conduit node without sockets, clock or tasks: service and client library stand on the same."""
+"""Sans-I/O protocol core of a conduit node, shared by the service and the client library: no sockets, clock or
+tasks.
+"""

@@ -1,4 +1,4 @@
-"""From what a node has to say to the datagrams that say it, and the addresses that they go to."""
+"""Turns outgoing messages into addressed, and optionally authenticated, datagrams."""
 
 from __future__ import annotations
 
@@ -18,23 +18,23 @@ if TYPE_CHECKING:
 
 
 class AddressedDatagram(NamedTuple):
-    """A datagram for a transport."""
+    """A datagram and its destination, ready for a transport."""
 
     address: Hashable
     datagram: bytes
 
 
 class DatagramDispatcher:
-    """Knows where peers are, and remembers when each of them was last sent something."""
+    """Resolves peers to addresses, and records the time of the last send to each."""
 
     def __init__(self, peers: PeerTable, group: Hashable, authenticator: Authenticator | None = None) -> None:
-        """`group`: the multicast address, or None where there is no multicast."""
+        """`group` is the multicast address, or None without multicast."""
         self._peers = peers
         self._group = group
         self._authenticator = authenticator
 
     def addressed(self, addressed: Iterable[AddressedMessage], now: float) -> list[AddressedDatagram]:
-        """Messages of sessions, each in a datagram of its own."""
+        """Encode session messages, one per datagram."""
         found: list[AddressedDatagram] = []
         for message, to, receiver in addressed:
             out = bytearray()
@@ -48,7 +48,7 @@ class DatagramDispatcher:
         return found
 
     def outgoing(self, outgoing: Sequence[OutgoingDatagram], now: float) -> list[AddressedDatagram]:
-        """Datagrams of conduits."""
+        """Address the datagrams of conduits."""
         found: list[AddressedDatagram] = []
         for index, datagram in outgoing:
             if index is None:
@@ -58,7 +58,7 @@ class DatagramDispatcher:
         return found
 
     def answers(self, peer: Peer, answers: Iterable[AckNack], now: float) -> list[AddressedDatagram]:
-        """Acknowledgements for a peer."""
+        """Encode acknowledgements for a peer."""
         found = []
         for answer in answers:
             out = bytearray(conduit_marker(answer.conduit))

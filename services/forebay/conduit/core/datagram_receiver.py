@@ -1,4 +1,4 @@
-"""The receive path of a node: datagrams in, answers out. It shares no packet buffer with the senders."""
+"""The receive path: authenticates and decodes incoming datagrams and returns the replies to send."""
 
 from __future__ import annotations
 
@@ -35,14 +35,14 @@ if TYPE_CHECKING:
     from forebay.conduit.core.session.session_manager import SessionManager
 
 STATE_CHANGING = frozenset({Hello, Open, Accept, Close, KeepAlive})
-"""Messages after which housekeeping may have something to do at once."""
+"""Messages that may give housekeeping immediate work."""
 RESCOUT_INTERVAL = 0.1
-"""Seconds between two SCOUTs to those who send what can't be opened."""
+"""Minimum seconds between SCOUTs to senders whose datagrams fail verification."""
 SESSION_MESSAGES = STATE_CHANGING | {Scout, Ping, Pong}
 
 
 class DatagramReceiver:
-    """Takes datagrams, on any number of threads at once."""
+    """Processes incoming datagrams, on any number of threads. It shares no packet buffer with the send path."""
 
     def __init__(
         self,
@@ -54,13 +54,11 @@ class DatagramReceiver:
         wake: Callable[[], None],
         authenticator: Authenticator | None = None,
     ) -> None:
-        """`wake` is called when sessions changed, so that housekeeping has something to do at once; with `authenticator`
-        nothing is taken that is not sealed.
-        """
+        """`wake` schedules housekeeping after a session changes. With an `authenticator`, all input is verified."""
         self.malformed = 0
-        """Datagrams that could not be read to their end."""
+        """Datagrams that could not be fully decoded."""
         self.unexpected = 0
-        """Datagrams that ask for a session, from where there is none."""
+        """Conduit messages from addresses without a session."""
         self._number_bits = number_bits
         self._sessions = sessions
         self._transmission = transmission
@@ -71,7 +69,7 @@ class DatagramReceiver:
         self._scouted_at = -inf
 
     def receive(self, datagram: bytes | memoryview, source: Hashable, now: float) -> list[AddressedDatagram]:
-        """Take a datagram; returns what is answered."""
+        """Process a datagram and return the replies."""
         if self._authenticator is not None:
             verified = self._authenticator.verify(bytes(datagram))
             if isinstance(verified, Rejection):
@@ -95,7 +93,7 @@ class DatagramReceiver:
         return sent
 
     def _refuse(self, refused: Rejection, source: Hashable, now: float) -> list[AddressedDatagram]:
-        """It may be sealed for who was here before, by a peer that does not know of the restart: let it know."""
+        """Scout the sender of a datagram with a bad MAC: it may not know that this node restarted with a new ID."""
         if refused is not WRONG_HASH or now - self._scouted_at < RESCOUT_INTERVAL:
             return []
         if self._sessions.peers.by_address(source) is not None:
@@ -125,12 +123,12 @@ class DatagramReceiver:
         answers, doubtful = self._reception.synch(peer, message, now)
         sent = self._dispatch.answers(peer, answers, now)
         if doubtful:
-            # Whoever does not know the node asks for a session then.
+            # A peer that does not know this node responds by opening a session.
             sent += self._dispatch.addressed([self._sessions.keepalive_message(peer.address)], now)
         return sent
 
     def _handle_unknown(self, messages: Sequence[Message], source: Hashable, now: float) -> list[AddressedDatagram]:
-        """Who has no session may ask for one, or shows that it believes to have one."""
+        """Handle messages from an address without a session. If the sender assumes that it has one, open one."""
         sent: list[AddressedDatagram] = []
         for message in messages:
             if type(message) in SESSION_MESSAGES:
@@ -172,7 +170,7 @@ class DatagramReceiver:
 
 
 def _run(messages: Sequence[NumberedMessage], position: int) -> Sequence[NumberedMessage]:
-    """The numbered messages from there on that go over the same channel of the same conduit."""
+    """Return the consecutive messages from `position` that have the same type, conduit and channel."""
     first, stop = messages[position], position + 1
     kind, conduit, reliable = type(first), first.conduit, first.reliable
     while stop < len(messages):

@@ -1,28 +1,28 @@
-"""What a caller of a node may be told.
+"""Errors raised by a conduit node.
 
 ConduitError
-├── SettingError          a setting cannot be used
-├── InvalidUriError       a URI or pattern breaks a rule
-├── NotAgreedError        a peer knows nothing of what was asked for
-├── SampleTooLargeError   a sample exceeds what a datagram or the window can hold
-├── WindowFullError       a publisher whose congestion is `error` found the window full
-├── TooManyQueriesError   as many queries wait for answers as may
-├── UnknownPublisherError no publisher has that number
-├── UnknownDeclarationError no resource, subscriber or selection has that number
-└── UnknownPeerError      there is no session with that peer
+├── SettingError             a setting is invalid
+├── InvalidUriError          a URI or pattern is invalid
+├── NotAgreedError           an operation needs an extension that was not negotiated
+├── SampleTooLargeError      a sample exceeds a size limit
+├── WindowFullError          the transmit window is full and the write cannot wait
+├── TooManyQueriesError      the limit on open queries is reached
+├── UnknownPublisherError    the publisher does not exist
+├── UnknownDeclarationError  the resource, subscriber or selection does not exist
+└── UnknownPeerError         there is no session with the peer
 """
 
 
 class ConduitError(Exception):
-    """Base of all errors of a conduit node."""
+    """Base class of all errors of a conduit node."""
 
 
 class SettingError(ConduitError, ValueError):
-    """A setting cannot be used; the message names it, its value and what would do."""
+    """A setting is invalid. The message names the setting, its value and the valid values."""
 
 
 class InvalidUriError(ConduitError, ValueError):
-    """A URI or pattern breaks the rule that the message tells; it says what would do."""
+    """A URI or pattern is invalid. The message names the rule that it breaks."""
 
     def __init__(self, uri: str, problem: str) -> None:
         super().__init__(f"invalid URI {uri!r}: {problem}")
@@ -31,7 +31,7 @@ class InvalidUriError(ConduitError, ValueError):
 
 
 class NotAgreedError(ConduitError):
-    """The peer has not agreed on the extras that the message names, as a zhe program never does: nothing was sent."""
+    """The operation needs an extension that the peer did not negotiate, so nothing was sent. zhe negotiates none."""
 
     def __init__(self, message: str, missing: str) -> None:
         super().__init__(f"cannot send {message}: the peer has not negotiated {missing}; use a peer that supports it")
@@ -39,7 +39,7 @@ class NotAgreedError(ConduitError):
 
 
 class SampleTooLargeError(ConduitError, ValueError):
-    """A sample exceeds the limit that the message names; none of the samples of that write was taken."""
+    """A sample exceeds the limit that the message names. No sample of the write was accepted."""
 
     def __init__(self, size: int, limit: int, name: str) -> None:
         super().__init__(
@@ -51,7 +51,7 @@ class SampleTooLargeError(ConduitError, ValueError):
 
 
 class WindowFullError(ConduitError):
-    """The window of a conduit is full; the first `accepted` samples of the write were taken, the others were not."""
+    """A conduit's transmit window is full. Only the first `accepted` samples of the write were accepted."""
 
     def __init__(self, conduit: int, accepted: int, refused: int) -> None:
         super().__init__(
@@ -64,7 +64,7 @@ class WindowFullError(ConduitError):
 
 
 class TooManyQueriesError(ConduitError):
-    """As many queries of the node wait for answers as may: wait for some of them, or give them shorter deadlines."""
+    """The limit on open queries is reached. Wait for some to finish, or use shorter deadlines."""
 
     def __init__(self, limit: int) -> None:
         super().__init__(
@@ -74,12 +74,12 @@ class TooManyQueriesError(ConduitError):
 
 
 class UnknownPublisherError(ConduitError, LookupError):
-    """No publisher has that number: it was never declared, or it was deleted."""
+    """The publisher was never declared or has been removed."""
 
 
 class UnknownDeclarationError(ConduitError, LookupError):
-    """The node has no resource, subscriber, selection or queryable of that number, or has it no more."""
+    """The resource, subscriber, selection or query handler was never declared or has been removed."""
 
 
 class UnknownPeerError(ConduitError, LookupError):
-    """There is no session with the peer that was named by its id or its address."""
+    """There is no session with the specified peer, or the specified conduit does not exist."""

@@ -1,4 +1,4 @@
-"""What a node tells its owner."""
+"""Callbacks from a node to its owner."""
 
 from __future__ import annotations
 
@@ -13,19 +13,19 @@ if TYPE_CHECKING:
 
 
 class Listener:
-    """Hears nothing: override what is of interest. All of it is called on the thread that keeps house and writes."""
+    """Base class with no-op callbacks. They are all called on the housekeeping thread."""
 
     def peer_changed(self, event: PeerEvent) -> None:
-        """A peer has connected, disconnected or reconnected."""
+        """Handle a peer connecting, disconnecting or reconnecting."""
 
     def declaration_changed(self, event: DeclarationEvent) -> None:
-        """Something was declared, forgotten, refused, or contradicts another declaration."""
+        """Handle a declaration being made, withdrawn, refused or found to conflict."""
 
     def sample_lost(self, loss: SampleLoss) -> None:
-        """A sample came in pieces, and not all of them: nothing of it was handed over."""
+        """Handle a fragmented sample that could not be completed. No part of it was delivered."""
 
     def spill(self, publisher: int, samples: Sequence[bytes]) -> None:
-        """Lay samples of a publisher aside, behind those that were laid aside before."""
+        """Append samples to a publisher's spill queue."""
 
     def room(self, publisher: int) -> None:
-        """There is room for samples of a publisher that were laid aside: see `Node.unspill`."""
+        """Handle window space becoming available for a publisher's spilled samples; see `Node.unspill`."""

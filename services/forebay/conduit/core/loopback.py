@@ -1,4 +1,4 @@
-"""Samples of the node's own publishers for its own subscribers: no datagram carries them."""
+"""Delivery from local publishers to local subscribers, without using the network."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ if TYPE_CHECKING:
     from forebay.conduit.core.subscribers import Guard
 
 MAX_SAMPLES = 4096
-"""A writer waits for own subscribers that have so many samples before them,"""
+"""Undelivered samples per writer at which backpressure starts."""
 MAX_BYTES = 1 << 20
-"""or so many octets of payload."""
+"""Undelivered payload bytes per writer at which backpressure starts."""
 POLL_INTERVAL = 0.01
-"""Seconds until a sample that a subscriber refused is offered again."""
+"""Seconds before a refused sample is offered again."""
 
 
 class _Backlog:
-    """What one writer has written, and own subscribers have not taken."""
+    """The samples of one writer that local subscribers have not accepted yet."""
 
     __slots__ = ("due", "nbytes", "payloads", "reliable", "rid", "taken", "targets")
 
@@ -34,25 +34,25 @@ class _Backlog:
         self.nbytes = 0
         self.due = -inf
         self.taken: set[int] = set()
-        """Subscribers that have had the first sample already."""
+        """Subscriptions that have already received the first sample."""
 
 
 class Loopback:
-    """Each writer's samples stay in their order, and a slow subscriber holds up only those who write to it.
+    """Delivers each writer's samples in order. A slow subscriber delays only the writers that it subscribes to.
 
-    Handlers run in `housekeep`, so on the thread that writes, never within a write.
+    Handlers run in `housekeep`, so they run on the writing thread but never inside a write.
     """
 
     def __init__(self, own_id: bytes, admits: Callable[[Guard], bool], wake: Callable[[], None]) -> None:
-        """`wake`: housekeeping is due."""
+        """`wake` schedules housekeeping."""
         self._own_id = own_id
         self._admits = admits
         self._wake = wake
         self._backlogs: dict[Hashable, _Backlog] = {}
-        """By writer; only of those that have one."""
+        """Non-empty backlogs, by writer."""
 
     def has_room(self, writer: Hashable) -> bool:
-        """Whether samples of that writer may be added."""
+        """Return whether a writer's backlog is below the limits."""
         backlog = self._backlogs.get(writer)
         return backlog is None or (len(backlog.payloads) < MAX_SAMPLES and backlog.nbytes < MAX_BYTES)
 
@@ -65,9 +65,9 @@ class Loopback:
         *,
         reliable: bool,
     ) -> None:
-        """Samples were written. `rid` 0: by URI; `targets`: whom they are for, as it stands when they are handed over.
+        """Queue samples. Unreliable samples are dropped if the backlog is full.
 
-        Unreliable ones that there is no room for are lost.
+        `rid` is 0 for a write by URI. `targets` is evaluated at delivery time.
         """
         if not samples or not (reliable or self.has_room(writer)):
             return
@@ -79,22 +79,22 @@ class Loopback:
         self._wake()
 
     def housekeep(self, now: float) -> None:
-        """Hand samples over, once to each subscriber."""
+        """Deliver the queued samples, once to each subscriber."""
         for writer, backlog in list(self._backlogs.items()):
             if backlog.due <= now:
-                # First of all, so that a handler that fails does not fail again at once.
+                # Set this first, so that a handler that raises is not retried immediately.
                 backlog.due = now + POLL_INTERVAL
                 try:
                     self._serve(backlog)
                 except Exception:
-                    # What else was to be done is done then.
+                    # Schedule another pass for the work that this exception skips.
                     self._wake()
                     raise
                 if not backlog.payloads:
                     del self._backlogs[writer]
 
     def due(self) -> float:
-        """When `housekeep` has something to do."""
+        """Return the time at which `housekeep` next has work."""
         return min((backlog.due for backlog in self._backlogs.values()), default=inf)
 
     def _serve(self, backlog: _Backlog) -> None:

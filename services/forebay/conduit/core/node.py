@@ -1,4 +1,4 @@
-"""A node without sockets: datagrams come in, datagrams go out, and time is told to it."""
+"""The sans-I/O node: it takes datagrams and the current time, and produces datagrams to send."""
 
 from __future__ import annotations
 
@@ -38,15 +38,15 @@ if TYPE_CHECKING:
 
 
 MAX_OFFLOADED = 16384
-"""Answers that wait for housekeeping; of more the first are lost, as in a network."""
+"""Maximum replies waiting for housekeeping. Beyond it the oldest are dropped, like network loss."""
 
 
 class Node:
-    """Sessions, conduits and declarations of one node.
+    """The sessions, conduits and declarations of one node.
 
-    One thread writes, keeps house and takes `outgoing`; `receive` may run beside it, on any threads: neither a writer
-    that waits nor a handler that takes its time keeps acknowledgements from opening windows. Whoever owns the node
-    calls `housekeep` at `wake_at`, which may have changed after any call. Times are monotonic, in seconds.
+    One thread writes, calls `housekeep` and collects `outgoing`. `receive` may run concurrently on any threads, so
+    neither a blocked writer nor a slow handler stops acknowledgements from freeing window space. The owner must call
+    `housekeep` at `wake_at`, which any call may change. Times are monotonic, in seconds.
     """
 
     def __init__(self, settings: NodeSettings, random: Random, listener: Listener) -> None:
@@ -74,7 +74,7 @@ class Node:
             self.transmission, self.declarations, listener, self._collect, self.wake, settings.session.peer_id
         )
         self.oversized = 0
-        """Messages that were too large for the peer that they were for."""
+        """Messages dropped because they were too large for the destination peer."""
         self._outbox: list[AddressedDatagram] = []
         self._offloaded: deque[AddressedDatagram] = deque(maxlen=MAX_OFFLOADED)
         self._woken = True
@@ -83,13 +83,13 @@ class Node:
 
     @property
     def wake_at(self) -> float:
-        """When `housekeep` has something to do."""
+        """Time at which `housekeep` next has work."""
         if self._woken:
             return -inf
         return min(self._sessions_due, self._declarations_due, self.transmission.due(), self.reception.due())
 
     def receive(self, datagram: bytes | memoryview, source: Hashable, now: float) -> list[AddressedDatagram]:
-        """Take a datagram; returns what to send in answer."""
+        """Process a datagram and return the replies to send."""
         sent = self.datagram_receiver.receive(datagram, source, now)
         if sent and self.settings.offload_replies:
             self._offloaded += sent
@@ -98,7 +98,7 @@ class Node:
         return sent
 
     def housekeep(self, now: float) -> float:
-        """Do all that is due, and return when to come again; what is to be sent is in `outgoing`."""
+        """Do all work that is due and return the next due time. Collect the datagrams with `outgoing`."""
         woken, self._woken = self._woken, False
         if woken or now >= self._sessions_due:
             self._outbox += self._dispatch.addressed(self._housekeeper.run(now), now)
@@ -117,31 +117,31 @@ class Node:
         return self.wake_at
 
     def outgoing(self) -> list[AddressedDatagram]:
-        """Take what is to be sent."""
+        """Remove and return the datagrams to send."""
         outbox, self._outbox = self._outbox, []
         return outbox
 
     def publish(self, settings: PublisherSettings, now: float, *, named: bool = True) -> int:
-        """Declare a publisher; returns its number. Raises `UnknownPeerError` when there is no such conduit.
+        """Declare a publisher and return its number. Raises `UnknownPeerError` if the conduit does not exist.
 
-        `named`: False when the id of its resource is not settled: what is written waits until `name`.
+        Pass `named=False` if the resource ID is not settled. Writes then wait until `name` is called.
         """
         return self._publisher_manager.publish(settings, now, named=named)
 
     def name(self, publisher: int, rid: int, now: float) -> None:
-        """The id of a publisher's resource is settled. Raises `UnknownPublisherError`."""
+        """Set a publisher's settled resource ID. Raises `UnknownPublisherError`."""
         self._publisher_manager.name(publisher, rid, now)
 
     def unpublish(self, publisher: int, now: float) -> None:
-        """Delete a publisher; what waits for its way is dropped. Raises `UnknownPublisherError`."""
+        """Remove a publisher and drop the writes waiting for its route. Raises `UnknownPublisherError`."""
         self._publisher_manager.unpublish(publisher, now)
 
     def publisher(self, number: int) -> Publisher:
-        """A publisher and its accounts. Raises `UnknownPublisherError`."""
+        """Return a publisher. Raises `UnknownPublisherError`."""
         return self._publisher_manager.publisher(number)
 
     def write(self, publisher: int, samples: Sequence[bytes], now: float) -> Write:
-        """Write samples; what nobody subscribes to goes nowhere.
+        """Write samples. Samples without subscribers are discarded and count as written.
 
         Raises `SampleTooLargeError`, `WindowFullError`, `UnknownPublisherError`, `UnknownPeerError`.
         """
@@ -150,24 +150,24 @@ class Node:
     def write_uri(
         self, uri: str, samples: Sequence[bytes], now: float, *, conduit: int = 0, reliable: bool = True
     ) -> Write:
-        """Write samples of a resource that is named by its URI; they wait for room as long as it takes.
+        """Write samples by URI, without a publisher. They wait for window space without a deadline.
 
-        Raises `InvalidUriError`, `SampleTooLargeError`, `UnknownPeerError`, and `WindowFullError` while own subscribers
-        have too much before them, or too many writes wait.
+        Raises `InvalidUriError`, `SampleTooLargeError` and `UnknownPeerError`. Raises `WindowFullError` if the local
+        subscribers' backlog is full or too many writes are waiting.
         """
         check_uri(uri, self.settings.max_uri)
         return self._publisher_manager.write_uri(uri, samples, now, conduit, reliable=reliable)
 
     def unspill(self, publisher: int, samples: Sequence[bytes], now: float) -> int:
-        """Write the first samples of those that were laid aside; returns how many were taken, the others stay aside."""
+        """Write spilled samples and return how many were consumed. The caller keeps the rest."""
         return self._publisher_manager.unspill(publisher, samples, now)
 
     def spill_ended(self, publisher: int) -> None:
-        """Nothing of that publisher is laid aside any more: it writes to the window again."""
+        """Resume direct writes for a publisher whose spill queue is empty."""
         self._publisher_manager.spill_ended(publisher)
 
     def flush(self, now: float) -> None:
-        """Send at once what waits for others to share its datagram."""
+        """Send all open datagrams without waiting for the latency budget."""
         for writer in self.transmission.busy():
             writer.conduit.flush(now)
             self._collect(writer, now)
@@ -182,43 +182,43 @@ class Node:
         period: Period | None = None,
         history: int = 0,
     ) -> int:
-        """Declare a subscriber; returns its number. Raises `SettingError`."""
+        """Declare a subscriber and return its number. Raises `SettingError`."""
         return self.subscriber_manager.subscribe(rid, handler, now, guard, mode, period, history)
 
     def unsubscribe(self, subscription: int, now: float) -> None:
-        """Delete a subscriber. Raises `KeyError` when there is none of that number."""
+        """Remove a subscriber. Raises `KeyError` if it does not exist."""
         self.subscriber_manager.unsubscribe(subscription, now)
 
     def seek(self, addresses: Sequence[Hashable]) -> None:
-        """Scout these addresses one by one from now on, and no others."""
+        """Replace the addresses that are scouted by unicast."""
         self._housekeeper.seek(addresses)
         self.wake()
 
     def close_session(self, reason: str, *, peer_id: bytes | None = None, address: Hashable = None) -> None:
-        """End the session with the peer of that id, or at that address. Raises `UnknownPeerError`."""
+        """Close the session with the peer that has this ID or address. Raises `UnknownPeerError`."""
         self.sessions.close(reason, peer_id=peer_id, address=address)
         self.wake()
 
     def rotate(self, keys: Mapping[int, bytes], key_id: int) -> None:
-        """Take datagrams under these keys, and seal with the one of that id. Raises `SettingError`."""
+        """Accept datagrams signed with any of `keys`, and sign with `key_id`. Raises `SettingError`."""
         if self.authenticator is None:
             raise SettingError("authentication is not enabled: specify keys when creating the node")
         self.authenticator.rotate(keys, key_id)
 
     def shutdown(self) -> None:
-        """End all sessions: housekeeping tells the peers so."""
+        """Close all sessions. The next `housekeep` notifies the peers."""
         for peer in self.sessions.peers:
             peer.expire("the node is shutting down", CloseReason.OK)
         self.wake()
 
     def admits(self, guard: Guard) -> bool:
-        """Whether one sample for each pair of a guard fits into the windows, all at once."""
+        """Return whether one sample for each entry of a guard fits into the windows at the same time."""
         return self._publisher_manager.admits(guard)
 
     def send(self, peer: Peer, messages: Sequence[Unnumbered], now: float) -> None:
-        """Tell one peer, by its own conduit; for those who know the declarations.
+        """Send messages of the declaration layer on a peer's unicast conduit.
 
-        What is too large for it is left out, and counted. A peer that does not take what it is told loses its session.
+        Oversized messages are dropped and counted. A peer with too many unacknowledged messages loses its session.
         """
         writer = self.transmission.find(-peer.index - 1)
         if writer is None:
@@ -234,23 +234,23 @@ class Node:
         self._collect(writer, now)
 
     def check(self, peer: Peer, message: Unnumbered) -> None:
-        """Raises `SampleTooLargeError` when the peer can't be told that."""
+        """Raise `SampleTooLargeError` if the message is too large for the peer."""
         writer = self.transmission.find(-peer.index - 1)
         if writer is not None:
             writer.check(MESSAGE_ENCODER, [message])
 
     def has_room(self, peer: Peer) -> bool:
-        """Whether nothing that the peer was told waits for room."""
+        """Return whether no message to the peer is waiting for window space."""
         writer = self.transmission.find(-peer.index - 1)
         return writer is not None and not writer.blocked
 
     def acknowledged(self, peer: Peer) -> bool:
-        """Whether the peer has acknowledged all that it was told."""
+        """Return whether the peer has acknowledged everything on its unicast conduit."""
         writer = self.transmission.find(-peer.index - 1)
         return writer is not None and not writer.blocked and not writer.conduit.window.unacknowledged
 
     def mark(self, peer: Peer, now: float) -> tuple[int, ...] | None:
-        """How far everything has gone out that the peer gets; None: some of it waits for room."""
+        """Flush and return the send position of each conduit to the peer, or None if any has blocked writes."""
         writers = self.transmission.to(peer)
         for writer in writers:
             writer.conduit.flush(now)
@@ -258,35 +258,35 @@ class Node:
         return None if any(each.blocked for each in writers) else tuple(each.conduit.window.next for each in writers)
 
     def passed(self, peer: Peer, marks: tuple[int, ...]) -> bool:
-        """Whether the peer has acknowledged all as far as that."""
+        """Return whether the peer has acknowledged everything up to `marks`."""
         members = [(each.conduit.members, mark) for each, mark in zip(self.transmission.to(peer), marks, strict=True)]
         return all(each.acked(peer.index) >= mark for each, mark in members if peer.index in each)
 
     def agreement(self, peer: Peer) -> Extras:
-        """Which extras were agreed with a peer."""
+        """Return the extras negotiated with a peer."""
         return peer.extras
 
     def emit(self, event: DeclarationEvent) -> None:
-        """Tell who wants to know of declarations."""
+        """Report a declaration event to the listener."""
         self._listener.declaration_changed(event)
 
     def wake(self) -> None:
-        """There is something to do: housekeeping is due."""
+        """Make housekeeping due immediately."""
         self._woken = True
 
     def add_peer(self, peer: Peer, now: float) -> None:
-        """The household of sessions: a session is established."""
+        """Set up conduits and declarations for a newly established session."""
         self.transmission.join(peer, now)
         self.declarations.add_peer(peer, now)
 
     def remove_peer(self, peer: Peer, now: float) -> None:
-        """The household of sessions: a session has ended."""
+        """Discard the conduits and declarations of an ended session."""
         self.declarations.remove_peer(peer)
         self.transmission.leave(peer)
         self.reception.remove_peer(peer)
 
     def notify(self, event: PeerEvent) -> None:
-        """The household of sessions: tell who wants to know."""
+        """Report a session event to the listener."""
         self._listener.peer_changed(event)
 
     def _collect(self, writer: ConduitWriter, now: float) -> None:

@@ -1,4 +1,4 @@
-"""A node for programs: resources by URI, publishers and subscribers of them, queries and pulls."""
+"""Application-level API of the core: resources by URI, publishers, subscribers, queries and pulls."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 
 class _Subscriber:
-    """A subscriber of a program; the node's own number of it is there unless its resource was refused."""
+    """An application's subscriber. `number` is its number in the node, or None if its resource was refused."""
 
     __slots__ = ("definition", "handle", "number", "rid")
 
@@ -41,38 +41,39 @@ class _Subscriber:
 
 
 class Participant:
-    """All of it is called by the thread that writes and keeps house. Times are monotonic, in seconds.
+    """Wraps a `Node` and manages resource IDs for the application.
 
-    Where a resource is given by its URI or a pattern, the node defines it, chooses its id, and forgets it with the last
-    publisher or subscriber that stands on it. Own subscribers get what own publishers write, while housekeeping runs.
+    A resource given by URI or pattern is defined automatically, and withdrawn with its last publisher or subscriber.
+    Local subscribers receive local samples during housekeeping. Call all methods on the housekeeping thread. Times are
+    monotonic, in seconds.
     """
 
     def __init__(self, node: Node) -> None:
         self.node = node
         self._declarations = node.declarations
         self._defined_for: dict[int, Definition] = {}
-        """By publisher."""
+        """Automatic definitions, by publisher number."""
         self._subscribers: Slots[_Subscriber] = Slots()
         self._queryables: Slots[Queryable] = Slots()
 
     def declare_resource(
         self, uri: str, now: float, *, rid: int | None = None, qos: DeclaredQos = UNSPECIFIED_QOS, unicast: bool = False
     ) -> Definition:
-        """Define a resource; `rid` None: the node chooses its id. Its `status` is there once all peers have answered.
+        """Define a resource. The result's `status` is set once all peers have replied.
 
-        `unicast`: it has one subscriber at most. Raises `InvalidUriError`.
+        If `rid` is None, the node chooses the ID. `unicast` allows at most one subscriber. Raises `InvalidUriError`.
         """
         check_uri(uri, self.node.settings.max_uri)
         return self._define(rid, ResourceSpec(uri, qos, unicast), now)
 
     def forget_resource(self, number: int, now: float) -> None:
-        """Forget a resource. Raises `UnknownDeclarationError`."""
+        """Withdraw a resource. Raises `UnknownDeclarationError`."""
         with self._declarations.lock:
             self._declarations.own.undefine(number)
         self._declarations.actions.run(now)
 
     def declare_selection(self, query: str, now: float, *, globally: bool = False) -> int:
-        """Bind an id to a pattern; returns it. `globally`: it is valid for all nodes. Raises `InvalidUriError`."""
+        """Bind an ID to a pattern and return it. `globally` makes it valid for all nodes. Raises `InvalidUriError`."""
         check_uri(query, self.node.settings.max_uri)
         with self._declarations.lock:
             sid = self._declarations.own.select(query, globally=globally)
@@ -80,14 +81,14 @@ class Participant:
         return sid
 
     def declare_binding(self, old: int, now: float, *, globally: bool = False) -> int:
-        """Bind another id to what one stands for; returns it. Raises `UnknownDeclarationError`."""
+        """Declare and return an additional ID for the URI of `old`. Raises `UnknownDeclarationError`."""
         with self._declarations.lock:
             sid = self._declarations.own.bind(old, globally=globally)
         self._declarations.actions.run(now)
         return sid
 
     def forget_selection(self, sid: int, now: float) -> None:
-        """Forget a selection or a binding. Raises `UnknownDeclarationError`."""
+        """Withdraw a selection or binding. Raises `UnknownDeclarationError`."""
         with self._declarations.lock:
             self._declarations.own.unselect(sid)
         self._declarations.actions.run(now)
@@ -104,11 +105,10 @@ class Participant:
         deadline: float = inf,
         history: int = 0,
     ) -> int:
-        """Declare a publisher of an id, or of a URI; returns its number. If the resource is refused it is gone.
+        """Declare a publisher of an ID or URI and return its number. It is removed if its resource is refused.
 
-        `reliable` None: as its definition says. `history`: so many of the last samples are kept for late subscribers
-        that ask. `switching`: one lone subscriber gets samples by its own conduit. Raises `InvalidUriError`,
-        `UnknownPeerError`.
+        If `reliable` is None, the resource's definition decides. For the other options, see `PublisherSettings`. Raises
+        `InvalidUriError`, `UnknownPeerError`.
         """
         definition = self._resource(resource, now)
         rid = definition.rid if definition else int(resource)
@@ -123,7 +123,7 @@ class Participant:
         return number
 
     def forget_publisher(self, number: int, now: float) -> None:
-        """Forget a publisher. Raises `UnknownPublisherError`."""
+        """Remove a publisher. Raises `UnknownPublisherError`."""
         self.node.unpublish(number, now)
         definition = self._defined_for.pop(number, None)
         if definition:
@@ -140,9 +140,9 @@ class Participant:
         guard: Guard = (),
         history: int = 0,
     ) -> int:
-        """Declare a subscriber of an id, a URI or a pattern; returns its number.
+        """Declare a subscriber of an ID, URI or pattern and return its number.
 
-        `guard`: pairs of a publisher and octets; the handler runs only when all of them fit into the windows.
+        `guard` lists pairs of publisher and payload size; the handler runs only when all of those writes would fit.
         Raises `InvalidUriError`, `SettingError`.
         """
         definition, subscriber_manager = self._resource(resource, now), self.node.subscriber_manager
@@ -160,7 +160,7 @@ class Participant:
         return found.handle
 
     def forget_subscriber(self, number: int, now: float) -> None:
-        """Forget a subscriber. Raises `UnknownDeclarationError`."""
+        """Remove a subscriber. Raises `UnknownDeclarationError`."""
         found = self._subscriber(number)
         self._subscribers.remove(number)
         if found.number is not None:
@@ -169,9 +169,9 @@ class Participant:
             self.forget_resource(found.definition.number, now)
 
     def declare_queryable(self, uri: str, answer: Callable[[IncomingQuery], Iterable[tuple[str, bytes]] | None]) -> int:
-        """Answer queries for a URI or pattern; returns a number. `answer` returns None when `answer_later` follows.
+        """Register a query handler for a URI or pattern and return its number.
 
-        Raises `InvalidUriError`.
+        `answer` may return None and reply through `answer_later`. Raises `InvalidUriError`.
         """
         check_uri(uri, self.node.settings.max_uri)
         queryable = self._queryables.add(lambda number: Queryable(number, uri, answer))
@@ -179,20 +179,20 @@ class Participant:
         return queryable.number
 
     def answer_later(self, asked: IncomingQuery, answers: Iterable[tuple[str, bytes]], now: float) -> None:
-        """The answers, each with its URI, of one that had returned None. Raises `SampleTooLargeError`: none goes."""
+        """Send deferred replies as pairs of URI and payload. On `SampleTooLargeError`, none is sent."""
         self._declarations.queries.answer(asked, answers)
         self._declarations.actions.run(now)
 
     def forget_queryable(self, number: int) -> None:
-        """Answer no more. Raises `UnknownDeclarationError`."""
+        """Remove a query handler. Raises `UnknownDeclarationError`."""
         if self._queryables.get(number) is None:
             raise UnknownDeclarationError(f"query handler {number} is not declared")
         self._declarations.queries.remove(self._queryables.remove(number))
 
     def declare_token(self, uri: str, now: float) -> int:
-        """Peers that agreed on liveliness know that something is alive until it is forgotten or the session ends.
+        """Declare a liveliness token and return its number.
 
-        Returns its number. Raises `InvalidUriError`.
+        Peers that negotiated liveliness see it until it is withdrawn or the session ends. Raises `InvalidUriError`.
         """
         check_uri(uri, self.node.settings.max_uri)
         with self._declarations.lock:
@@ -201,7 +201,7 @@ class Participant:
         return token
 
     def forget_token(self, number: int, now: float) -> None:
-        """It is alive no more. Raises `UnknownDeclarationError`."""
+        """Withdraw a liveliness token. Raises `UnknownDeclarationError`."""
         with self._declarations.lock:
             self._declarations.own.forget_token(number)
         self._declarations.actions.run(now)
@@ -213,16 +213,16 @@ class Participant:
     def write_uri(
         self, uri: str, samples: Sequence[bytes], now: float, *, conduit: int = 0, reliable: bool = True
     ) -> Write:
-        """Write samples of a resource that is named by its URI: see `Node.write_uri`."""
+        """Write samples by URI: see `Node.write_uri`."""
         return self.node.write_uri(uri, samples, now, conduit=conduit, reliable=reliable)
 
     def query(
         self, uri: str, payload: bytes, now: float, on_reply: Callable[[QueryReply], None], *, deadline: float = 10.0
     ) -> int:
-        """Ask all peers for a URI or pattern; returns the query's number. `deadline` in seconds from now.
+        """Send a query to all peers and return its number. `deadline` is in seconds from now.
 
-        Raises `InvalidUriError`, `NotAgreedError` when no peer takes queries, `TooManyQueriesError`, and
-        `SampleTooLargeError` when a peer can't be asked that.
+        Raises `InvalidUriError`, `TooManyQueriesError`, `NotAgreedError` if no peer supports queries, and
+        `SampleTooLargeError` if the query is too large for a peer.
         """
         check_uri(uri, self.node.settings.max_uri)
         with self._declarations.lock:
@@ -231,9 +231,9 @@ class Participant:
         return number
 
     def pull(self, subscriber: int, now: float, limit: int | None = None) -> None:
-        """Ask all peers for what they keep for a subscriber: at most so many samples of each.
+        """Request up to `limit` buffered samples from each peer for a subscriber.
 
-        Raises `UnknownDeclarationError`, `NotAgreedError` when no peer takes pulls.
+        Raises `UnknownDeclarationError`, and `NotAgreedError` if no peer supports pulls.
         """
         rid = self._subscriber(subscriber).rid
         pull = Pull(0, False, False, 0, rid, limit)
@@ -245,7 +245,7 @@ class Participant:
             raise NotAgreedError("Pull", "queries")
 
     def known(self) -> list[KnownDeclaration]:
-        """All declarations, the node's own first."""
+        """Return all declarations, the local ones first."""
         with self._declarations.lock:
             return list(inventory(self._declarations))
 
@@ -256,7 +256,7 @@ class Participant:
         return found
 
     def _settle(self, subscriber: _Subscriber, definition: Definition, now: float) -> None:
-        """What it stands on is defined, or was refused."""
+        """Activate or remove a subscriber after its resource was defined or refused."""
         if self._subscribers.get(subscriber.handle) is not subscriber or subscriber.number is None:
             return
         subscriber.rid = definition.rid
@@ -265,7 +265,7 @@ class Participant:
                 self.node.subscriber_manager.settle(subscriber.number, definition.rid, now)
                 return
         except SettingError as error:
-            # Nobody is there to raise it to.
+            # There is no caller to raise to, so report an event.
             change, kind = DeclarationChange.REFUSED, DeclarationKind.SUBSCRIBER
             self.node.emit(DeclarationEvent(change, kind, b"", definition.rid, definition.uri, str(error)))
         self.node.unsubscribe(subscriber.number, now)
@@ -284,7 +284,7 @@ class Participant:
         return definition
 
     def _when_settled(self, definition: Definition, action: Callable[[float], None]) -> None:
-        """Once the definition is settled, if it is not."""
+        """Run `action` when a pending definition is settled. Do nothing if it is already settled."""
         if definition.status is None:
             self._declarations.own.waiting.setdefault(definition, []).append(action)
 

@@ -1,4 +1,4 @@
-"""Publishers, and which way their samples go."""
+"""Tracks the local publishers and routes their samples to conduits, buffers and local subscribers."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ if TYPE_CHECKING:
     from forebay.conduit.core.subscribers import Guard
 
 POLL_INTERVAL = 0.002
-"""Seconds between two looks whether what waits for another way may go it."""
+"""Seconds between checks whether held writes can proceed."""
 
 
 class PublisherManager:
-    """All publishers of a node. `admits` may be called by any thread, the rest by the one that writes."""
+    """All publishers of a node. `admits` may be called from any thread, the rest only from the writing thread."""
 
     def __init__(
         self,
@@ -39,7 +39,7 @@ class PublisherManager:
         wake: Callable[[], None],
         own_id: bytes,
     ) -> None:
-        """`collect` takes away what is to be sent; `wake`: housekeeping is due."""
+        """`collect` takes a conduit's outgoing datagrams; `wake` schedules housekeeping."""
         self.loopback = Loopback(own_id, self.admits, wake)
         self._transmission = transmission
         self._declarations = declarations
@@ -144,12 +144,12 @@ class PublisherManager:
                 continue
             if (writer := self._transmission.find(conduit)) is not None:
                 size = publisher.encoder.size(nbytes, writer.conduit.numbers.nbytes)
-                # A larger one goes in pieces: it begins in an empty window.
+                # A sample larger than the window is fragmented and needs an empty window to start.
                 needed[writer].append(min(size, writer.conduit.settings.window_octets))
         return all(writer.has_room(len(sizes), sum(sizes)) for writer, sizes in needed.items())
 
     def housekeep(self, now: float) -> None:
-        """Hand over what own subscribers get, and write what had to wait for its way."""
+        """Deliver to local subscribers, and release the held writes whose route is ready."""
         self.loopback.housekeep(now)
         for number in list(self._holding):
             publisher = self.publisher(number)
@@ -162,11 +162,11 @@ class PublisherManager:
                 self._holding.discard(number)
 
     def due(self, now: float) -> float:
-        """When `housekeep` has something to do."""
+        """Return the time at which `housekeep` next has work."""
         return min(self.loopback.due(), now + POLL_INTERVAL if self._holding else inf)
 
     def notify_room(self) -> None:
-        """Once each time the window was full."""
+        """Notify the listener of spilling publishers that have space again, once each time the window was full."""
         for number in list(self._spilling):
             publisher = self.publisher(number)
             writer = publisher.route.writer
@@ -175,7 +175,7 @@ class PublisherManager:
                 self._listener.room(number)
 
     def _can_write(self, publisher: Publisher, now: float) -> bool:
-        """Whether its samples may go their way."""
+        """Return whether a publisher's route is ready, switching conduits if needed."""
         blocks = publisher.settings.reliable and publisher.settings.congestion is Congestion.BLOCK
         if not publisher.route.named or (blocks and not self.loopback.has_room(publisher)):
             return False
@@ -188,7 +188,7 @@ class PublisherManager:
         if writer is None or not publisher.route.must_wait_to_switch(writer, targets.peers, now):
             return True
         if old and self._transmission.has(old):
-            # What is waited for may have been waiting for others to share its datagram.
+            # The samples whose acknowledgement is awaited may only just have been flushed.
             self._collect(old, now)
         return False
 
@@ -201,7 +201,7 @@ class PublisherManager:
         no_subscribers = writer is None or self._declarations.route(settings) is None
         checked = self._transmission.find(settings.conduit) if no_subscribers else writer
         if checked:
-            # Also what nobody hears, so that a writer learns of it at once.
+            # Check the size even without subscribers, so that the writer finds out early.
             checked.check(publisher.encoder, samples)
         self._declarations.keep(self._declarations.own.targets(settings.rid), settings.rid, samples, now)
         if writer is None or no_subscribers:
@@ -218,12 +218,12 @@ class PublisherManager:
         finally:
             self._collect(writer, now)
         publisher.route.used(write)
-        # What waits for room in a window is the node's own subscribers' already: peers do not hold them up.
+        # Local subscribers also get the samples still waiting for window space, so that peers do not delay them.
         self._accepted(publisher, samples[: write.written + write.pending])
         return write
 
     def _accepted(self, publisher: Publisher, samples: Sequence[bytes]) -> None:
-        """Those who get them without a window, or later."""
+        """Pass accepted samples to the history and to local subscribers."""
         rid = publisher.settings.rid
         if publisher.settings.history and publisher.settings.reliable:
             self._declarations.histories.keep(rid, samples)
@@ -257,7 +257,7 @@ class PublisherManager:
 
 
 def _completed_write(samples: Sequence[bytes]) -> Write:
-    """A write that there is nothing to wait for."""
+    """Return a write in which all samples count as written."""
     write = Write(samples)
     write.written = len(samples)
     return write

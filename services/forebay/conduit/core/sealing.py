@@ -1,8 +1,8 @@
-"""Datagrams are sealed as they leave a node, and opened as they come: with a key that all its peers share.
+"""Signs outgoing and verifies incoming datagrams with keys that all peers share.
 
-A node with keys takes nothing that is not sealed, so a peer without them gets no session, and nobody else can end or
-renew one. What only one peer may take is sealed for its id. Keys are told apart by ids: to change the key, give all
-nodes the new one beside the old one, then let all seal with the new one, then take the old one away.
+A node with keys accepts only authenticated datagrams, so nobody without a key can open, renew or close a session. A
+datagram for one peer is bound to that peer's ID. To rotate a key, add the new one on all nodes, make all nodes sign
+with it, and then remove the old one.
 """
 
 from __future__ import annotations
@@ -32,18 +32,18 @@ MAX_KEYS = 16
 
 @dataclass(frozen=True)
 class Authentication:
-    """The keys of a node. They are in no text that is made of it."""
+    """Authentication settings of a node. The keys are excluded from `repr`."""
 
     keys: Mapping[int, bytes] = field(repr=False)
-    """By their ids, 0 to 255: each 16 to 64 random octets. Datagrams sealed with any of them are taken."""
+    """Accepted keys by ID (0 to 255), each 16 to 64 random bytes."""
     key_id: int
-    """Which one seals."""
+    """ID of the signing key."""
     wall_clock: Callable[[], float] = field(repr=False)
-    """Seconds since the epoch, as `time.time`: stamps of datagrams tell old records from new ones."""
+    """Returns seconds since the epoch, like `time.time`. Timestamps protect against replay."""
     tolerance: float = 30.0
-    """Seconds by which the clocks of nodes may differ, and a datagram may be late."""
+    """Maximum clock skew plus network delay, in seconds."""
     max_senders: int = 1024
-    """Senders whose stamps are remembered, among them those that have restarted within the tolerance."""
+    """Maximum senders tracked for replay detection. Each restart within the tolerance counts as another."""
 
     def __post_init__(self) -> None:
         check_keys(self.keys, self.key_id)
@@ -54,7 +54,7 @@ class Authentication:
 
 
 def check_keys(keys: Mapping[int, bytes], key_id: int) -> None:
-    """Raises `SettingError`."""
+    """Raise `SettingError` unless all keys are valid and `key_id` is one of them."""
     for each, key in keys.items():
         check_key(each, key)
     if len(keys) > MAX_KEYS:
@@ -64,11 +64,11 @@ def check_keys(keys: Mapping[int, bytes], key_id: int) -> None:
 
 
 class Authenticator:
-    """One node's. Any thread may seal and open."""
+    """Thread-safe signing and verification for one node."""
 
     def __init__(self, settings: Authentication, own_id: bytes, random: Random) -> None:
         self.refused: Counter[str] = Counter()
-        """Datagrams that were not let in, by the reason; but for the node's own, which a group sends back."""
+        """Rejected datagrams by reason, excluding this node's own that multicast loops back."""
         self._clock = settings.wall_clock
         self._lock = Lock()
         stream = random.randbytes(STREAM_SIZE)
@@ -77,13 +77,13 @@ class Authenticator:
         self._verifier = DatagramVerifier(dict(settings.keys), own_id, stream, tolerance, settings.max_senders)
 
     def sign(self, datagram: bytes, receiver: bytes) -> bytes:
-        """A datagram for the peer of that id; empty: for any."""
+        """Sign a datagram for the peer with ID `receiver`, or for any peer if that is empty."""
         now = self._now()
         with self._lock:
             return self._signer.sign(datagram, receiver, now)
 
     def verify(self, datagram: bytes) -> bytes | Rejection:
-        """What is in a datagram."""
+        """Return the inner datagram, or the reason for rejecting it."""
         now = self._now()
         with self._lock:
             opened = self._verifier.verify(datagram, now)
@@ -92,7 +92,7 @@ class Authenticator:
         return opened
 
     def rotate(self, keys: Mapping[int, bytes], key_id: int) -> None:
-        """Take these keys from now on. Raises `SettingError`."""
+        """Replace the keys. Raises `SettingError`."""
         check_keys(keys, key_id)
         with self._lock:
             self._signer.change(key_id, keys[key_id])

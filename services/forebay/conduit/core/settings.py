@@ -1,4 +1,4 @@
-"""What can be set of a node."""
+"""Settings of the protocol core of a node."""
 
 from __future__ import annotations
 
@@ -19,35 +19,33 @@ if TYPE_CHECKING:
 
 MAX_CONDUITS = 255
 DECLARATION_BYTES = 48
-"""The most that a declaration takes beside its URI."""
+"""Maximum size of a declaration, excluding its URI."""
 
 
 @dataclass(frozen=True)
 class NodeSettings:
-    """A node: its sessions and its conduits."""
+    """Session, conduit and declaration settings of a node."""
 
     session: SessionSettings
     multicast: tuple[ConduitSettings, ...] = (ConduitSettings(), ConduitSettings())
-    """The conduits to all peers, by their number."""
+    """The multicast conduits, by number. They reach all peers, with or without a multicast group."""
     unicast: ConduitSettings = field(default_factory=lambda: ConduitSettings(window_octets=65536))
-    """The conduit to each peer; on the wire it has the number after those to all."""
+    """Settings of each peer's unicast conduit."""
     unicast_by_peer: Mapping[bytes, ConduitSettings] = field(default_factory=dict)
-    """Other settings for the conduits to certain peers, by peer id."""
+    """Overrides of `unicast`, by peer ID."""
     authentication: Authentication | None = None
-    """With keys, every datagram is sealed, and none is taken that is not."""
+    """If set, all datagrams are signed and unauthenticated ones are rejected."""
     reassembly_bytes: int = 8 << 20
-    """Octets of samples of one peer that are being put together from pieces; no sample in pieces may be larger."""
+    """Reassembly memory per peer. No fragmented sample may be larger."""
     reassembly_seconds: float = 10.0
-    """An unreliable sample is lost when its next piece does not come for so long. (A reliable one ends with its
-    session.)"""
+    """Timeout for the next fragment of an unreliable sample. A reliable sample waits until the session ends."""
     conduits_in: int = 16
-    """Conduits that are received of each peer; what comes over others is ignored."""
+    """Maximum incoming conduits per peer. Messages on higher-numbered conduits are ignored."""
     group: Hashable = None
-    """Multicast address; None where there is no multicast: what is for all then goes to each peer by itself."""
+    """Multicast address. If None, multicast conduits send one copy to each peer."""
     declarations: DeclarationSettings = field(default_factory=DeclarationSettings)
-    """Limits of what peers may declare."""
     offload_replies: bool = False
-    """Whether what receiving answers (acknowledgements, repeats, PONGs) is left to housekeeping to send."""
+    """Whether housekeeping, rather than the receive path, sends acknowledgements, retransmissions and PONGs."""
 
     def __post_init__(self) -> None:
         conduits = [*self.multicast, self.unicast, *self.unicast_by_peer.values()]
@@ -66,13 +64,13 @@ class NodeSettings:
 
     @property
     def max_uri(self) -> int:
-        """Characters of the longest URI that the node declares: its declaration fits into a datagram."""
+        """Maximum length of a URI that this node declares, such that the declaration fits into a datagram."""
         smallest = min(conduit.mtu for conduit in (self.unicast, *self.unicast_by_peer.values()))
         return max(1, min(self.declarations.max_uri, smallest - DECLARATION_BYTES - self._auth_overhead))
 
     @property
     def offering(self) -> SessionSettings:
-        """The settings of sessions, with the extras that are offered."""
+        """The session settings, with the authentication extra offered if keys are configured."""
         extras = self.session.extras
         offered = extras.offered & ~Extra.AUTHENTICATION
         if self.authentication:
@@ -81,7 +79,7 @@ class NodeSettings:
 
     @property
     def largest_sample(self) -> int:
-        """Octets of the largest sample that the node takes in pieces; 0: it takes none."""
+        """Maximum size of a fragmented sample that this node accepts; 0 if fragmentation is disabled."""
         extras = self.session.extras
         return extras.largest_sample if Extra.FRAGMENTS in extras.offered else 0
 
@@ -91,5 +89,5 @@ class NodeSettings:
 
     @property
     def number_bits(self) -> int:
-        """Bits of the numbers of samples."""
+        """The sequence number width."""
         return self.unicast.number_bits

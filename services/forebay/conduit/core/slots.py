@@ -1,4 +1,4 @@
-"""Numbered slots: a deleted one is used again, and a loop touches used ones only."""
+"""A container that assigns small integer keys and reuses freed ones."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ T = TypeVar("T")
 
 
 class Slots(Generic[T]):
-    """Things by small numbers, the lowest that is free first."""
+    """Values in numbered slots. The lowest free number is used first, and iteration visits only used slots."""
 
     def __init__(self) -> None:
         self._used: dict[int, T] = {}
@@ -24,31 +24,31 @@ class Slots(Generic[T]):
         return len(self._used)
 
     def add(self, make: Callable[[int], T]) -> T:
-        """Put what is made of its number into a slot."""
+        """Allocate a slot, and store and return `make(number)`."""
         with self._lock:
             number = heappop(self._free) if self._free else len(self._used)
             value = self._used[number] = make(number)
             return value
 
     def get(self, number: int) -> T | None:
-        """What is in that slot."""
+        """Return the value in a slot, or None."""
         return self._used.get(number)
 
     def used(self, number: int) -> T:
-        """What is in a used slot. Raises `KeyError` when it is free."""
+        """Return the value in a slot. Raises `KeyError` if it is free."""
         return self._used[number]
 
     def put(self, number: int, value: T) -> None:
-        """Put something else into a used slot."""
+        """Replace the value in a used slot."""
         self._used[number] = value
 
     def remove(self, number: int) -> T:
-        """Free a slot; returns what was in it. Raises `KeyError` when it was free."""
+        """Free a slot and return its value. Raises `KeyError` if it is already free."""
         with self._lock:
             removed = self._used.pop(number)
             heappush(self._free, number)
             return removed
 
     def all(self) -> list[T]:
-        """What is in the used slots."""
+        """Return the values of all used slots."""
         return list(self._used.values())

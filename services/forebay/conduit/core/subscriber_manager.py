@@ -1,4 +1,4 @@
-"""The node's own subscribers, some of which stand on a resource whose id is not settled."""
+"""Tracks the local subscribers, including those whose resource ID is not settled yet."""
 
 from __future__ import annotations
 
@@ -13,17 +13,17 @@ if TYPE_CHECKING:
     from forebay.conduit.core.wire.messages import Period, SubscriptionMode
 
 UNSETTLED = 0
-"""Stands for the id until then."""
+"""Placeholder for a resource ID that is not settled."""
 
 
 class SubscriberManager:
-    """Called by the thread that writes and keeps house. A subscriber has one number from its beginning to its end."""
+    """Assigns each subscriber a number that it keeps for life. Call it only on the housekeeping thread."""
 
     def __init__(self, declarations: DeclarationRegistry) -> None:
         self._declarations = declarations
         self._subscriptions: Slots[Subscription] = Slots()
         self._expected: set[int] = set()
-        """Numbers of those whose id is not settled."""
+        """Numbers of the subscribers whose resource ID is not settled."""
 
     def subscribe(
         self,
@@ -52,7 +52,7 @@ class SubscriberManager:
         period: Period | None,
         history: int,
     ) -> int:
-        """Declare a subscriber of what matches a URI; peers are told with `settle`, own publishers write to it now."""
+        """Declare a subscriber by URI. It receives local samples immediately, and is declared to peers by `settle`."""
         subscription = self._subscriptions.add(
             lambda number: Subscription(number, UNSETTLED, handler, guard, mode, period, history)
         )
@@ -61,7 +61,7 @@ class SubscriberManager:
         return subscription.number
 
     def settle(self, number: int, rid: int, now: float) -> None:
-        """The id of its resource is settled. Raises `SettingError`: the subscriber stays as it was."""
+        """Set a subscriber's settled resource ID. On `SettingError`, the subscriber is unchanged."""
         expected = self._subscriptions.used(number)
         self._declarations.own.check_mode(rid, expected.mode, expected.period)
         settled = expected._replace(rid=rid)

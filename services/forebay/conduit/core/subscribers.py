@@ -1,4 +1,4 @@
-"""Subscriptions of the node itself, and handing samples to them."""
+"""Local subscriptions, and the delivery of samples to their handlers."""
 
 from __future__ import annotations
 
@@ -12,59 +12,59 @@ if TYPE_CHECKING:
     from forebay.conduit.core.wire.messages import Period
 
 Guard = tuple[tuple[int, int], ...]
-"""Publishers by number, and octets of payload that each has to have room for."""
+"""Pairs of publisher number and payload size that must fit into the transmit windows."""
 
 
 class Delivery(NamedTuple):
-    """Samples of one resource, from one peer, in order."""
+    """Consecutive samples of one resource from one peer."""
 
     peer_id: bytes
     rid: int
-    """The resource or selection that was written; 0 when the peer named the resource by its URI."""
+    """The resource or selection that was written; 0 if the peer wrote by URI."""
     uri: str
-    """What it stands for; empty when nobody has defined it."""
+    """The resource's URI; empty if it is undefined."""
     payloads: list[bytes]
 
 
 class Handler(Protocol):
-    """Takes samples."""
+    """A subscriber callback."""
 
     def __call__(self, delivery: Delivery) -> int | None:
-        """How many of the samples, from the first one on, it takes; None: all. The others come again."""
+        """Return how many leading samples were accepted, or None for all. The rest are offered again later."""
         ...
 
 
 class Subscription(NamedTuple):
-    """One subscriber of the node."""
+    """A local subscriber."""
 
     number: int
     rid: int
     handler: Handler
     guard: Guard = ()
-    """The handler runs only when all of these fit into the windows at once."""
+    """The handler runs only when all of these writes would fit at the same time."""
     mode: SubscriptionMode = SubscriptionMode.PUSH
     period: Period | None = None
-    """With the periodic modes."""
+    """Only for the periodic modes."""
     history: int = 0
-    """So many of the last samples of each resource are wanted at first."""
+    """Number of recent samples per resource to request on subscribing."""
 
 
 class Recipients(NamedTuple):
-    """Whom a sample is for."""
+    """The local subscriptions that match a sample, and its resource."""
 
     subscriptions: Sequence[Subscription]
     rid: int
-    """Of the resource that was written; 0 when it was named by its URI."""
+    """The resource that was written; 0 for a write by URI."""
     uri: str
-    """Empty when nobody has defined it."""
+    """The resource's URI; empty if it is undefined."""
 
 
 def deliver(
     delivery: Delivery, subscriptions: Sequence[Subscription], admits: Callable[[Guard], bool], taken: set[int]
 ) -> int:
-    """Give samples to their subscribers; returns how many, from the first one on, all of them have taken.
+    """Deliver samples and return how many leading ones every subscriber accepted.
 
-    `taken` remembers who has had the first of the others: nobody gets a sample twice because another one refused it.
+    `taken` records who already has the next sample, so that nobody gets it twice because another subscriber refused it.
     """
     if len(subscriptions) == 1 and not subscriptions[0].guard and not taken:
         accepted = subscriptions[0].handler(delivery)

@@ -1,1 +1,1 @@
-"""What waits in the Spill, since its publisher's window has no room: one spool a publisher, sent on in order."""
+"""Spilling to Redis when a publisher's window is full: one spool per publisher, replayed in order."""

@@ -1,4 +1,4 @@
-"""The names of spools, which tell what lies in them: whoever comes after the node that wrote it can send it."""
+"""Spool names. A name encodes its publisher's options, so that a restarted node can replay the spool."""
 
 from __future__ import annotations
 
@@ -8,17 +8,17 @@ from dataclasses import dataclass, replace
 
 @dataclass(frozen=True)
 class SpoolOwner:
-    """One publisher whose samples wait."""
+    """The publisher that a spool belongs to."""
 
     node: str
     """Name of the node."""
     resource: int | str
-    """What it publishes: an id, or a URI."""
+    """Resource ID or URI."""
     conduit: int = 0
     reliable: bool | None = None
     switching: bool = False
     nonce: str = ""
-    """Tells publishers of one resource apart."""
+    """Distinguishes publishers of the same resource."""
 
     def __str__(self) -> str:
         reliable = {None: "-", True: "r", False: "u"}[self.reliable]
@@ -26,12 +26,12 @@ class SpoolOwner:
         return f"{self.node}/{self.nonce}/{self.conduit}/{flags}/{self.resource}"
 
     def with_nonce(self) -> SpoolOwner:
-        """With a mark that no other has."""
+        """Return a copy with a new random nonce."""
         return replace(self, nonce=secrets.token_hex(6))
 
 
 def parse_owner(text: str) -> SpoolOwner | None:
-    """Read a name; None when it is of another form."""
+    """Parse a spool name, or return None if it has another format."""
     node, nonce, conduit, flags, resource = [*text.split("/", 4), "", "", "", "", ""][:5]
     known = {"-": None, "r": True, "u": False}
     if not (conduit.isascii() and conduit.isdecimal() and len(flags) == 2 and flags[0] in known and resource):

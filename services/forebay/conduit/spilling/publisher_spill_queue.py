@@ -1,4 +1,4 @@
-"""The reserve of one publisher: samples pass through memory, a spool of Redis and memory again, in their order."""
+"""The spill queue of one publisher: an ordered queue that spans a write buffer, a Redis spool and a read buffer."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ if TYPE_CHECKING:
     from forebay.spill import Spool
 
 BATCH = 256
-"""Samples that are written, read or sent at once at most."""
+"""Maximum samples per write, read or send."""
 BATCH_BYTES = 1024 * 1024
-"""Octets of them, likewise."""
+"""Maximum bytes per write."""
 
 
 class AckWatermark:
-    """How far a conduit had got; passed once its peers have acknowledged all before it."""
+    """A send position on a conduit, for detecting when peers have acknowledged everything before it."""
 
     __slots__ = ("_number", "_runtime", "_writer")
 
@@ -38,7 +38,7 @@ class AckWatermark:
 
     @property
     def passed(self) -> bool:
-        """Whether it is; also when nobody is there any more who could acknowledge it."""
+        """Whether everything before the position is acknowledged, or the conduit no longer exists."""
         writer = self._writer
         if writer is None or writer.conduit.window.base >= self._number:
             return True
@@ -46,7 +46,7 @@ class AckWatermark:
 
 
 class PublisherHandle:
-    """A publisher of the node, for what was laid aside of it."""
+    """A core publisher, with the operations that its spill queue needs."""
 
     def __init__(self, runtime: NodeRuntime, number: int, counters: Tally) -> None:
         self.number = number
@@ -56,7 +56,10 @@ class PublisherHandle:
 
     @property
     def exists(self) -> bool:
-        """Whether the publisher is there: it goes when its resource is refused, and another may have its number."""
+        """Whether the publisher still exists.
+
+        It is removed if its resource is refused, and its number may be reused.
+        """
         try:
             return self._runtime.core.publisher(self.number) is self._publisher
         except UnknownPublisherError:
@@ -64,18 +67,18 @@ class PublisherHandle:
 
     @property
     def has_subscribers(self) -> bool:
-        """Whether somebody gets its samples now."""
+        """Whether its samples currently have a local or remote subscriber."""
         route = self._publisher.route
         targets = self._runtime.core.declarations.own.targets(self._publisher.settings.rid)
         return self.exists and route.named and bool(targets.peers or targets.own)
 
     def check(self, samples: Sequence[bytes]) -> None:
-        """Raises `SampleTooLargeError`, as writing would."""
+        """Raise `SampleTooLargeError` if writing the samples would."""
         writer = self._runtime.core.transmission.writer(self._publisher.settings.conduit)
         writer.check(self._publisher.encoder, samples)
 
     def send(self, samples: Sequence[bytes]) -> int:
-        """Write the first of them to the window; returns how many."""
+        """Write spilled samples to the window and return how many were consumed."""
         dropped = self._publisher.dropped
         written = self._runtime.core.unspill(self.number, samples, time.monotonic())
         self._counters.dropped += self._publisher.dropped - dropped
@@ -83,55 +86,58 @@ class PublisherHandle:
         return written
 
     def mark(self) -> AckWatermark:
-        """How far it has got."""
+        """Return the current send position."""
         return AckWatermark(self._runtime, self._publisher.route.writer)
 
     def ended(self) -> None:
-        """Nothing is laid aside any more: what is published goes to the window again."""
+        """Resume direct writes, because the spill queue is empty."""
         if self.exists:
             self._runtime.core.spill_ended(self.number)
 
     def forget(self) -> None:
-        """The publisher is not needed any more."""
+        """Remove the publisher."""
         if self.exists:
             self._runtime.participant.forget_publisher(self.number, time.monotonic())
             self._runtime.advance()
 
 
 class _SentBatch(NamedTuple):
-    """Entries that went to the window."""
+    """Spool entries that were written to the window and await acknowledgement."""
 
     ids: list[bytes]
     mark: AckWatermark
 
 
 class PublisherSpillQueue:
-    """Entries leave Redis once the peers have acknowledged them, so that a node that dies sends them again."""
+    """A publisher's spilled samples.
+
+    Entries are deleted from Redis only after the peers acknowledge them, so a node that crashes sends them again.
+    """
 
     def __init__(
         self, handle: PublisherHandle, spool: Spool, limit: int, wake: Callable[[], None], owner: str = ""
     ) -> None:
-        """`limit`: octets in memory, beyond which no more is taken; `wake` is called when there is something to do."""
+        """`limit` is the size of the write buffer in bytes; `wake` schedules a `transfer`; `owner` names the spool."""
         self.handle = handle
         self.owner = owner
         self.usable = True
-        """Whether the last round succeeded."""
+        """Whether the last transfer succeeded."""
         self.retiring = False
-        """Nothing more comes: once it is empty it is not needed any more."""
+        """Whether the publisher is closed, so that the queue is removed once it is empty."""
         self.limit = limit
         self._spool = spool
         self._wake = wake
         self._loaded = False
         self._recovering = False
-        """An earlier life of the node has left something."""
+        """Whether the spool may hold entries that have to be loaded, after a restart or a lost lease."""
         self._room = False
-        """Whether the window had room when it was last heard of."""
+        """Whether the window had space when last seen."""
         self._incoming: deque[bytes] = deque()
         self._incoming_bytes = 0
         self._taken = self._handled = 0
-        """Samples that were put, and how many of them are in Redis, or sent."""
+        """Samples added so far, and how many of them are in Redis or sent."""
         self._stored = 0
-        """Samples in Redis that were not read, as of its last answer."""
+        """Unread samples in Redis, as of its last reply."""
         self._read: deque[tuple[bytes, bytes]] = deque()
         self._sent: deque[_SentBatch] = deque()
         self._sent_ids: set[bytes] = set()
@@ -139,66 +145,66 @@ class PublisherSpillQueue:
 
     @property
     def busy(self) -> bool:
-        """Whether samples wait, so that later ones have to wait behind them."""
+        """Whether samples are queued, so that later ones must queue behind them."""
         return bool(self._incoming or self._stored or self._read or self._recovering)
 
     @property
     def waiting(self) -> int:
-        """Samples that wait."""
+        """Number of queued samples."""
         return len(self._incoming) + self._stored + len(self._read)
 
     @property
     def settled(self) -> bool:
-        """Whether all is sent, and acknowledged."""
+        """Whether everything is sent and acknowledged."""
         return not (self.busy or self._sent)
 
     @property
     def pending(self) -> bool:
-        """Whether something was sent that is not acknowledged."""
+        """Whether any sent entry is unacknowledged."""
         return bool(self._sent)
 
     @property
     def has_room(self) -> bool:
-        """Whether more is taken: Redis can be used, or nothing needs it."""
+        """Whether the write buffer has space, and either Redis is usable or the buffer is empty."""
         return self._incoming_bytes < self.limit and (self.usable or not self._incoming)
 
     async def until_room(self) -> None:
-        """Wait until more is taken."""
+        """Wait until `has_room` is true."""
         while not self.has_room:
             await self._progress.wait()
 
     async def until_stored(self) -> None:
-        """Wait until all that was put is in Redis, or was sent."""
+        """Wait until all samples added so far are in Redis or sent."""
         mark = self._taken
         while self._handled < mark:
             await self._progress.wait()
 
     def resume(self) -> None:
-        """Send what an earlier life of the node has left."""
+        """Start replaying a spool left by an earlier process."""
         self._recovering = self._room = True
         self._wake()
 
     def retire(self) -> None:
-        """Nothing more comes."""
+        """Mark the queue for removal once it is empty."""
         self.retiring = True
         self._wake()
 
     def put(self, samples: Sequence[bytes]) -> None:
-        """Lay samples aside, behind the others."""
+        """Append samples."""
         self._incoming += samples
         self._incoming_bytes += sum(map(len, samples))
         self._taken += len(samples)
         self._wake()
 
     def room(self) -> None:
-        """There is room in the window."""
+        """Record that the window has space."""
         self._room = True
         self._wake()
 
     async def transfer(self) -> None:
-        """Send what finds room, and write the rest of what was put. Raises `SpillError`."""
+        """Send the samples that fit into the window, and write the rest to Redis. Raises `SpillError`."""
         if (self._incoming or self._recovering) and not self._loaded:
-            # First what Redis has: it is older.
+            # Load first: the samples in Redis are older.
             await self._load()
         self._fill_window()
         await self._acknowledge()
@@ -210,7 +216,7 @@ class PublisherSpillQueue:
             self.handle.ended()
 
     async def purge(self) -> None:
-        """Delete the spool of a settled reserve. Raises `SpillError`."""
+        """Delete the spool of a settled queue. Raises `SpillError`."""
         if self._loaded:
             # A damaged spool can look drained. Verification then voids the lease, and the purge is refused.
             await self._spool.verify()
@@ -218,7 +224,7 @@ class PublisherSpillQueue:
             self._loaded = False
 
     async def close(self) -> None:
-        """Write what is left, and let another life of the node go on with it. Raises `SpillError`."""
+        """Flush to Redis, then release the spool for the next process, or delete it if settled. Raises `SpillError`."""
         if self._incoming and not self._loaded:
             await self._load()
         while self._incoming:
@@ -231,7 +237,7 @@ class PublisherSpillQueue:
             self._loaded = False
 
     def lost(self) -> None:
-        """Another run of Redis has begun, or the lease was lost: it has to be loaded again."""
+        """Schedule a reload, because Redis restarted or the lease was lost."""
         self._loaded, self._recovering = False, True
 
     def check_lease(self) -> None:
@@ -240,11 +246,11 @@ class PublisherSpillQueue:
             self.lost()
 
     def failed(self) -> None:
-        """Redis cannot be used now."""
+        """Record that Redis is unusable."""
         self.usable = False
 
     def succeeded(self) -> None:
-        """It can."""
+        """Record that Redis is usable."""
         self.usable = True
         self._progress.wake()
 
@@ -257,7 +263,7 @@ class PublisherSpillQueue:
         self._loaded, self._recovering = True, False
 
     def _fill_window(self) -> None:
-        """What was read, and, when nothing lies before it in Redis, what was put."""
+        """Send from the read buffer, and then from the write buffer if Redis holds nothing older."""
         while self._read and self._can_send():
             batch = list(islice(self._read, BATCH))
             written = self._send([data for _, data in batch])
@@ -283,7 +289,7 @@ class PublisherSpillQueue:
         self._progress.wake()
 
     async def _acknowledge(self) -> None:
-        """What peers have acknowledged is not needed any more."""
+        """Delete the entries that peers have acknowledged."""
         done: list[bytes] = []
         while self._sent and self._sent[0].mark.passed:
             done += self._sent.popleft().ids
@@ -294,20 +300,23 @@ class PublisherSpillQueue:
             self._count()
 
     async def _fetch(self) -> bool:
-        """Read on; whether there was anything: what was written later comes once the earlier is acknowledged."""
+        """Read more entries and return whether there were any.
+
+        The backlog is promoted once earlier entries are acked.
+        """
         entries = await self._spool.read(BATCH)
         if not entries and (await self._spool.promote(0)).done:
             entries = await self._spool.read(BATCH)
         self._count()
-        # After another run of Redis has begun, what is on its way is read once more.
+        # After a Redis restart, entries in flight are read again.
         self._read += [(entry.id, entry.data) for entry in entries if entry.id not in self._sent_ids]
         if not (entries or self._sent):
-            # Redis has lost it.
+            # Redis lost the entries.
             self._stored = 0
         return bool(entries)
 
     async def _store(self) -> None:
-        """Write some of those that were put."""
+        """Write one batch from the write buffer to Redis."""
         batch: list[bytes] = []
         nbytes = 0
         for sample in islice(self._incoming, BATCH):

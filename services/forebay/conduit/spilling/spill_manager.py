@@ -1,4 +1,4 @@
-"""The Spill of a node: gives each publisher that spills its reserve, and carries out what these have to do."""
+"""Owns the spill queues of a node, runs their transfers, and recovers the spools of earlier processes."""
 
 from __future__ import annotations
 
@@ -20,41 +20,41 @@ if TYPE_CHECKING:
     from forebay.spill import Spill
 
 POLL_INTERVAL = 0.1
-"""How often is looked whether peers have acknowledged what was sent."""
+"""Seconds between checks for the peers' acknowledgements."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class SpillManager(SpillPump[PublisherSpillQueue]):
-    """What an earlier life of the node has left is sent first of all that comes later."""
+    """The spill queues of all publishers of a node. Spools found at startup are replayed, not purged."""
 
     unavailable_event = "cannot spill samples; publishers are blocked"
     close_failed_event = "cannot write the remaining samples to Redis"
 
     def __init__(self, spill: Spill, node: str, clock: Clock) -> None:
-        """`node`: its name, over all its lives."""
+        """`node` identifies the node across restarts."""
         super().__init__(spill, clock)
         self.node = node
         self.detached: dict[str, str] = {}
         """Spools that stay in Redis until the next start because they cannot be published: the reason by owner."""
         self._spill_queues: dict[int, PublisherSpillQueue] = {}
-        """With their owners, by the numbers of their publishers."""
+        """Queues by publisher number."""
 
     @property
     def waiting(self) -> int:
-        """Samples that wait."""
+        """Number of samples in all queues."""
         return sum(spill_queue.waiting for spill_queue in self._queues())
 
     def create_queue(
         self, handle: PublisherHandle, owner: str, limit: int, spill: Spill | None = None
     ) -> PublisherSpillQueue:
-        """The reserve of a publisher; `limit`: octets that it keeps in memory; `spill`: a predecessor's client."""
+        """Create a publisher's queue. `limit` is its buffer size in bytes; `spill` is a predecessor's client."""
         spill_queue = PublisherSpillQueue(handle, (spill or self._spill).spool(owner), limit, self.wake, owner)
         self._spill_queues[handle.number] = spill_queue
         return spill_queue
 
     def find_queue(self, publisher: int) -> PublisherSpillQueue | None:
-        """The reserve of the publisher of that number; None: it has none."""
+        """Return a publisher's queue, or None."""
         return self._spill_queues.get(publisher)
 
     def _queues(self) -> Iterable[PublisherSpillQueue]:
@@ -89,7 +89,7 @@ class SpillManager(SpillPump[PublisherSpillQueue]):
         log.warning("spilled samples cannot be published and stay in Redis", owner=owner, reason=reason)
 
     async def resume(self, publish: Callable[[SpoolOwner], PublisherHandle], limit: int) -> None:
-        """Send what earlier processes of this node left, also under other UIDs; `publish` declares a publisher."""
+        """Replay the spools of this node's earlier processes, also under other UIDs. `publish` declares a publisher."""
 
         def adopt(spill: Spill, name: str, owner: SpoolOwner) -> None:
             try:
@@ -101,7 +101,7 @@ class SpillManager(SpillPump[PublisherSpillQueue]):
                 spill_queue.resume()
 
         async def inherit(spill: Spill, name: str, owner: SpoolOwner) -> None:
-            # Wait for the lease here: in a round, a predecessor that still runs would hold up every publisher.
+            # Wait for the lease here: in a transfer, a predecessor that still runs would hold up every publisher.
             await self._retry(spill, spill.spool(name).load)
             adopt(spill, name, owner)
 
@@ -113,7 +113,7 @@ class SpillManager(SpillPump[PublisherSpillQueue]):
                     tasks.create_task(inherit(spill, name, owner))
 
     async def _unclaimed_spools(self, spill: Spill) -> list[tuple[str, SpoolOwner]]:
-        """Return this node's spools that have no reserve."""
+        """Return this node's spools that have no queue."""
         names = await self._retry(spill, spill.owners)
         known = {spill_queue.owner for spill_queue in self._queues()}
         parsed = [(name, parse_owner(name)) for name in names if name not in known]

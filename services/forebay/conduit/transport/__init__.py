@@ -1,1 +1,1 @@
-"""Nodes on real sockets, for the service and for programs at the edge: nothing but asyncio and the core is needed."""
+"""Runs the protocol core on UDP and TCP sockets with asyncio. Used by the service and by embedded nodes."""

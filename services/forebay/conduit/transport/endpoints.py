@@ -1,4 +1,4 @@
-"""Places that people name: `udp/host:port` or `tcp/host:port`, where the host may be a name."""
+"""Parsing and DNS resolution of configured endpoints: `udp/host:port` or `tcp/host:port`."""
 
 from __future__ import annotations
 
@@ -21,17 +21,17 @@ _FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
 
 
 class Endpoint(NamedTuple):
-    """A host and a port that speak conduit."""
+    """A transport, host and port."""
 
     transport: str
     """`udp` or `tcp`."""
     host: str
-    """A name or an address; without brackets."""
+    """Host name or IP address, without brackets."""
     port: int
 
 
 def parse_endpoint(text: str, setting: str) -> Endpoint:
-    """Read a place. Raises `SettingError`, which names the setting."""
+    """Parse an endpoint. Raises `SettingError` with the name `setting` if it is invalid."""
     transport, _, rest = text.partition("/")
     host, _, port = rest.rpartition(":")
     number = int(port) if port.isascii() and port.isdecimal() and len(port) <= len(str(MAX_PORT)) else -1
@@ -41,7 +41,7 @@ def parse_endpoint(text: str, setting: str) -> Endpoint:
 
 
 def is_name(host: str) -> bool:
-    """Whether it has to be looked up."""
+    """Return whether `host` is a name rather than an IP address."""
     try:
         ip_address(host)
     except ValueError:
@@ -50,21 +50,21 @@ def is_name(host: str) -> bool:
 
 
 class Resolver:
-    """Looks up places again and again; one that cannot be looked up now keeps the addresses it had."""
+    """Resolves peer endpoints. An endpoint whose lookup fails keeps its previous addresses."""
 
     def __init__(self, endpoints: Sequence[Endpoint], version: int) -> None:
-        """`version`: 4 or 6, of the addresses that the node's UDP socket reaches."""
+        """`version` is the IP version, 4 or 6, of the node's UDP socket."""
         self._endpoints = endpoints
         self._family = _FAMILIES[version]
         self._found: dict[Endpoint, tuple[Hashable, ...]] = {}
 
     @property
     def has_names(self) -> bool:
-        """Whether addresses may change."""
+        """Whether any endpoint has a host name, so that its addresses may change."""
         return any(is_name(endpoint.host) for endpoint in self._endpoints)
 
     async def resolve(self, max_seconds: float) -> tuple[Hashable, ...]:
-        """All addresses, without repeats; `max_seconds` in seconds."""
+        """Resolve all endpoints and return their distinct addresses. `max_seconds` limits each lookup."""
         await asyncio.gather(*(self._resolve_once(endpoint, max_seconds) for endpoint in self._endpoints))
         return tuple(dict.fromkeys(address for found in self._found.values() for address in found))
 
@@ -72,7 +72,7 @@ class Resolver:
         stream = endpoint.transport == "tcp"
         kind = socket.SOCK_STREAM if stream else socket.SOCK_DGRAM
         family = socket.AF_UNSPEC if stream else self._family
-        # A socket for both kinds of addresses reaches those of IPv4 in this form.
+        # A dual-stack socket reaches IPv4 hosts through mapped addresses.
         flags = socket.AI_V4MAPPED if family == socket.AF_INET6 else 0
         loop = asyncio.get_running_loop()
         try:

@@ -1,4 +1,4 @@
-"""Which start of a node it is, for nodes whose id stays over restarts."""
+"""Incarnation numbers, which distinguish the restarts of a node that keeps its peer ID."""
 
 from __future__ import annotations
 
@@ -13,21 +13,19 @@ MAX_INCARNATION = (1 << 32) - 1
 
 
 class IncarnationCounter:
-    """Numbers for starts: each is higher than those before, in this process or an earlier one. They wrap after eight
-    years.
-    """
+    """Issues increasing numbers across processes, based on the wall clock. They wrap after eight years."""
 
     def __init__(self, wall: Callable[[], float] = time.time) -> None:
-        """`wall`: seconds since the epoch."""
+        """`wall` returns seconds since the epoch."""
         self._wall = wall
         self._latest = -1
 
     def begin(self) -> int:
-        """The number of a start of now."""
+        """Return the incarnation number for a node that starts now."""
         now = int(self._wall() * INCARNATIONS_PER_SECOND)
         self._latest = max(now, self._latest + 1)
         return self._latest & MAX_INCARNATION
 
 
 INCARNATIONS = IncarnationCounter()
-"""Of this process."""
+"""The process-wide counter."""

@@ -1,4 +1,4 @@
-"""A node that runs: its core, its sockets, the peers that it seeks, and the writers that wait."""
+"""A running node: the protocol core, its sockets, DNS resolution of peers, and blocked writers."""
 
 from __future__ import annotations
 
@@ -27,25 +27,25 @@ if TYPE_CHECKING:
 
 
 class NodeRuntime:
-    """Made within a running event loop; it works from `open` to `close`, all of it on the loop's thread."""
+    """Runs a node from `open` to `close`. Create and use it on the thread of a running event loop."""
 
     def __init__(self, settings: NodeSettings, transport: TransportSettings, listener: Listener) -> None:
         self.settings = transport
-        # What it spreads over time guards nothing.
+        # The randomness does not need to be cryptographically secure.
         self.core = Core(settings, Random(), listener)  # noqa: S311
         self.participant = Participant(self.core)
-        """The core's node for programs: call `advance` after anything that is done with it."""
+        """The application-level API. Call `advance` after using it."""
         self.engine = SocketEngine(transport, self.core)
         self._waiting: set[asyncio.Future[None]] = set()
         self._resolver_task: asyncio.Task[None] | None = None
 
     async def open(self) -> None:
-        """Open the sockets, and begin to seek peers. Raises `OSError`."""
+        """Open the sockets and start scouting. Raises `OSError`."""
         await self.engine.open()
         await self.seek(self.settings.peers, self.settings.resolve_interval)
 
     async def close(self, error: Callable[[], Exception]) -> None:
-        """Tell the peers, and close the sockets; writers that wait get an error."""
+        """Notify the peers and close the sockets. Blocked writers get `error()`."""
         for waiting in self._waiting:
             if not waiting.done():
                 waiting.set_exception(error())
@@ -54,26 +54,26 @@ class NodeRuntime:
 
     @property
     def peers(self) -> list[Peer]:
-        """Those with a session."""
+        """The peers with an established session."""
         return [peer for peer in self.core.sessions.peers if peer.state is PeerState.ESTABLISHED]
 
     @property
     def address(self) -> tuple[str, int]:
-        """Where its datagrams come in."""
+        """The bound UDP address."""
         return self.engine.udp_address
 
     def advance(self) -> None:
-        """Send what there is to send, and set the timer: after any call of the core."""
+        """Send outgoing datagrams and reschedule the timer. Call this after any call into the core."""
         self.engine.advance()
 
     def write(self, publisher: int, samples: Sequence[bytes]) -> Write:
-        """Write samples, and send what is full: see `Participant.write`."""
+        """Write samples and send the completed datagrams: see `Participant.write`."""
         write = self.participant.write(publisher, samples, time.monotonic())
         self.advance()
         return write
 
     async def written(self, write: Write) -> None:
-        """Wait until nothing of a write waits for room."""
+        """Wait until no sample of a write is pending."""
         if not write.pending:
             return
         waiting = asyncio.get_running_loop().create_future()
@@ -85,12 +85,12 @@ class NodeRuntime:
             self._waiting.discard(waiting)
 
     def close_session(self, reason: str, *, peer_id: bytes | None = None, address: Any = None) -> None:
-        """End the session with the peer of that id, or at that address. Raises `UnknownPeerError`."""
+        """Close the session with the peer that has this ID or address. Raises `UnknownPeerError`."""
         self.core.close_session(reason, peer_id=peer_id, address=address)
         self.advance()
 
     async def seek(self, endpoints: Sequence[Endpoint], interval: float) -> None:
-        """Seek the peers at these places from now on, and no others; names are looked up every so many seconds."""
+        """Replace the endpoints that are scouted by unicast. Host names are resolved every `interval` seconds."""
         await self._stop_resolving()
         resolver = Resolver(endpoints, ip_version(self.address[0]))
         if resolver.has_names:

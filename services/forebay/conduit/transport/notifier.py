@@ -1,4 +1,4 @@
-"""Waiting until something happens, by one future for as long as one waits."""
+"""A wake-up signal for asyncio tasks."""
 
 from __future__ import annotations
 
@@ -6,18 +6,18 @@ import asyncio
 
 
 class Notifier:
-    """One waits, others wake it; between two waits nothing is made."""
+    """Wakes the tasks that are currently waiting. Unlike `asyncio.Event`, it keeps no flag that has to be cleared."""
 
     def __init__(self) -> None:
         self._future: asyncio.Future[None] | None = None
 
     def wake(self) -> None:
-        """Whoever waits goes on."""
+        """Wake all waiting tasks."""
         if self._future and not self._future.done():
             self._future.set_result(None)
 
     async def wait(self) -> None:
-        """Wait for the next `wake`; several may wait at once."""
+        """Wait for the next `wake`."""
         if self._future is None or self._future.done():
             self._future = asyncio.get_running_loop().create_future()
         await asyncio.shield(self._future)

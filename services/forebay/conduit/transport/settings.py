@@ -1,4 +1,4 @@
-"""Where a node is on the network."""
+"""Network settings of a node."""
 
 from __future__ import annotations
 
@@ -11,26 +11,26 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class TransportSettings:
-    """Where a node listens, and whom it seeks."""
+    """The addresses that a node listens on and the peers that it scouts."""
 
     listen: Endpoint
-    """Where datagrams come in and go out; port 0: any free one."""
+    """UDP endpoint to bind; port 0 picks a free port."""
     group: Endpoint | None = None
-    """The multicast group; None: what is for all goes to each peer by itself."""
-    interface: str = "0.0.0.0"  # noqa: S104 the system's own choice
-    """IPv4 address of the interface that multicast goes over."""
+    """Multicast group. If None, multicast conduits send one copy to each peer."""
+    interface: str = "0.0.0.0"  # noqa: S104 the kernel picks the interface
+    """IPv4 address of the multicast interface."""
     streams: Endpoint | None = None
-    """Where streams are taken; None: nowhere, though the node may open some."""
+    """TCP endpoint to listen on. If None, the node can still open outgoing connections."""
     max_streams: int = 256
-    """Streams at once; more are closed."""
+    """Maximum TCP connections. Further ones are closed."""
     socket_octets: int = 4 << 20
-    """What the system is asked to keep of datagrams that come in; it may keep less."""
+    """Requested UDP receive buffer size in bytes. The kernel may grant less."""
     peers: tuple[Endpoint, ...] = ()
-    """Places that are sought one by one; names are looked up again, and stand for all their addresses."""
+    """Endpoints to scout by unicast. Host names are resolved periodically, to all of their addresses."""
     resolve_interval: float = 30.0
-    """Seconds between two look-ups of names; it is also how long one may take."""
+    """Seconds between DNS lookups, and the timeout of each."""
 
     @property
     def group_address(self) -> tuple[str, int] | None:
-        """Where what is for all goes."""
+        """Host and port of the multicast group, or None."""
         return (self.group.host, self.group.port) if self.group else None

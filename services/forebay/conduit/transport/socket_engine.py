@@ -1,4 +1,4 @@
-"""The core of a node on real sockets: what comes in, what goes out, and one timer for all that is due."""
+"""Connects the protocol core to its sockets and to a single housekeeping timer."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 class SocketEngine:
-    """Owns the sockets. All of it runs on the loop's thread; nothing is made for a single sample or datagram."""
+    """Owns the sockets. It runs on the event loop thread and creates no task or future per sample or datagram."""
 
     def __init__(self, settings: TransportSettings, core: Core) -> None:
         self.core = core
@@ -38,7 +38,7 @@ class SocketEngine:
 
     @property
     def udp_address(self) -> tuple[str, int]:
-        """Where datagrams come in."""
+        """The bound UDP address."""
         if self._udp is None:
             raise RuntimeError("the engine has not been opened")
         host, port = self._udp.address[:2]
@@ -46,7 +46,7 @@ class SocketEngine:
 
     @property
     def stream_address(self) -> tuple[str, int] | None:
-        """Where streams are taken."""
+        """The bound TCP address, or None."""
         return self._streams.address
 
     @property
@@ -72,7 +72,7 @@ class SocketEngine:
         self.advance()
 
     async def close(self) -> None:
-        """Tell the peers, and close the sockets."""
+        """Notify the peers and close the sockets."""
         now = time.monotonic()
         self.core.shutdown()
         self.core.housekeep(now)
@@ -80,7 +80,7 @@ class SocketEngine:
         await self._close()
 
     def advance(self) -> None:
-        """Send what the core has to say, and set the timer: after any call of the core."""
+        """Send the core's outgoing datagrams and reschedule the timer. Call this after any call into the core."""
         self._send(self.core.outgoing())
         due = self.core.wake_at
         if due < self._due:
@@ -91,14 +91,14 @@ class SocketEngine:
             self._timer = asyncio.get_running_loop().call_later(delay, self._housekeep)
 
     async def drained(self) -> None:
-        """Send what waits for others to share its datagram, and wait until the peers have acknowledged all of it."""
+        """Flush, then wait until the peers have acknowledged everything."""
         self.core.flush(time.monotonic())
         self.advance()
         while any(out.blocked or out.conduit.window.unacknowledged for out in self.core.transmission.busy()):
             await self._acknowledged.wait()
 
     def received(self, datagrams: list[tuple[bytes, Hashable]]) -> None:
-        """Take datagrams, and answer them."""
+        """Pass datagrams to the core and send its replies."""
         core, now = self.core, time.monotonic()
         for datagram, source in datagrams:
             answers = core.receive(datagram, source, now)
@@ -110,7 +110,7 @@ class SocketEngine:
         self.advance()
 
     def stream_ended(self, address: Locator, reason: str) -> None:
-        """The session of that stream ends with it: by its address, since the stream may have said nothing."""
+        """Close the session of a TCP connection. It is found by address, because the peer ID may be unknown."""
         with suppress(UnknownPeerError):
             self.core.close_session(f"TCP connection closed: {reason}", address=address)
         self.advance()
@@ -129,7 +129,7 @@ class SocketEngine:
         try:
             self.core.housekeep(time.monotonic())
         finally:
-            # A program's handler that fails does not end the node.
+            # An exception in an application handler must not stop the node.
             self._acknowledged.wake()
             self.advance()
 
@@ -148,12 +148,12 @@ class SocketEngine:
             sock.close()
         self._sockets.clear()
         await self._streams.close()
-        # The ends of streams may have set it again.
+        # Closing the connections may have rescheduled the timer.
         if self._timer:
             self._timer.cancel()
         self._timer, self._due = None, -inf
 
 
 def ip_version(host: str) -> int:
-    """Of an address that a socket is bound to."""
+    """Return the IP version, 4 or 6, of an address."""
     return ip_address(host).version

@@ -1,4 +1,4 @@
-"""Datagrams over TCP: each behind its length, over streams that either end has opened."""
+"""TCP transport: length-prefixed datagrams over connections that either side may open."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from forebay.conduit.transport.endpoints import Endpoint
 
 MAX_WRITE_BUFFER = 1 << 20
-"""Octets that wait in one stream; datagrams beyond them are lost, and come again as those of UDP."""
+"""Bytes buffered per connection. Further datagrams are dropped and recovered like UDP loss."""
 CONNECT_TIMEOUT = 10.0
 """Seconds."""
 CLOSE_TIMEOUT = 2.0
@@ -24,13 +24,13 @@ CLOSE_TIMEOUT = 2.0
 
 
 class StreamOwner(Protocol):
-    """Whom streams belong to."""
+    """Callbacks for TCP connections."""
 
     def received(self, datagrams: list[tuple[bytes, Hashable]]) -> None:
-        """Datagrams came, each with its source."""
+        """Handle received datagrams, each with its source address."""
 
     def stream_ended(self, address: Locator, reason: str) -> None:
-        """A stream has ended: nothing more comes from there."""
+        """Handle a closed connection."""
 
 
 class _Stream(asyncio.Protocol):
@@ -61,13 +61,13 @@ class _Stream(asyncio.Protocol):
 
 
 class TcpStreams:
-    """All streams of a node, by the address of the other end."""
+    """The TCP connections of a node, by remote address."""
 
     def __init__(self, owner: StreamOwner, limit: int) -> None:
-        """`limit`: streams at once."""
+        """`limit` is the maximum number of connections."""
         self.owner = owner
         self.lost = 0
-        """Datagrams that no stream could take."""
+        """Datagrams dropped because a connection was missing or congested."""
         self._capacity = limit
         self._server: asyncio.Server | None = None
         self._closed = False
@@ -76,34 +76,34 @@ class TcpStreams:
 
     @property
     def address(self) -> tuple[str, int] | None:
-        """Where streams are taken; None where they are not."""
+        """The listening address, or None."""
         return self._server.sockets[0].getsockname()[:2] if self._server else None
 
     async def listen(self, endpoint: Endpoint) -> None:
-        """Take streams. Raises `OSError`."""
+        """Start accepting connections. Raises `OSError`."""
         loop = asyncio.get_running_loop()
-        # asyncio's own socket for `::` would take IPv6 alone.
+        # asyncio would bind `::` for IPv6 only.
         both = endpoint.host == "::" and socket.has_dualstack_ipv6()
         family = socket.AF_INET6 if ":" in endpoint.host else socket.AF_INET
         sock = socket.create_server((endpoint.host, endpoint.port), family=family, dualstack_ipv6=both)
         self._server = await loop.create_server(lambda: _Stream(self), sock=sock)
 
     def add(self, address: Locator, transport: asyncio.Transport) -> None:
-        """A stream is open; one too many is closed at once."""
+        """Register a new connection, or abort it if the limit is reached."""
         if self._closed or len(self._open) >= self._capacity or address in self._open:
             transport.abort()
         else:
             self._open[address] = transport
 
     def remove(self, address: Locator, transport: asyncio.Transport) -> bool:
-        """A stream has ended; whether it had been in use."""
+        """Unregister a closed connection and return whether it was registered."""
         found = self._open.get(address) is transport
         if found:
             del self._open[address]
         return found
 
     def send(self, datagram: bytes, address: Locator) -> None:
-        """Send by the stream to there; where there is none it is opened, and the datagram is lost."""
+        """Send a datagram. If there is no connection to `address`, drop the datagram and start connecting."""
         transport = self._open.get(address)
         if transport is not None and transport.get_write_buffer_size() <= MAX_WRITE_BUFFER:
             transport.write(frame(datagram))
@@ -141,7 +141,7 @@ class TcpStreams:
             async with asyncio.timeout(CONNECT_TIMEOUT):
                 await loop.create_connection(lambda: _Stream(self), address.host, address.port)
         except OSError:
-            # Nobody is there yet: the next datagram tries again.
+            # The next datagram triggers another attempt.
             pass
         finally:
             del self._opening[address]

@@ -1,4 +1,4 @@
-"""Datagrams over UDP: to one address, and to a multicast group."""
+"""UDP transport: non-blocking unicast and multicast sockets."""
 
 from __future__ import annotations
 
@@ -9,43 +9,43 @@ if TYPE_CHECKING:
     from collections.abc import Hashable
 
 READ_BATCH = 256
-"""Datagrams that are read in one go, so that others have their turn."""
+"""Maximum datagrams per read, so that other work on the event loop is not starved."""
 MAX_DATAGRAM = 65535
 
 
 class UdpSocket:
-    """A socket that never waits: what the system has no room for is lost, as any datagram may be."""
+    """A non-blocking UDP socket. A datagram that the kernel does not accept is dropped and counted."""
 
     def __init__(self, sock: socket.socket) -> None:
-        """Own a bound socket; it is closed with `close`."""
+        """Take ownership of a bound socket."""
         sock.setblocking(False)
         self._socket = sock
         self.lost = 0
-        """Datagrams that the system did not take."""
+        """Datagrams that could not be sent."""
 
     def fileno(self) -> int:
-        """What to wait for."""
+        """Return the file descriptor."""
         return self._socket.fileno()
 
     @property
     def address(self) -> Any:
-        """Where it is bound to."""
+        """The bound address."""
         return self._socket.getsockname()
 
     def read(self) -> list[tuple[bytes, Hashable]]:
-        """Datagrams that are there, each with its source: all of them, or as many as one go may take."""
+        """Return up to `READ_BATCH` available datagrams, each with its source address."""
         found: list[tuple[bytes, Hashable]] = []
         receive = self._socket.recvfrom
         try:
             while len(found) < READ_BATCH:
                 found.append(receive(MAX_DATAGRAM))
         except OSError:
-            # Nothing is left, or the other end of something sent before is not there.
+            # No more data, or an ICMP error for an earlier send.
             pass
         return found
 
     def send(self, datagram: bytes, address: Any) -> None:
-        """Send, or lose it."""
+        """Send a datagram, or count it as lost."""
         try:
             self._socket.sendto(datagram, address)
         except OSError:
@@ -57,9 +57,9 @@ class UdpSocket:
 
 
 def open_unicast(host: str, port: int, nbytes: int, interface: str | None) -> UdpSocket:
-    """A socket for what goes to and comes from single addresses, and for sending to a group by an interface.
+    """Open the socket for unicast traffic and for sending multicast on `interface`.
 
-    `nbytes`: what the system keeps of datagrams that come in. `::` is every address, of IPv4 too. Raises `OSError`.
+    `nbytes` is the receive buffer size. The host `::` includes IPv4. Raises `OSError`.
     """
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     sock = socket.socket(family, socket.SOCK_DGRAM)
@@ -78,12 +78,12 @@ def open_unicast(host: str, port: int, nbytes: int, interface: str | None) -> Ud
 
 
 def open_group(group: str, port: int, nbytes: int, interface: str) -> UdpSocket:
-    """A socket for what comes to a group, which others on this machine may join too. Raises `OSError`."""
+    """Open a socket that receives from a multicast group. Other local processes may join too. Raises `OSError`."""
     sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     try:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, nbytes)
-        # Bound to the group itself, it gets nothing of other groups at the same port.
+        # Binding to the group address filters out other groups on the same port.
         sock.bind((group, port))
         membership = socket.inet_aton(group) + socket.inet_aton(interface)
         sock.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, membership)

@@ -1,1 +1,1 @@
-"""Reliable conduits: windows of what was sent and not acknowledged, what is expected from each peer, and packing."""
+"""Reliable delivery over conduits: transmit windows, receive ordering, retransmission, packing and fragmentation."""

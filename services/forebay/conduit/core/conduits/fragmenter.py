@@ -1,4 +1,4 @@
-"""Samples that are larger than a datagram, on their way out over one conduit in pieces, one sample after the other."""
+"""Fragmentation of outgoing samples that are larger than a datagram, one sample at a time per conduit."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ T = TypeVar("T")
 
 
 class Fragmenter:
-    """Knows what members take, and keeps the one sample of which not all pieces are in the window.
+    """Tracks the members' size limits, and holds the one sample whose fragments are not all in the window yet.
 
-    A conduit to several peers carries pieces only while each of its members has agreed on them: they are numbered, so
-    nobody could pass over them. The largest sample is then the smallest that any of them takes.
+    A conduit carries fragments only while every member has negotiated them, because fragments have sequence numbers and
+    cannot be skipped. The maximum sample size is the smallest limit of any member.
     """
 
     __slots__ = ("_limit", "_name", "_numbers", "_own_limit", "_peer_limits", "_series", "end", "largest")
@@ -33,13 +33,14 @@ class Fragmenter:
     def __init__(
         self, settings: ConduitSettings, marker: int, numbers: SequenceSpace, own_limit: int, end: int
     ) -> None:
-        """`marker`: octets that a datagram begins with; `own_limit`: of the largest sample that goes in pieces while there
-        are no members, 0: none does; `end` is where numbers begin.
+        """`marker` is the size of the conduit marker, and `end` the first sequence number.
+
+        `own_limit` is the maximum sample size while there are no members; 0 disables fragmentation.
         """
         self.largest = own_limit
-        """Octets of payload of the largest sample that goes in pieces; 0: none does."""
+        """Maximum payload size of a fragmented sample; 0 if fragmentation is unavailable."""
         self.end = end
-        """The number after the last piece so far."""
+        """Sequence number after the last fragment so far."""
         self._limit, self._name = min((settings.mtu - marker, "mtu"), (settings.window_octets, "window_octets"))
         self._numbers = numbers
         self._own_limit = own_limit
@@ -48,25 +49,25 @@ class Fragmenter:
 
     @property
     def unfinished(self) -> bool:
-        """Whether pieces of a sample wait for room in the window: nothing else may take a number before them."""
+        """Whether fragments are waiting for window space. No other message may take a sequence number before them."""
         return self._series is not None
 
     def join(self, peer: int, largest: int) -> None:
-        """A peer takes samples of so many octets in pieces; 0: it takes no pieces."""
+        """Add a member that accepts fragmented samples of up to `largest` bytes, or none if that is 0."""
         self._peer_limits[peer] = largest
         self._update_limit()
 
     def leave(self, peer: int) -> None:
-        """It is a member no more."""
+        """Remove a member."""
         self._peer_limits.pop(peer, None)
         self._update_limit()
 
     def give_up(self) -> None:
-        """Nobody is there any more for the rest of the sample that goes out."""
+        """Discard the rest of the current sample, because no member is left."""
         self._series = None
 
     def is_large(self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
-        """Whether an item does not fit into a datagram. Raises `SampleTooLargeError` when one can't go at all."""
+        """Return whether any item needs fragmentation. Raises `SampleTooLargeError` if one cannot be sent at all."""
         size = encoder.largest(items, self._numbers.nbytes)
         if size <= self._limit:
             return False
@@ -75,22 +76,22 @@ class Fragmenter:
         return True
 
     def fits(self, encoder: ItemEncoder[T], item: T) -> bool:
-        """Whether an item fits into one datagram."""
+        """Return whether an item fits into one datagram."""
         return encoder.largest([item], self._numbers.nbytes) <= self._limit
 
     def fragment_all(self, message: Data | WriteData, first: int) -> list[bytes]:
-        """All pieces of a sample, with the numbers from `first` on."""
+        """Return all fragments of a sample, numbered from `first`."""
         return _FragmentSeries(message, self._chunk_size(message), first, self._numbers).take(
             self._numbers.mask, 1 << 62
         )
 
     def begin(self, message: Data | WriteData, first: int) -> None:
-        """A sample is to go in pieces, with the numbers from `first` on."""
+        """Start fragmenting a sample, numbering from `first`."""
         self._series = _FragmentSeries(message, self._chunk_size(message), first, self._numbers)
         self.end = first + self._series.count
 
     def take(self, count: int, nbytes: int) -> list[bytes]:
-        """The next pieces, at most so many, and of so many octets together."""
+        """Return the next fragments, at most `count` of them and `nbytes` in total."""
         series = self._series
         if series is None:
             return []
@@ -112,10 +113,10 @@ class Fragmenter:
             raise SampleTooLargeError(len(message.payload), limit, "largest_sample")
 
     def _chunk_size(self, message: Data | WriteData) -> int:
-        """Octets of payload of one piece, whatever its numbers are."""
+        """Return the payload size per fragment that fits for any sequence number."""
         out = bytearray()
         encode(out, message._replace(number=0, payload=b""))
-        # The number and the length have an octet each in that, here they may have more. Before it goes the marker.
+        # `out` has one byte each for the number and the length; allow for their maximum sizes and for the marker.
         marker = 1 + 2 * self._numbers.nbytes
         return self._limit - marker - (len(out) - 2 + self._numbers.nbytes + vle_size(self._limit))
 
@@ -124,7 +125,7 @@ class Fragmenter:
 
 
 class _FragmentSeries:
-    """The pieces of one sample."""
+    """The fragments of one sample."""
 
     __slots__ = ("_base", "_chunks", "_message", "_numbers", "_position", "count")
 

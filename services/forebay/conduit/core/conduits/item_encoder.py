@@ -1,4 +1,4 @@
-"""How what a caller writes becomes numbered messages on the wire."""
+"""Encoders that turn written items (payloads or messages) into numbered wire messages."""
 
 from __future__ import annotations
 
@@ -16,29 +16,29 @@ if TYPE_CHECKING:
     from forebay.conduit.core.wire.messages import BatchData, ConduitClose, Declare, Migrate, Pull, Query, Reply
 
     Unnumbered: TypeAlias = BatchData | ConduitClose | Data | Declare | Migrate | Pull | Query | Reply | WriteData
-    """A message that is complete but for its number, whatever stands there."""
+    """A message whose sequence number is a placeholder."""
 
 T_contra = TypeVar("T_contra", contravariant=True)
 
 
 class ItemEncoder(Protocol[T_contra]):
-    """One kind of message. Its octets have to be the same each time but for those of the number."""
+    """Encodes one kind of item. The output for an item must be the same each time, except for the sequence number."""
 
     def encode(self, first: int, numbers: SequenceSpace, items: Sequence[T_contra]) -> list[bytes]:
-        """One message for each item, with the numbers from `first` on, which is not wrapped."""
+        """Return one message per item, numbered from the unwrapped number `first`."""
         ...
 
     def largest(self, items: Sequence[T_contra], number: int) -> int:
-        """Octets of the largest message that one of the items can become, when a number takes `number` octets."""
+        """Return the largest encoded size of any item, if a sequence number takes `number` bytes."""
         ...
 
     def message(self, item: T_contra) -> Data | WriteData | None:
-        """The sample that an item becomes, complete but for its number; None when it can't go in pieces."""
+        """Return an item as an unnumbered sample, or None if it cannot be fragmented."""
         ...
 
 
 class SampleEncoder:
-    """Payloads of one resource or selection."""
+    """Encodes payloads of one resource or selection as SDATA."""
 
     __slots__ = ("_overhead", "_reliable", "_rid")
 
@@ -57,12 +57,12 @@ class SampleEncoder:
         return Data(0, self._reliable, False, 0, self._rid, None, item)
 
     def size(self, payload: int, number: int) -> int:
-        """Octets of a message with a payload of so many octets and a number of `number` octets."""
+        """Return the encoded size for a payload of `payload` bytes and a sequence number of `number` bytes."""
         return self._overhead + number + vle_size(payload) + payload
 
 
 class MessageEncoder:
-    """Messages that are complete but for their number."""
+    """Encodes messages that lack only their sequence number."""
 
     __slots__ = ()
 
@@ -77,7 +77,7 @@ class MessageEncoder:
 
 
 MESSAGE_ENCODER = MessageEncoder()
-"""There is nothing in it that differs."""
+"""Shared instance; the class has no state."""
 
 
 def _encoded(message: Unnumbered, number: int) -> bytes:
@@ -87,7 +87,7 @@ def _encoded(message: Unnumbered, number: int) -> bytes:
 
 
 def take_fitting(messages: list[bytes], nbytes: int) -> list[bytes]:
-    """The first of the messages that fit into so many octets."""
+    """Return the longest prefix of `messages` that fits into `nbytes`."""
     if sum(map(len, messages)) <= nbytes:
         return messages
     for count, message in enumerate(messages):

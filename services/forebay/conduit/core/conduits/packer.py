@@ -1,4 +1,4 @@
-"""Many messages in one datagram: what waits for others, and for how long it may."""
+"""Packing of several messages into one datagram, within a latency budget."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ if TYPE_CHECKING:
 
 
 class Packer:
-    """The open datagram of one conduit, and those that are full.
+    """The open datagram of one conduit, and its completed datagrams.
 
-    A datagram holds messages of one conduit only: its marker stands once, at the beginning, so that it does not matter
-    whether a receiver applies a marker to one message or to all that follow.
+    A datagram holds messages of one conduit only and starts with its marker, so it does not matter whether a receiver
+    applies a marker to one message or to all that follow.
     """
 
     __slots__ = (
@@ -34,13 +34,13 @@ class Packer:
     )
 
     def __init__(self, marker: bytes, mtu: int, budget: float, ask_every: int) -> None:
-        """`budget` in seconds; after `ask_every` octets of reliable samples an acknowledgement is asked for."""
+        """`budget` is in seconds. An acknowledgement is requested after every `ask_every` bytes of reliable samples."""
         self.full: list[bytes] = []
-        """Datagrams that are complete, for the one who sends them to take away."""
+        """Completed datagrams, which the sender removes."""
         self.due = inf
-        """When the open datagram has to go out."""
+        """Time at which the open datagram must be sent."""
         self.unsent = 0
-        """Reliable samples in the open datagram."""
+        """Number of reliable samples in the open datagram."""
         self._marker = marker
         self._mtu = mtu
         self._budget = budget
@@ -52,19 +52,19 @@ class Packer:
 
     @property
     def empty(self) -> bool:
-        """Whether nothing is to be sent."""
+        """Whether there is nothing to send."""
         return not self._parts and not self.full
 
     def add_reliable(self, samples: Sequence[bytes], now: float) -> None:
-        """Add numbered messages that are kept in a window."""
+        """Add numbered messages that are also stored in the transmit window."""
         self._add(samples, now, reliable=True)
 
     def add(self, messages: Sequence[bytes], now: float) -> None:
-        """Add messages that nobody acknowledges."""
+        """Add messages that are not acknowledged."""
         self._add(messages, now, reliable=False)
 
     def close(self) -> None:
-        """The open datagram is complete, if there is anything in it."""
+        """Complete the open datagram, unless it is empty."""
         parts = self._parts
         if not parts:
             return
@@ -74,7 +74,7 @@ class Packer:
         self._parts, self._size, self.unsent, self.due = [], len(self._marker), 0, inf
 
     def _ask(self) -> None:
-        """From time to time the last sample asks; an unreliable one can't, its acknowledgement would say nothing."""
+        """Periodically request an acknowledgement on the last sample. Only a reliable sample can carry the request."""
         self._unasked += self._size
         if self._unasked >= self._asking and self._ends_reliable:
             self._parts[-1] = with_ack_request(self._parts[-1])
@@ -97,7 +97,7 @@ class Packer:
             self.due = now + self._budget
 
     def _fitting(self, messages: Sequence[bytes], position: int) -> int:
-        """How many messages from there on go into the open datagram; an empty one takes any first one."""
+        """Return how many messages from `position` fit into the open datagram. An empty one accepts at least one."""
         size, mtu, count = self._size, self._mtu, 0
         for message in messages[position:] if position else messages:
             size += len(message)
@@ -109,7 +109,7 @@ class Packer:
 
 
 def pack(marker: bytes, messages: Iterable[bytes], mtu: int) -> list[bytes]:
-    """Datagrams of these messages, in order."""
+    """Pack messages into datagrams, in order."""
     packed: list[bytes] = []
     parts, size = [marker], len(marker)
     for message in messages:
@@ -122,7 +122,7 @@ def pack(marker: bytes, messages: Iterable[bytes], mtu: int) -> list[bytes]:
 
 
 def with_ack_request(sample: bytes) -> bytes:
-    """The same reliable sample with the request to acknowledge it at once."""
+    """Return a reliable sample with the flag set that requests an immediate acknowledgement."""
     kind = sample[0] & header.ID_MASK
     if kind == header.MIGRATE:
         return sample
@@ -131,7 +131,7 @@ def with_ack_request(sample: bytes) -> bytes:
 
 
 def _behind_marker(fragment: bytes) -> int:
-    """Where the message begins that the marker of a fragment goes with: behind two numbers."""
+    """Return the offset of the message after a fragment marker, which holds two integers."""
     at = 1
     for _ in range(2):
         while fragment[at] & MORE:

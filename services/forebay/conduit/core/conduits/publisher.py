@@ -1,4 +1,4 @@
-"""Publishers: what is written to which conduit, and what happens when its window is full."""
+"""The write path of a conduit: publishers, their routes, and congestion handling when the window is full."""
 
 from __future__ import annotations
 
@@ -22,47 +22,47 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 MAX_BLOCKED = 1024
-"""Writes that may wait for one conduit; more of publishers are errors."""
+"""Maximum writes waiting for window space on one conduit. Further publisher writes raise an error."""
 
 
 MAX_HELD = 1024
-"""Writes that may wait for a way; more are errors."""
+"""Maximum writes waiting for a publisher's route. Further writes raise an error."""
 
 
 class Congestion(Enum):
-    """What becomes of samples that the window has no room for."""
+    """Policy for reliable samples that do not fit into the transmit window."""
 
     BLOCK = "block"
-    """They wait for room, until their deadline."""
+    """Wait for window space, until the publisher's deadline."""
     DROP = "drop"
-    """They are dropped, and counted."""
+    """Drop and count the samples."""
     SPILL = "spill"
-    """They are laid aside, and sent in order once there is room."""
+    """Queue the samples and send them in order when there is space."""
     ERROR = "error"
-    """The caller gets an error at once."""
+    """Raise `WindowFullError` immediately."""
 
 
 @dataclass(frozen=True)
 class PublisherSettings:
-    """One publisher."""
+    """Settings of one publisher."""
 
     rid: int
-    """The resource, or the selection."""
+    """Resource or selection ID."""
     conduit: int = 0
-    """Id of the conduit: 0 and more for all peers, -index - 1 for the peer of that index alone."""
+    """Conduit ID: 0 or greater for a multicast conduit, -index - 1 for the unicast conduit of a peer."""
     reliable: bool = True
-    """False: samples may be lost, and nothing waits for acknowledgement."""
+    """If False, samples are not acknowledged and may be lost."""
     congestion: Congestion = Congestion.BLOCK
     deadline: float = inf
-    """BLOCK: seconds that samples wait for room."""
+    """Seconds that samples wait for window space, with BLOCK."""
     switching: bool = False
-    """While one peer alone subscribes, samples go by its own conduit."""
+    """Whether to use a peer's unicast conduit while that peer is the only subscriber."""
     history: int = 0
-    """So many of the last samples are kept for peers that subscribe later and ask for them, if they are reliable."""
+    """Number of recent reliable samples to retain for late subscribers that request them."""
 
 
 class Publisher:
-    """A publisher and its accounts."""
+    """A publisher's settings, route and counters."""
 
     __slots__ = ("dropped", "encoder", "expired", "number", "route", "settings", "spilled", "spilling", "written")
 
@@ -72,25 +72,25 @@ class Publisher:
         self.encoder = SampleEncoder(settings.rid, reliable=settings.reliable)
         self.route = PublisherRoute()
         self.spilling = False
-        """Earlier samples are laid aside, so later ones follow them."""
+        """Whether earlier samples are spilled, so that later ones must be spilled too."""
         self.written = 0
-        """Samples that were sent."""
+        """Samples sent."""
         self.dropped = 0
-        """Samples that found the window full, with DROP."""
+        """Samples dropped, with DROP."""
         self.spilled = 0
-        """Samples that were laid aside, with SPILL."""
+        """Samples spilled, with SPILL."""
         self.expired = 0
         """Samples whose deadline passed, with BLOCK."""
 
     def name(self, rid: int) -> None:
-        """Its resource has another id."""
+        """Change the publisher's resource ID."""
         self.settings = replace(self.settings, rid=rid)
         self.encoder = SampleEncoder(rid, reliable=self.settings.reliable)
 
     def congested(
         self, write: Write, rest: Sequence[bytes], conduit: int, spill: Callable[[Sequence[bytes]], None]
     ) -> None:
-        """There is no room for the rest of a write, and it is not to wait. Raises `WindowFullError`."""
+        """Apply a non-blocking congestion policy to the samples that did not fit. Raises `WindowFullError`."""
         match self.settings.congestion:
             case Congestion.SPILL:
                 write.spilled = len(rest)
@@ -105,32 +105,32 @@ class Publisher:
 
 
 class Write:
-    """What became of the items of one write. `done` is called once those that had to wait wait no more."""
+    """Progress and outcome of one write. If items had to wait, `done` is called when none is pending any more."""
 
     __slots__ = ("_items", "deadline", "done", "dropped", "error", "expired", "failed", "spilled", "written")
 
     def __init__(self, items: Sequence[object], deadline: float = inf) -> None:
-        """`deadline`: the time at which it gives up."""
+        """`deadline` is the time at which pending items expire."""
         self._items = items
         self.deadline = deadline
         self.done: Callable[[Write], None] = ignore
         self.written = 0
-        """The first so many were sent."""
+        """Number of leading items that were sent."""
         self.dropped = 0
         self.spilled = 0
         self.expired = 0
         self.failed = 0
-        """So many were not taken, since there was an error after the write had waited for its way."""
+        """Items rejected by an error that occurred after the write had started to wait."""
         self.error: ConduitError | None = None
-        """Which error that was."""
+        """That error."""
 
     @property
     def pending(self) -> int:
-        """Items that wait for room in the window."""
+        """Number of items waiting for window space."""
         return len(self._items) - self.written - self.dropped - self.spilled - self.expired - self.failed
 
     def follow(self, other: Write) -> None:
-        """Its items are written by another write of the same items."""
+        """Take over the outcome of another write of the same items."""
         self.written, self.dropped = other.written, other.dropped
         self.spilled, self.expired = other.spilled, other.expired
         self.failed, self.error = other.failed, other.error
@@ -140,17 +140,17 @@ class Write:
             self.done(self)
 
     def drop(self) -> None:
-        """Its items are not written."""
+        """Count the pending items as dropped and complete the write."""
         self.dropped += self.pending
         self.done(self)
 
     def expire(self) -> None:
-        """Its time is up."""
+        """Count the pending items as expired and complete the write."""
         self.expired += self.pending
         self.done(self)
 
     def fail(self, error: ConduitError) -> None:
-        """What is left of it cannot be written: who wrote it is told here, where nothing can be raised."""
+        """Complete the write with an error that can no longer be raised to the caller."""
         if isinstance(error, WindowFullError):
             self.written = error.accepted
         self.error = error
@@ -159,41 +159,41 @@ class Write:
 
 
 def ignore(_write: Write) -> None:
-    """Nobody waits for it."""
+    """Do nothing; the default completion callback."""
 
 
 class HeldWrite(NamedTuple):
-    """A write that waits for the way."""
+    """A write that is waiting for its publisher's route."""
 
     write: Write
     samples: Sequence[bytes]
 
 
 class PublisherRoute:
-    """One publisher's.
+    """The conduit that a publisher currently uses, and the writes held while it changes.
 
-    A peer that gets samples by another conduit than before gets them only once it has acknowledged the earlier ones:
-    what two conduits carry has no order.
+    There is no ordering between conduits. To deliver samples once and in order, a publisher therefore switches only
+    after the subscribers have acknowledged everything it sent on the previous conduit.
     """
 
     __slots__ = ("_last", "_mark", "held", "named", "writer")
 
     def __init__(self) -> None:
         self.writer: ConduitWriter | None = None
-        """Where samples went last."""
+        """Writer of the conduit last used."""
         self.named = True
-        """Whether the id of the resource is settled: before that nothing is written."""
+        """Whether the resource ID is settled. Nothing is written before that."""
         self.held: deque[HeldWrite] = deque()
         self._last: Write | None = None
         self._mark: int | None = None
 
     def used(self, write: Write) -> None:
-        """That was written to the outlet."""
+        """Record the latest write on the current conduit."""
         self._last = write
         self._mark = None
 
     def must_wait_to_switch(self, writer: ConduitWriter, peers: Iterable[int], now: float) -> bool:
-        """Go by another outlet, to these peers; whether that has to wait."""
+        """Switch to `writer` if `peers` have acknowledged the earlier samples; otherwise return True."""
         old = self.writer
         if old is None or old is writer:
             self.writer = writer
@@ -214,16 +214,16 @@ class PublisherRoute:
 
 
 class _Blocked(NamedTuple):
-    """A write that waits, and how the rest of it is written."""
+    """A write that is waiting for window space, and the function that continues it."""
 
     write: Write
     resume: Callable[[float], int]
-    """Raises `SampleTooLargeError` when peers that have joined since do not take it."""
+    """Raises `SampleTooLargeError` if a peer that has joined since does not accept the sample."""
     publisher: Publisher | None
 
 
 class ConduitWriter:
-    """The writers of one conduit."""
+    """Orders the writes to one conduit and queues those that wait for window space."""
 
     __slots__ = ("_blocked", "_full_at", "conduit")
 
@@ -231,21 +231,21 @@ class ConduitWriter:
         self.conduit = conduit
         self._blocked: deque[_Blocked] = deque()
         self._full_at = -1
-        """The window's base when it had no room for what waits."""
+        """The window's base when it was last found full."""
 
     @property
     def blocked(self) -> bool:
-        """Whether writes wait for room."""
+        """Whether any write is waiting for window space."""
         return bool(self._blocked) or self.conduit.fragmenter.unfinished
 
     @property
     def waiting(self) -> int:
-        """How many writes wait for room."""
+        """Number of writes waiting for window space."""
         return len(self._blocked)
 
     @property
     def due(self) -> float:
-        """When there is something to do: at once, if writes wait although there is room."""
+        """Time of the next work: immediately if writes are waiting and the window has space."""
         if not self.blocked:
             return self.conduit.due
         if self.conduit.window.base != self._full_at and self.conduit.window.free_samples:
@@ -253,16 +253,16 @@ class ConduitWriter:
         return min(self.conduit.due, min((each.write.deadline for each in self._blocked), default=inf))
 
     def has_room(self, samples: int, nbytes: int) -> bool:
-        """Whether that many would be written without having to wait."""
+        """Return whether this many samples and bytes can be written without waiting."""
         window = self.conduit.window
         return not self.blocked and samples <= window.free_samples and nbytes <= window.free_bytes
 
     def publish(
         self, publisher: Publisher, samples: Sequence[bytes], now: float, spill: Callable[[Sequence[bytes]], None]
     ) -> Write:
-        """Write samples as the publisher's congestion says; `spill` lays samples aside.
+        """Write samples under the publisher's congestion policy, passing overflow to `spill` if that is the policy.
 
-        Raises `SampleTooLargeError`, and `WindowFullError`.
+        Raises `SampleTooLargeError`, `WindowFullError`.
         """
         settings = publisher.settings
         large = self.check(publisher.encoder, samples)
@@ -282,9 +282,9 @@ class ConduitWriter:
         return write
 
     def unspill(self, publisher: Publisher, samples: Sequence[bytes], now: float) -> int:
-        """Write samples that had been laid aside; returns how many were taken.
+        """Write previously spilled samples and return how many were consumed.
 
-        Those that peers which came in the meantime do not take are dropped.
+        A sample that is too large for a peer that has joined since is dropped.
         """
         if self.blocked:
             return 0
@@ -301,15 +301,15 @@ class ConduitWriter:
         return written + 1
 
     def check(self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
-        """Whether some of the items go in pieces. Raises `SampleTooLargeError` when one of them can never be sent."""
+        """Return whether any item needs fragmentation. Raises `SampleTooLargeError` if one cannot be sent at all."""
         return self.conduit.fragmenter.is_large(encoder, items)
 
     def write(self, encoder: ItemEncoder[T], items: Sequence[T], now: float) -> Write:
-        """Write what is no publisher's; it waits for room as long as it takes. Raises `SampleTooLargeError`."""
+        """Write items that have no publisher. They wait without a deadline. Raises `SampleTooLargeError`."""
         return self._write(encoder, items, now, inf, None, large=self.check(encoder, items))
 
     def send(self, encoder: ItemEncoder[T], items: Sequence[T], now: float, *, large: bool) -> None:
-        """Write what nobody acknowledges; `large`: what `check` says."""
+        """Send items unreliably. `large` is the result of `check`."""
         if not large:
             self.conduit.send(encoder, items, now)
             return
@@ -317,7 +317,7 @@ class ConduitWriter:
             self.conduit.send_one(encoder, item, now)
 
     def resume(self, now: float) -> None:
-        """Go on with the writes that wait, and give up those whose time has passed."""
+        """Continue the waiting writes, and expire those whose deadline has passed."""
         blocked = self._blocked
         if not self.blocked:
             return
@@ -332,7 +332,7 @@ class ConduitWriter:
             blocked.popleft()
 
     def abandon(self) -> None:
-        """The conduit is no more: nothing waits for it any longer."""
+        """Expire all waiting writes, because the conduit is being removed."""
         while self._blocked:
             self._expire(self._blocked.popleft())
 
@@ -355,7 +355,7 @@ class ConduitWriter:
 
             def resume(later: float) -> int:
                 rest = items[write.written :]
-                # Peers that have joined since may not take it.
+                # A peer that has joined since may have a lower size limit.
                 return self._put(encoder, rest, later, large=large and self.check(encoder, rest))
 
             self._full_at = self.conduit.window.base
@@ -372,7 +372,7 @@ class ConduitWriter:
         return len(items)
 
     def _continue_write(self, blocked: _Blocked, now: float) -> bool:
-        """Whether the write still waits."""
+        """Continue a blocked write and return whether it is still waiting."""
         write, resume, publisher = blocked
         try:
             written = resume(now)
@@ -388,7 +388,7 @@ class ConduitWriter:
         return False
 
     def fitting(self, encoder: ItemEncoder[T], items: Sequence[T]) -> Sequence[T]:
-        """Those of the items that can be sent."""
+        """Return the items that are not too large to send."""
         try:
             self.check(encoder, items)
         except SampleTooLargeError:

@@ -1,4 +1,4 @@
-"""Samples that come in pieces: what is not whole yet, within bounds for each peer."""
+"""Reassembly of fragmented samples, with a memory limit per peer."""
 
 from __future__ import annotations
 
@@ -19,40 +19,38 @@ if TYPE_CHECKING:
 
 
 MAX_LOSSES = 1024
-"""Losses that wait to be told of; of more the first are forgotten, but counted."""
+"""Maximum losses waiting to be reported. Beyond it the oldest are only counted."""
 
 
 class SampleLoss(NamedTuple):
-    """A sample of which pieces came, and which does not come whole: nothing of it was handed over."""
+    """A fragmented sample that could not be completed. No part of it was delivered."""
 
     peer_id: bytes
     conduit: int
     reliable: bool
     total: int
-    """In all, as the sender told."""
+    """Number of fragments announced by the sender."""
     received: int
-    """Of them."""
     reason: str
-    """For people."""
 
 
 class _Channel:
-    """One channel of one conduit."""
+    """Reassembly state of the reliable or unreliable channel of one conduit."""
 
     __slots__ = ("heard", "nbytes", "reassembler")
 
     def __init__(self, reassembler: Reassembler) -> None:
         self.reassembler = reassembler
         self.nbytes = 0
-        """What is set aside for the sample that is being put together."""
+        """Memory reserved for the current sample."""
         self.heard = 0.0
-        """When its last piece came."""
+        """Arrival time of the latest fragment."""
 
 
 class Reassembly:
-    """Room for a whole sample is set aside with its first piece, so that two never wait for each other.
+    """Reassembly for all channels of one peer. Thread-safe.
 
-    Any thread may bring pieces.
+    Memory for a whole sample is reserved on its first fragment, so that two partial samples cannot deadlock.
     """
 
     def __init__(
@@ -63,8 +61,9 @@ class Reassembly:
         seconds: float,
         on_loss: Callable[[SampleLoss], None],
     ) -> None:
-        """`largest`: octets of the largest sample; `nbytes`: of all samples together; `seconds`: how long the next
-        piece of an unreliable one may take; `on_loss` hears of losses.
+        """`largest` limits one sample and `nbytes` all samples together.
+
+        `seconds` is the timeout for the next fragment of an unreliable sample.
         """
         self._peer_id = peer_id
         self._largest = largest
@@ -75,9 +74,9 @@ class Reassembly:
         self._channels: dict[tuple[int, bool], _Channel] = {}
 
     def add(self, fragment: Fragment, number_bits: int, now: float) -> tuple[bool, Data | WriteData | None]:
-        """Take the next piece of its channel: whether there was room, and the sample once it is whole.
+        """Add a fragment. Return whether memory was available, and the sample if it is now complete.
 
-        That one has to be `delivered`; before that, its last piece may come again.
+        Call `delivered` once the sample is accepted. Until then, its last fragment may be added again.
         """
         with self._lock:
             channel = self._channel(fragment, number_bits)
@@ -90,14 +89,14 @@ class Reassembly:
             return True, sample
 
     def delivered(self, fragment: Fragment) -> None:
-        """The sample that came with this piece was taken."""
+        """Release the sample that this fragment completed."""
         with self._lock:
             channel = self._channels[fragment.conduit, fragment.reliable]
             channel.reassembler.delivered()
             channel.nbytes = 0
 
     def interrupted(self, conduit: int, *, reliable: bool) -> None:
-        """Something else came over a channel: what was begun is lost."""
+        """Abandon a channel's partial sample, because another message arrived on the channel."""
         with self._lock:
             channel = self._channels.get((conduit, reliable))
             if channel and channel.reassembler.busy:
@@ -105,20 +104,20 @@ class Reassembly:
                 channel.nbytes = 0
 
     def end(self) -> None:
-        """Nothing more comes."""
+        """Abandon all partial samples."""
         with self._lock:
             for channel in self._channels.values():
                 channel.reassembler.interrupted()
 
     def expire(self, now: float) -> None:
-        """Give up unreliable samples whose next piece takes too long."""
+        """Abandon the unreliable samples whose next fragment is overdue."""
         with self._lock:
             for channel in [channel for channel, due in self._dues() if due <= now]:
                 channel.reassembler.interrupted()
                 channel.nbytes = 0
 
     def due(self) -> float:
-        """When `expire` has something to do."""
+        """Return the time at which `expire` next has work."""
         with self._lock:
             return min((due for _, due in self._dues()), default=inf)
 
@@ -138,7 +137,7 @@ class Reassembly:
         return channel
 
     def _reserve_memory(self, channel: _Channel, fragment: Fragment) -> bool:
-        """Whether there is room for a sample; for one that is too large there need not be: it is given up at once."""
+        """Reserve memory for a sample and return whether it fits. An oversized sample is abandoned right afterwards."""
         size = min(fragment.total * len(fragment.chunk.payload), self._largest)
         others = sum(each.nbytes for each in self._channels.values()) - channel.nbytes
         if others + size > self._nbytes:
@@ -148,18 +147,18 @@ class Reassembly:
 
 
 class ReassemblyManager:
-    """Of all peers."""
+    """Reassembly for all peers."""
 
     def __init__(self, settings: NodeSettings) -> None:
         self.broken = 0
-        """Samples of which only some pieces came."""
+        """Number of samples that could not be completed."""
         self.losses: deque[SampleLoss] = deque(maxlen=MAX_LOSSES)
-        """Of these, for who keeps house to take away."""
+        """Losses that housekeeping has not reported yet."""
         self._settings = settings
         self._peers: dict[Peer, Reassembly] = {}
 
     def add(self, peer: Peer, fragment: Fragment, now: float) -> tuple[bool, Data | WriteData | None]:
-        """See `Reassembly.add`; what there is no room for is lost if it is unreliable, else it comes again."""
+        """Call `Reassembly.add`. Without memory, an unreliable sample is lost and a reliable one is retransmitted."""
         reassembly = self._peers.get(peer) or self._reassembly(peer)
         long = fragment.conduit == peer.long_conduit
         room, sample = reassembly.add(fragment, LONG_NUMBER_BITS if long else self._settings.number_bits, now)
@@ -170,27 +169,27 @@ class ReassemblyManager:
         return room, sample
 
     def delivered(self, peer: Peer, fragment: Fragment) -> None:
-        """The sample that came with this piece was taken."""
+        """Release the sample that this fragment completed."""
         self._peers[peer].delivered(fragment)
 
     def interrupted(self, peer: Peer, conduit: int, *, reliable: bool) -> None:
-        """Something else came over a channel: what was begun is lost."""
+        """Abandon a channel's partial sample, because another message arrived on the channel."""
         if self._peers and (reassembly := self._peers.get(peer)) is not None:
             reassembly.interrupted(conduit, reliable=reliable)
 
     def remove_peer(self, peer: Peer) -> None:
-        """The session has ended, and what was begun is lost."""
+        """Abandon the partial samples of a peer whose session ended."""
         reassembly = self._peers.pop(peer, None)
         if reassembly:
             reassembly.end()
 
     def housekeep(self, now: float) -> None:
-        """Give up what takes too long."""
+        """Abandon the unreliable samples whose next fragment is overdue."""
         for reassembly in list(self._peers.values()):
             reassembly.expire(now)
 
     def due(self) -> float:
-        """When `housekeep` has something to do, or there are losses to be told of."""
+        """Return the time at which `housekeep` next has work or losses must be reported."""
         if self.losses:
             return -inf
         return min((reassembly.due() for reassembly in list(self._peers.values())), default=inf)

@@ -1,4 +1,4 @@
-"""One conduit of one peer as its receiver sees it: what comes next, what is missing, and what to answer."""
+"""Receiver side of one conduit of one peer: ordering, gap detection and acknowledgements."""
 
 from __future__ import annotations
 
@@ -12,19 +12,19 @@ if TYPE_CHECKING:
     from forebay.conduit.core.conduits.sequence_space import SequenceSpace
 
 MASK_BITS = 32
-"""The most samples that one request asks for beside the first one."""
+"""Maximum samples that one retransmission request names in addition to the first."""
 RESYNC_AFTER_SYNCHS = 5
-"""So many SYNCHs in a row that do not agree with what was received mean that the receiver is astray,"""
+"""Consecutive SYNCHs that must contradict the receiver's state before it resynchronises."""
 RESYNC_AFTER_SECONDS = 0.5
-"""if they come over such a time, which no datagram spends in the network."""
+"""Minimum time that those SYNCHs must span: longer than any datagram stays in the network."""
 
 
 class Numbered(Protocol):
-    """A message of a conduit."""
+    """A message with a sequence number."""
 
     @property
     def number(self) -> int:
-        """Its number, wrapped."""
+        """The wrapped sequence number."""
         ...
 
 
@@ -32,20 +32,20 @@ T = TypeVar("T", bound=Numbered)
 
 
 class AckReply(NamedTuple):
-    """What an ACKNACK says."""
+    """Content of an ACKNACK."""
 
     number: int
-    """The first number that was not received."""
+    """First sequence number not received."""
     mask: int | None
-    """Bit i asks for number + 1 + i, beside the number itself; None asks for nothing."""
+    """Requests `number`, and number + 1 + i for each set bit i. None requests nothing."""
 
 
 class ReceiveConduit:
-    """Reliable samples once and in order, unreliable ones at most once and never backwards.
+    """Delivers reliable samples once and in order, and unreliable samples at most once and never out of order.
 
-    Samples that come too early are kept while one before them is missing. Nothing counts as received before `accept`:
-    a sample that its subscriber refuses comes again. Hold `busy` while samples are arriving; where it is held, other
-    samples of the conduit are as good as lost. Numbers are wrapped, as on the wire.
+    Samples that arrive after a gap are buffered. A sample counts as received only after `accept`, so one that a
+    subscriber refuses is retransmitted. Hold `busy` while processing samples; a thread that finds it held treats its
+    samples as lost. Sequence numbers are wrapped, as on the wire.
     """
 
     __slots__ = (
@@ -74,28 +74,28 @@ class ReceiveConduit:
     )
 
     def __init__(self, numbers: SequenceSpace, max_held: int, round_trip: float) -> None:
-        """`max_held`: samples kept that came too early; `round_trip` in seconds."""
+        """`max_held` is the size of the reorder buffer in samples; `round_trip` is in seconds."""
         self.busy = Lock()
         self.synched = False
-        """Whether the sender has said where its samples begin; those before it are ignored."""
+        """Whether a SYNCH has announced the first sequence number. Samples are ignored until then."""
         self.expected = 0
-        """The number of the next sample in order."""
+        """Sequence number of the next sample to deliver."""
         self.known = 0
-        """The number after the last one that the sender is known to have sent."""
+        """Sequence number after the last one that the sender is known to have sent."""
         self.lost = 0
-        """Samples that the sender no longer has, though they never arrived."""
+        """Samples that never arrived and that the sender no longer has."""
         self.resynchronised = 0
-        """How often the receiver was astray, and began again."""
+        """Number of resynchronisations."""
         self.refused = False
         """Whether a subscriber refused the expected sample."""
         self.taken: set[int] = set()
-        """Subscriptions that have had the expected sample already, while another one refused it."""
+        """Subscriptions that already received the expected sample before another one refused it."""
         self.part = 0
-        """How many samples of the expected batch have been delivered, while a subscriber refused the next one."""
+        """Samples of the expected batch that were delivered before a subscriber refused one."""
         self.closed = False
-        """Whether the sender has said that nothing more comes."""
+        """Whether the sender has closed the conduit."""
         self.nack_due = inf
-        """When a request that was held back goes out."""
+        """Time at which to send a delayed retransmission request."""
         self._numbers = numbers
         self._max_held = max_held
         self._round_trip = round_trip
@@ -106,27 +106,27 @@ class ReceiveConduit:
         self._mismatch_since = 0.0
         self._unreliable: int | None = None
         self._seen: int | None = None
-        """Up to which number the receiver has come before it began where it did last."""
+        """Sequence number reached before the latest (re)start."""
         self._started: int | None = None
-        """Where that was."""
+        """Sequence number at the latest (re)start."""
 
     @property
     def missing(self) -> bool:
-        """Whether the sender has sent something that did not arrive in order."""
+        """Whether some sent samples have not been delivered yet."""
         return self.synched and self.known != self.expected
 
     def successor(self) -> ReceiveConduit:
-        """For a new session with a sender that counts on: what was received before does not come twice."""
+        """Return the state for a new session in which the sender continues its numbering, to avoid duplicates."""
         successor = ReceiveConduit(self._numbers, self._max_held, self._round_trip)
         successor._seen = self._reached()
         return successor
 
     def has_reached(self, number: int) -> bool:
-        """Whether all before that number was received, or where the sender begins is not even known."""
+        """Return whether everything before `number` was received, or the conduit is not synchronised yet."""
         return not self.synched or self._numbers.distance(number, self.expected) <= 0
 
     def arrive(self, samples: Sequence[T]) -> list[T]:
-        """The samples that can be delivered now: of these, and of those that came before; to be accepted next."""
+        """Return the new and buffered samples that are now in order. Call `accept` after delivering them."""
         if not self.synched:
             return []
         expected, mask = self.expected, self._numbers.mask
@@ -146,7 +146,7 @@ class ReceiveConduit:
         return ready
 
     def accept(self, ready: int, accepted: int) -> None:
-        """Of so many samples that were ready, the first ones have been delivered."""
+        """Record that the first `accepted` of `ready` samples were delivered."""
         expected, mask = self.expected, self._numbers.mask
         if self._held:
             for number in range(expected, expected + accepted):
@@ -155,7 +155,7 @@ class ReceiveConduit:
         self.refused = accepted < ready
 
     def fresh(self, samples: Sequence[T]) -> list[T]:
-        """Of unreliable samples those that are newer than what was delivered."""
+        """Return the unreliable samples that are newer than any delivered so far."""
         found = []
         for sample in samples:
             last = self._unreliable
@@ -165,13 +165,13 @@ class ReceiveConduit:
         return found
 
     def synch(self, number: int, unacknowledged: int, now: float) -> bool:
-        """The sender's next number, and how many before it somebody has not acknowledged.
+        """Process a SYNCH with the sender's next sequence number and its count of unacknowledged samples.
 
-        Whether that agrees with what was received: if not, it may be another sender, or another session.
+        Return whether it is consistent with what was received. If not, it may be from another sender or session.
         """
         numbers = self._numbers
         if unacknowledged >= numbers.half:
-            # No window is as large as that.
+            # No window is this large.
             return False
         base = (number - unacknowledged) & numbers.mask
         ahead = numbers.distance(number, self.expected)
@@ -188,11 +188,11 @@ class ReceiveConduit:
         return agrees
 
     def answer(self, now: float, *, asked: bool = False, synch: bool = False) -> AckReply | None:
-        """What to tell the sender now, if anything.
+        """Return the ACKNACK to send now, if any.
 
-        `asked`: it wants an answer; `synch`: because of a SYNCH. Only that brings a refused sample again, since its
-        sender waits longer and longer between them. A request that follows the last answer within a round trip is held
-        back until `nack_due`.
+        `asked` means that the sender requested one, and `synch` that a SYNCH triggered this call. A refused sample is
+        requested again only after a SYNCH, so that the sender's backoff paces the retries. A request within one round
+        trip of the previous one is delayed until `nack_due`.
         """
         if not self.synched:
             return None
@@ -223,7 +223,7 @@ class ReceiveConduit:
         number = sample.number
         numbers = self._numbers
         ahead = numbers.distance(number, expected)
-        # No window reaches as far as that: it is a sample of a turn of the numbers ago.
+        # No window reaches this far, so the sample is from before the last wraparound.
         if not 0 < ahead < numbers.half - 1:
             return
         if ahead <= self._max_held:
@@ -232,16 +232,16 @@ class ReceiveConduit:
             self.known = (number + 1) & numbers.mask
 
     def _begin(self, number: int, base: int, *, sure: bool = False) -> None:
-        """Where the sender has begun; but what was received before does not come twice.
+        """Start at the sender's `base`, skipping anything already received.
 
-        sure: the sender has got no further than `number`.
+        `sure` means that the sender is known not to be beyond `number`.
         """
         numbers, seen = self._numbers, self._reached()
         if sure and seen is not None and numbers.distance(seen, number) > 0:
-            # A sender that counts on is never behind what was received of it.
+            # A sender that continued its numbering cannot be behind the receiver.
             seen = None
         self.expected, self.known = base, number
-        # The SYNCH may be older than what was received; if that seems to be very far ahead, the numbers have wrapped.
+        # The SYNCH may predate what was received. If the receiver seems very far ahead, the numbers have wrapped.
         if seen is not None and numbers.distance(seen, base) > 0 and numbers.distance(seen, number) < numbers.half // 2:
             self.expected = seen
             if numbers.distance(seen, number) > 0:
@@ -250,13 +250,14 @@ class ReceiveConduit:
         self.synched = True
 
     def _reached(self) -> int | None:
-        """The number after the last sample that was received; None when none was."""
+        """Return the sequence number after the last received sample, or None if none was received."""
         return self._seen if not self.synched or self.expected == self._started else self.expected
 
     def _on_mismatch(self, number: int, base: int, now: float) -> None:
-        """What the receiver waits for is beyond what the sender has, or before it.
+        """Handle a SYNCH whose window does not contain the expected number, and resynchronise if that persists.
 
-        A SYNCH that was long on its way says so too, and one of an earlier session may have led the receiver astray.
+        A single mismatch may be a delayed SYNCH. A lasting one may mean that the receiver synchronised on a SYNCH from
+        an earlier session.
         """
         self._mismatches += 1
         if self._mismatches == 1:

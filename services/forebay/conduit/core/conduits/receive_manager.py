@@ -1,4 +1,4 @@
-"""The conduits of peers as their receivers see them, and what becomes of the numbered messages that come over them."""
+"""Receiver side of all conduits: passes numbered messages from peers to subscribers and to the declaration layer."""
 
 from __future__ import annotations
 
@@ -33,30 +33,30 @@ if TYPE_CHECKING:
 
 
 class MessageSink(Protocol):
-    """Knows whom samples are for, and takes what is no sample."""
+    """The declaration layer, as the receive path uses it."""
 
     def recipients(self, peer: Peer, sample: Data | WriteData) -> Recipients:
-        """The node's own subscribers of a sample."""
+        """Return the local subscribers of a sample."""
         ...
 
     def agrees(self, peer: Peer, message: NumberedMessage) -> bool:
-        """Whether such a message was agreed on with the peer."""
+        """Return whether the extras that this message needs were negotiated with the peer."""
         ...
 
     def receive(self, peer: Peer, message: NumberedMessage, now: float) -> bool:
-        """Any message but a sample. Whether it was taken: if not, it comes again."""
+        """Handle a message that is not a sample. Return False to have it retransmitted."""
         ...
 
 
 class ReceiveManager:
-    """Conduits in by peer and number; they come into being as they are used."""
+    """The incoming conduits, by peer and conduit number. They are created on first use."""
 
     def __init__(self, settings: NodeSettings, declarations: MessageSink, admits: Callable[[Guard], bool]) -> None:
-        """`admits`: whether all that a guard names fits into the windows."""
+        """`admits` returns whether the writes that a guard names fit into the transmit windows."""
         self.ignored = 0
-        """Messages over conduits with numbers too high."""
+        """Messages ignored because their conduit number is too high."""
         self.refused = 0
-        """Samples that subscribers did not take."""
+        """Samples that subscribers refused."""
         self.reassembly = ReassemblyManager(settings)
         self._settings = settings
         self._numbers = SequenceSpace(settings.number_bits)
@@ -65,17 +65,17 @@ class ReceiveManager:
         self._admits = admits
         self._conduits: dict[Peer, dict[int, ReceiveConduit]] = {}
         self._earlier: dict[tuple[bytes, int | None], dict[int, ReceiveConduit]] = {}
-        """What the conduits of peers without a session have come to, by peer id and life."""
+        """Receive state saved from ended sessions, by peer ID and incarnation."""
         self._late: dict[tuple[Peer, int], ReceiveConduit] = {}
-        """Conduits with a request that was held back."""
+        """Conduits with a delayed retransmission request."""
 
     @property
     def lost(self) -> int:
-        """Reliable samples that peers no longer had when they were asked for."""
+        """Reliable samples that peers could no longer retransmit."""
         return sum(conduit.lost for conduits in list(self._conduits.values()) for conduit in list(conduits.values()))
 
     def numbered(self, peer: Peer, messages: Sequence[NumberedMessage], now: float) -> list[AckNack]:
-        """Take messages of one conduit, all reliable or all not; returns what to answer."""
+        """Process messages of one channel of one conduit, and return the ACKNACKs to send."""
         first = messages[0]
         conduit = self._conduit(peer, first.conduit)
         if conduit is None or not conduit.busy.acquire(blocking=False):
@@ -96,7 +96,7 @@ class ReceiveManager:
         return answers
 
     def synch(self, peer: Peer, message: Synch, now: float) -> tuple[list[AckNack], bool]:
-        """A peer tells how far its numbers go; returns what to answer, and whether the session is in doubt."""
+        """Process a SYNCH. Return the ACKNACKs to send, and whether it casts doubt on the session."""
         conduit = self._conduit(peer, message.conduit)
         if conduit is None or not message.reliable or not conduit.busy.acquire(blocking=False):
             return [], False
@@ -108,7 +108,7 @@ class ReceiveManager:
         return self._answer(peer, message.conduit, conduit, answer), not agrees
 
     def housekeep(self, now: float) -> list[tuple[Peer, AckNack]]:
-        """The requests that have been held back long enough."""
+        """Return the delayed retransmission requests that are now due."""
         self.reassembly.housekeep(now)
         found = []
         for (peer, number), conduit in list(self._late.items()):
@@ -118,12 +118,12 @@ class ReceiveManager:
         return found
 
     def due(self) -> float:
-        """When `housekeep` has something to do."""
+        """Return the time at which `housekeep` next has work."""
         late = min((conduit.nack_due for conduit in list(self._late.values())), default=inf)
         return min(late, self.reassembly.due())
 
     def remove_peer(self, peer: Peer) -> None:
-        """The session has ended."""
+        """Remove the conduits of a peer whose session ended."""
         conduits = self._conduits.pop(peer, {})
         for number in conduits:
             self._late.pop((peer, number), None)
@@ -143,14 +143,14 @@ class ReceiveManager:
 
     def _conduits_for(self, peer: Peer) -> dict[int, ReceiveConduit]:
         if peer not in self._conduits:
-            # A session that this one replaces may not have been dismissed yet.
+            # The session that this one replaces may not have been removed yet.
             for before in [each for each in self._conduits if each.peer_id == peer.peer_id]:
                 self._remember(before, self._conduits[before])
             self._conduits[peer] = self._earlier.pop((peer.peer_id, session_incarnation(peer.remote_session)), {})
         return self._conduits[peer]
 
     def _remember(self, peer: Peer, conduits: dict[int, ReceiveConduit]) -> None:
-        """A peer that does not restart counts on over its conduits to all: nothing comes twice in its next session."""
+        """Save the multicast receive state. A peer that did not restart continues its numbering in its next session."""
         unicast = peer.extras.conduits or len(self._settings.multicast)
         kept = {number: conduit.successor() for number, conduit in conduits.items() if number != unicast}
         while len(self._earlier) >= self._settings.session.max_peers:
@@ -167,7 +167,7 @@ class ReceiveManager:
         while position < len(ready):
             run = _run(ready, position)
             accepted = self._deliver_run(peer, conduit, run, conduit.taken, now)
-            # At once: what has been delivered is not delivered again, even if the next handler fails.
+            # Accept immediately, so that nothing is redelivered if the next handler raises.
             conduit.accept(len(run), accepted)
             position += accepted
             if accepted < len(run):
@@ -177,7 +177,7 @@ class ReceiveManager:
     def _deliver_unreliable(
         self, peer: Peer, conduit: ReceiveConduit, fresh: Sequence[NumberedMessage], now: float
     ) -> None:
-        """What is not taken does not come again."""
+        """Deliver unreliable samples, dropping those that are refused."""
         position = 0
         while position < len(fresh):
             run = _run(fresh, position)
@@ -207,7 +207,7 @@ class ReceiveManager:
         self, peer: Peer, conduit: ReceiveConduit, message: NumberedMessage, taken: set[int], now: float
     ) -> int:
         if not isinstance(message, Declare) and not self._declarations.agrees(peer, message):
-            # As a zhe program does.
+            # Close the session, as zhe does.
             reason = f"the peer sent a {type(message).__name__} message without negotiating the extension"
             peer.expire(reason, CloseReason.PROTOCOL)
             return 0
@@ -225,7 +225,7 @@ class ReceiveManager:
                 return int(self._declarations.receive(peer, message, now))
 
     def _deliver_batch(self, peer: Peer, conduit: ReceiveConduit, batch: BatchData, taken: set[int], now: float) -> int:
-        """Its samples have one number, so none of them comes again before all have been refused or delivered."""
+        """Deliver a batch. Its samples share a sequence number, so `conduit.part` tracks partial delivery."""
         samples, position = _unpacked(batch), conduit.part if batch.reliable else 0
         while position < len(samples):
             run = _run(samples, position)
@@ -253,7 +253,7 @@ class ReceiveManager:
         return accepted
 
     def _migrate(self, peer: Peer, message: Migrate) -> bool:
-        """What moves here comes after all that went over the old conduit: until that is there, this waits."""
+        """Accept a MIGRATE only after everything sent on the old conduit has arrived, to preserve order."""
         old = self._conduits[peer].get(message.old)
         if old is None or message.old == message.conduit:
             return True
@@ -264,7 +264,7 @@ class ReceiveManager:
         return True
 
     def _end(self, peer: Peer, number: int) -> None:
-        """The peer has closed a conduit. If it opens it again nothing comes twice."""
+        """Reset a conduit that the peer closed, so that reopening it delivers no duplicates."""
         conduits = self._conduits.get(peer, {})
         if number in conduits:
             conduits[number] = conduits[number].successor()
@@ -272,7 +272,7 @@ class ReceiveManager:
 
 
 def _unpacked(batch: BatchData) -> Sequence[Data]:
-    """The samples of a batch, all with its number."""
+    """Return the samples of a batch, each with the batch's sequence number."""
     prids = batch.prids or (None,) * len(batch.payloads)
     return [
         Data(batch.conduit, batch.reliable, batch.s, batch.number, batch.rid, prid, payload)
@@ -281,7 +281,7 @@ def _unpacked(batch: BatchData) -> Sequence[Data]:
 
 
 def _run(ready: Sequence[NumberedMessage], position: int) -> Sequence[NumberedMessage]:
-    """The samples from there on that are of the same resource as the first one; any other message is alone."""
+    """Return the consecutive samples of one resource from `position`, or a single message of any other kind."""
     first = ready[position]
     if not isinstance(first, Data):
         return ready[position : position + 1]

@@ -1,4 +1,4 @@
-"""Numbers of samples: they wrap on the wire, and count on without end inside of a node."""
+"""Sequence number arithmetic. Numbers wrap on the wire and are unbounded inside the sender."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ LOW_MASK = (1 << LOW_BITS) - 1
 
 
 class SequenceSpace:
-    """Arithmetic with numbers of so many bits, and how runs of them look on the wire."""
+    """Arithmetic and bulk encoding for sequence numbers of a given width."""
 
     __slots__ = ("bits", "half", "mask", "nbytes")
 
@@ -20,18 +20,18 @@ class SequenceSpace:
         self.mask = (1 << bits) - 1
         self.half = 1 << (bits - 1)
         self.nbytes = vle_size(self.mask)
-        """What a number takes at most."""
+        """Maximum encoded size of a sequence number."""
 
     def distance(self, number: int, origin: int) -> int:
-        """How far `number` is ahead of `origin`; negative when it is behind. Either may be wrapped."""
+        """Return how far `number` is ahead of `origin`, negative if it is behind. Either may be wrapped."""
         return ((number - origin + self.half) & self.mask) - self.half
 
     def after(self, number: int, origin: int) -> int:
-        """The unwrapped number that a wrapped one stands for, if it is `origin` or one of those that follow."""
+        """Unwrap `number`, assuming that it is not before `origin`."""
         return origin + ((number - origin) & self.mask)
 
     def encoded(self, first: int, count: int) -> list[bytes]:
-        """How `count` numbers look on the wire, beginning with an unwrapped one."""
+        """Return the wire encodings of `count` consecutive numbers, starting at the unwrapped number `first`."""
         found: list[bytes] = []
         while len(found) < count:
             at = (first + len(found)) & self.mask
@@ -52,5 +52,5 @@ def _low_table() -> list[bytes]:
 
 @cache
 def _pairs() -> list[bytes]:
-    """The two octets of the lowest bits, when more follow."""
+    """Return the first two octets, with continuation bits, for every value of the low 14 bits."""
     return [bytes((low & 0x7F | 0x80, low >> 7 | 0x80)) for low in range(1 << LOW_BITS)]

@@ -1,4 +1,4 @@
-"""What can be set of a conduit; every conduit, and every peer's unicast conduit, may have its own."""
+"""Settings of a single conduit: window, packing and retransmission."""
 
 from __future__ import annotations
 
@@ -7,34 +7,37 @@ from dataclasses import dataclass
 from forebay.conduit.core.errors import SettingError
 
 HEADER_BYTES = 12
-"""The most that a sample's header takes."""
+"""Maximum size of a sample header."""
 
 
 @dataclass(frozen=True)
 class ConduitSettings:
-    """One conduit as its sender sees it, and what its receivers keep. Times are in seconds."""
+    """Send and receive settings of one conduit. Times are in seconds."""
 
     window_octets: int = 16384
-    """Octets of samples, with their headers, that may be unacknowledged."""
+    """Maximum unacknowledged bytes, including sample headers."""
     window_samples: int = 1600
-    """Samples that may be unacknowledged; below half of what the numbers count."""
+    """Maximum unacknowledged samples. Must be less than half the sequence number range."""
     drain_to: float = 0.0
-    """A window that was full takes samples again when at most this part of its octets is unacknowledged; 0: none."""
+    """Fraction of `window_octets` that a full window must drain to before it accepts samples again; 0 means empty."""
     latency_budget: float = 0.010
-    """How long a sample may wait for others to share its datagram; 0: never, infinity: until a flush."""
+    """Maximum time that a sample waits to share a datagram; 0 never waits, and infinity waits for a flush."""
     mtu: int = 1472
-    """Octets of the largest datagram."""
+    """Maximum datagram size in bytes."""
     number_bits: int = 14
-    """Bits of a sample's number: 7, 14 or 28. No datagram may stay in the network for as long as half of the numbers
-    take, less the window: at 200,000 samples a second that is 32 ms for 14 bits, and ten minutes for 28."""
+    """Sequence number width: 7, 14 or 28.
+
+    No datagram may stay in the network while half the number range, less the window, is used up. At 200,000 samples per
+    second, that is 32 ms for 14 bits and ten minutes for 28 bits.
+    """
     synch_interval: float = 0.010
-    """When the first SYNCH goes out after samples were sent and nobody answered."""
+    """Delay before the first SYNCH when sent samples are not acknowledged."""
     synch_longest: float = 1.0
-    """What the interval grows to while no answer comes."""
+    """Maximum SYNCH interval after backoff."""
     round_trip: float = 0.001
-    """Estimate of a round trip: requests and repeats that follow the last one sooner are held back."""
+    """Estimated round-trip time. Repeated requests and retransmissions within this time are suppressed."""
     reorder_samples: int = 256
-    """Samples that a receiver keeps because one before them is missing; 0: it drops them and asks for all."""
+    """Size of the receiver's reorder buffer. With 0, samples after a gap are dropped and requested again."""
 
     def __post_init__(self) -> None:
         half = 1 << (self.number_bits - 1)

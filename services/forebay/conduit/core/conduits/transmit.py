@@ -1,4 +1,4 @@
-"""One conduit as its sender sees it: numbers, window, members, packing, and the answers to acknowledgements."""
+"""Sender side of one conduit: sequence numbers, members, packing, acknowledgements and retransmission."""
 
 from __future__ import annotations
 
@@ -26,22 +26,22 @@ K = TypeVar("K", bound="Hashable")
 T = TypeVar("T")
 
 ACK_REQUESTS_PER_WINDOW = 4
-"""How often an acknowledgement is asked for while one window's octets go out."""
+"""Number of acknowledgements requested while sending one full window."""
 ENCODE_BATCH = 256
 SYNCH = -1
-"""Stands for a SYNCH among the numbers of what was sent again."""
+"""Key of a SYNCH among the recently retransmitted sequence numbers."""
 
 
 class OutgoingDatagram(NamedTuple):
-    """One of them."""
+    """A conduit's datagram and its destination."""
 
     peer: int | None
-    """Index of the peer that it is for; None: all of them."""
+    """Slot index of the destination peer; None for all peers."""
     datagram: bytes
 
 
 class ConduitMembers:
-    """Peers by the index of their slot. The window's floor is the lowest acknowledgement of any of them."""
+    """The acknowledged position of each peer on a conduit, by slot index."""
 
     __slots__ = ("_acked",)
 
@@ -58,35 +58,35 @@ class ConduitMembers:
         return peer in self._acked
 
     def join(self, peer: int, number: int) -> None:
-        """The peer gets the samples from `number` on."""
+        """Add a peer that receives samples from `number` onwards."""
         self._acked[peer] = number
 
     def leave(self, peer: int) -> None:
-        """The peer no longer holds the window up."""
+        """Remove a peer, so that it no longer holds back the window."""
         self._acked.pop(peer, None)
 
     def acked(self, peer: int) -> int:
-        """The first number that the peer has not acknowledged."""
+        """Return the first sequence number that a peer has not acknowledged."""
         return self._acked[peer]
 
     def acknowledge(self, peer: int, number: int) -> bool:
-        """Whether that is more than the peer had acknowledged before."""
+        """Record an acknowledgement and return whether it is progress."""
         if number <= self._acked[peer]:
             return False
         self._acked[peer] = number
         return True
 
     def floor(self, number: int) -> int:
-        """The first number that some member has not acknowledged; `number` when there are no members."""
+        """Return the lowest unacknowledged sequence number of any member, or `number` if there are no members."""
         return min(self._acked.values(), default=number)
 
     def lagging(self, number: int) -> list[int]:
-        """The members that have not acknowledged everything before `number`."""
+        """Return the members that have not acknowledged everything before `number`."""
         return [peer for peer, acked in self._acked.items() if acked < number]
 
 
 class RecentKeys(Generic[K]):
-    """Keys of the last so many seconds; older ones are forgotten."""
+    """Remembers what was sent within the last `seconds`, to suppress duplicates that may still be in flight."""
 
     __slots__ = ("_at", "_seconds")
 
@@ -95,7 +95,7 @@ class RecentKeys(Generic[K]):
         self._at: dict[K, float] = {}
 
     def new(self, keys: Iterable[K], now: float) -> list[K]:
-        """Those that were not sent recently; they are now."""
+        """Return the keys that were not sent recently, and record them as sent."""
         since = now - self._seconds
         self._at = recent = {key: at for key, at in self._at.items() if at > since}
         found = [key for key in keys if key not in recent]
@@ -104,43 +104,43 @@ class RecentKeys(Generic[K]):
 
 
 class SynchTimer:
-    """The interval doubles with each SYNCH up to the longest; it is the first again once something was acknowledged."""
+    """Schedules SYNCHs with exponential backoff. Any acknowledgement resets the interval."""
 
     __slots__ = ("_first", "_interval", "_maximum", "due")
 
     def __init__(self, first: float, maximum: float) -> None:
-        """In seconds."""
+        """`first` and `maximum` are the initial and maximum intervals in seconds."""
         self.due = inf
-        """When the next SYNCH goes out; infinity while everything is acknowledged."""
+        """Time of the next SYNCH; infinity while everything is acknowledged."""
         self._first = first
         self._maximum = max(first, maximum)
         self._interval = first
 
     def start(self, now: float) -> None:
-        """Samples went out; nothing changes while others still wait."""
+        """Start the timer after sending samples, unless it is already running."""
         if self.due == inf:
             self.due = now + self._interval
 
     def progressed(self, now: float) -> None:
-        """Something was acknowledged, though not everything."""
+        """Reset the backoff after a partial acknowledgement."""
         self._interval = self._first
         self.due = now + self._first
 
     def sent(self, now: float) -> None:
-        """A SYNCH went out."""
+        """Double the interval after sending a SYNCH."""
         self._interval = min(self._maximum, self._interval * 2)
         self.due = now + self._interval
 
     def stop(self) -> None:
-        """Everything is acknowledged."""
+        """Stop the timer, because everything is acknowledged."""
         self._interval = self._first
         self.due = inf
 
 
 class TransmitConduit:
-    """A conduit to one peer or to all of them.
+    """An outgoing unicast or multicast conduit.
 
-    One thread writes and keeps house. Acknowledgements may come on another: they move nothing but the window's base.
+    One thread writes and runs housekeeping. Acknowledgements may arrive on another; they only advance the window base.
     """
 
     def __init__(
@@ -153,9 +153,10 @@ class TransmitConduit:
         shared: bool = True,
         largest: int = 0,
     ) -> None:
-        """`first`: number of the first sample; `peer`: the only one it is for; `shared`: a datagram reaches all.
+        """`first` is the first sequence number, and `peer` the destination of a unicast conduit.
 
-        `largest`: octets of the largest sample that goes in pieces while there are no members.
+        `shared` means that one datagram reaches all members. `largest` is the maximum size of a fragmented sample while
+        there are no members.
         """
         self.conduit = conduit
         self.peer = peer
@@ -164,9 +165,9 @@ class TransmitConduit:
         self.members = ConduitMembers()
         self.window = TransmitWindow(settings.window_octets, settings.window_samples, first, settings.drain_to)
         self.retransmitted = 0
-        """Samples that were sent again."""
+        """Number of retransmitted samples."""
         self.synchs = 0
-        """SYNCHs that were sent because nobody answered, or because a window was full."""
+        """Number of SYNCHs sent because of a missing acknowledgement or a full window."""
         self._shared = shared
         self._marker = conduit_marker(conduit)
         asks_every = settings.window_octets // ACK_REQUESTS_PER_WINDOW
@@ -181,26 +182,29 @@ class TransmitConduit:
 
     @property
     def due(self) -> float:
-        """When `housekeep` has something to do."""
+        """Time at which `housekeep` next has work."""
         return min(self._packer.due, self._timer.due)
 
     @property
     def idle(self) -> bool:
-        """Whether nothing is to be sent, and nothing waits for acknowledgement."""
+        """Whether there is no unsent or unacknowledged data."""
         return not self.window.unacknowledged and self._packer.empty and not self._copies and not self._joining
 
     @property
     def sent(self) -> int:
-        """The number after the last reliable sample that went out."""
+        """Sequence number after the last reliable sample that was sent."""
         return self.window.next - self._packer.unsent
 
     def write(self, encoder: ItemEncoder[T], items: Sequence[T], now: float) -> int:
-        """Send reliable samples; returns how many the window took. One that it did not take makes it drain."""
+        """Send reliable samples and return how many fit into the window.
+
+        If any does not, the window starts draining.
+        """
         if not self.members:
             return len(items)
         window, written = self.window, 0
         while written < len(items) and (room := window.free_samples):
-            # Not all at once: what does not fit would be encoded for nothing.
+            # Encode in batches, to waste little work on samples that do not fit.
             some = items[written : written + min(room, ENCODE_BATCH)]
             messages = take_fitting(encoder.encode(window.next, self.numbers, some), window.free_bytes)
             window.append(messages)
@@ -215,7 +219,7 @@ class TransmitConduit:
         return written
 
     def write_one(self, encoder: ItemEncoder[T], item: T, now: float) -> bool:
-        """Send one that may have to be cut; whether it was taken. It is when the first piece is, as one sample."""
+        """Send one reliable item, fragmenting it if needed. Return whether it was accepted, which is all or nothing."""
         message = None if self.fragmenter.fits(encoder, item) else encoder.message(item)
         if message is None or not self.members:
             return bool(self.write(encoder, [item], now))
@@ -227,7 +231,7 @@ class TransmitConduit:
         return True
 
     def proceed(self, now: float) -> None:
-        """Go on with the sample that goes out in pieces; who had to wait for its end joins then."""
+        """Continue sending the current fragmented sample. Once it is complete, admit the peers waiting to join."""
         window, fragmenter = self.window, self.fragmenter
         while messages := fragmenter.take(min(window.free_samples, ENCODE_BATCH), window.free_bytes):
             window.append(messages)
@@ -250,7 +254,7 @@ class TransmitConduit:
             self._packer.add(messages, now)
 
     def send_one(self, encoder: ItemEncoder[T], item: T, now: float) -> None:
-        """Send one that may have to be cut: all pieces go at once, and without one of them the sample is lost."""
+        """Send one unreliable item, fragmenting it if needed. All fragments are sent at once; losing one loses it."""
         message = None if self.fragmenter.fits(encoder, item) else encoder.message(item)
         if message is None or not self.members:
             self.send(encoder, [item], now)
@@ -258,17 +262,17 @@ class TransmitConduit:
         fragments = self.fragmenter.fragment_all(message, self._unreliable)
         self._unreliable += len(fragments)
         self._packer.add(fragments, now)
-        # None waits in a datagram that somebody might get who has not agreed on pieces.
+        # Close the datagram: a peer without fragment support could join before it is sent.
         self._packer.close()
 
     def flush(self, now: float) -> None:
-        """What waits for others to share its datagram goes out."""
+        """Complete the open datagram without waiting for the latency budget."""
         self._packer.close()
         if self.window.unacknowledged:
             self._timer.start(now)
 
     def take(self) -> list[OutgoingDatagram]:
-        """The datagrams that are to be sent now."""
+        """Remove and return the datagrams that are ready to send."""
         if self._joining:
             self._copy_to_members()
         full, self._packer.full = self._packer.full, []
@@ -276,9 +280,9 @@ class TransmitConduit:
         return [*(OutgoingDatagram(self.peer, datagram) for datagram in full), *copies]
 
     def join(self, peer: int, now: float, largest: int = 0) -> None:
-        """The peer gets everything from now on, and is told so; `largest`: see `Fragmenter.join`.
+        """Add a member and queue its first SYNCH. For `largest`, see `Fragmenter.join`.
 
-        Nobody joins within a sample that goes out in pieces: while one waits for its end, the others get copies.
+        A peer cannot join in the middle of a fragmented sample. While it waits, the other members get unicast copies.
         """
         self.flush(now)
         if self.fragmenter.end > self.window.base:
@@ -290,7 +294,7 @@ class TransmitConduit:
             self._admit(peer)
 
     def leave(self, peer: int) -> None:
-        """The peer gets nothing any more, and holds nothing up."""
+        """Remove a member and release the samples that only it had not acknowledged."""
         self._joining.pop(peer, None)
         self.fragmenter.leave(peer)
         with self._ack_lock:
@@ -300,7 +304,7 @@ class TransmitConduit:
             self.fragmenter.give_up()
 
     def housekeep(self, now: float) -> list[OutgoingDatagram]:
-        """Send what has waited long enough, and a SYNCH to whom owes an acknowledgement."""
+        """Return the datagrams that are due, including a SYNCH to members that owe an acknowledgement."""
         if now >= self._packer.due:
             self.flush(now)
         if self._joining:
@@ -314,7 +318,7 @@ class TransmitConduit:
         return found
 
     def acknowledge(self, peer: int, number: int, mask: int | None, now: float) -> list[OutgoingDatagram]:
-        """What to answer to an acknowledgement, or to a request for samples: the samples, or how far they go."""
+        """Process an ACKNACK and return the retransmissions or the SYNCH to send in reply."""
         if peer not in self.members:
             return []
         window = self.window
@@ -329,7 +333,7 @@ class TransmitConduit:
         return [] if mask is None else self._retransmit(peer, number, mask, now)
 
     def inform(self, peer: int, now: float) -> list[OutgoingDatagram]:
-        """Tell one peer how far the numbers go, at most once a round trip."""
+        """Return a SYNCH for one peer, at most once per round trip."""
         if not self._recent.new([(peer, SYNCH)], now):
             return []
         return [OutgoingDatagram(peer, self._marker + self._synch_message(self.members.acked(peer)))]
@@ -354,7 +358,7 @@ class TransmitConduit:
         sent, base = self.sent, self.window.base
         available = [each for each in wanted if base <= each < sent]
         answer = self.inform(peer, now) if len(available) < len(wanted) else []
-        # There may be pieces in the window, and a member that takes none, since it came after them.
+        # The window may hold fragments from before a member without fragment support joined.
         shared = self._shared and (self.fragmenter.largest or self.fragmenter.end <= self.window.base)
         target = self.peer if self.peer is not None or shared else peer
         new = self._recent.new([(target, each) for each in available], now)
@@ -367,10 +371,10 @@ class TransmitConduit:
         return [*(OutgoingDatagram(target, datagram) for datagram in packed), *answer]
 
     def _send_synch(self, now: float) -> list[OutgoingDatagram]:
-        """A SYNCH to the one member that lags, or to all when several do."""
+        """Return a SYNCH for the one lagging member, or for all members if several are lagging."""
         lagging = self.members.lagging(self.sent)
         if not lagging:
-            # All that is unacknowledged still waits in the open datagram.
+            # Everything unacknowledged is still in the open datagram.
             self._timer.stop()
             return []
         self._timer.sent(now)
@@ -385,12 +389,12 @@ class TransmitConduit:
         self._copies.append(OutgoingDatagram(peer, self._marker + self._synch_message(self.window.next)))
 
     def _copy_to_members(self) -> None:
-        """What is to be sent is for those who are members now, by a copy each."""
+        """Turn the completed datagrams into one unicast copy per current member."""
         full, self._packer.full = self._packer.full, []
         self._copies += [OutgoingDatagram(member, datagram) for datagram in full for member in self.members]
 
     def _drain(self, now: float) -> None:
-        """The window is full: ask for acknowledgements at once."""
+        """Start draining the full window and request acknowledgements immediately."""
         if self.window.draining:
             return
         self.window.draining = True

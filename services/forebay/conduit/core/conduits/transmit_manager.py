@@ -1,4 +1,4 @@
-"""All conduits that a node sends on: those to all peers, and one to each peer."""
+"""Sender side of all conduits: the multicast conduits, and one unicast conduit per peer."""
 
 from __future__ import annotations
 
@@ -23,31 +23,31 @@ if TYPE_CHECKING:
 
 
 class TransmitManager:
-    """Conduits by id: 0 and more are those to all peers, -index - 1 is the one to the peer of that index.
+    """The outgoing conduits by ID: 0 or greater for multicast, -index - 1 for the peer in slot `index`.
 
-    On the wire, the conduit to one peer has the number after those to all.
+    On the wire, every unicast conduit has the number after the last multicast conduit.
     """
 
     def __init__(self, settings: NodeSettings, random: Random) -> None:
         self.unicast_number = len(settings.multicast)
-        """Of the conduit to one peer, on the wire."""
+        """Wire number of the unicast conduits."""
         self._settings = settings
         self._random = random
         self._multicast = [self._new_writer(number, each, None) for number, each in enumerate(settings.multicast)]
         self._unicast: dict[int, ConduitWriter] = {}
         self._busy: dict[ConduitWriter, float] = {}
-        """Each with when it was due when that was last looked at: a node may have hundreds, and few that change."""
+        """Active writers with their cached due times. A node may have hundreds, of which few change."""
         self._changed: dict[ConduitWriter, None] = {}
-        """Those of them that something has happened to since."""
+        """Active writers whose cached due time is stale."""
 
     def find(self, conduit: int) -> ConduitWriter | None:
-        """The conduit of that id."""
+        """Return the writer of a conduit, or None."""
         if conduit < 0:
             return self._unicast.get(-conduit - 1)
         return self._multicast[conduit] if conduit < self.unicast_number else None
 
     def writer(self, conduit: int) -> ConduitWriter:
-        """The conduit of that id; the caller is about to use it. Raises `UnknownPeerError`."""
+        """Return the writer of a conduit and mark it as active. Raises `UnknownPeerError`."""
         writer = self.find(conduit)
         if writer is None:
             target = f"conduit {conduit}" if conduit >= 0 else f"peer in slot {-conduit - 1}"
@@ -55,27 +55,27 @@ class TransmitManager:
         return self.use(writer)
 
     def has(self, writer: ConduitWriter) -> bool:
-        """Whether that conduit is still there: the one to a peer goes with its session."""
+        """Return whether a writer's conduit still exists. A unicast conduit is removed with its session."""
         peer = writer.conduit.peer
         return writer in self._multicast if peer is None else self._unicast.get(peer) is writer
 
     def use(self, writer: ConduitWriter) -> ConduitWriter:
-        """The caller is about to use this one, or has just done so."""
+        """Mark a writer as active, just before or after using it."""
         if self.has(writer):
             self._busy.setdefault(writer, inf)
             self._changed[writer] = None
         return writer
 
     def to(self, peer: Peer) -> list[ConduitWriter]:
-        """All whose samples that peer gets; it has a session."""
+        """Return the writers of all conduits that reach an established peer."""
         return [*map(self.use, self._multicast), self.use(self._unicast[peer.index])]
 
     def busy(self) -> list[ConduitWriter]:
-        """Those that have something to send, or wait for acknowledgement."""
+        """Return the writers that have unsent or unacknowledged data."""
         return list(self._busy)
 
     def join(self, peer: Peer, now: float) -> None:
-        """The peer gets what is sent to all from now on, and a conduit of its own; it is told where they begin."""
+        """Add a peer to the multicast conduits, create its unicast conduit, and queue a SYNCH for each."""
         settings = self._settings.unicast_by_peer.get(peer.peer_id, self._settings.unicast)
         if peer.long_conduit == self.unicast_number:
             settings = replace(settings, number_bits=LONG_NUMBER_BITS)
@@ -85,7 +85,7 @@ class TransmitManager:
             self.use(each)
 
     def leave(self, peer: Peer) -> None:
-        """The peer gets nothing any more."""
+        """Remove a peer from all conduits."""
         writer = self._unicast.pop(peer.index, None)
         if writer:
             writer.abandon()
@@ -95,7 +95,7 @@ class TransmitManager:
             self.use(each)
 
     def acknowledge(self, peer: Peer, message: AckNack, now: float) -> list[OutgoingDatagram]:
-        """What to answer to an ACKNACK; nothing when it is about a conduit that does not exist."""
+        """Process an ACKNACK and return the datagrams to send. One for an unknown conduit is ignored."""
         writer = self._writer_by_wire_id(peer, message.conduit)
         if writer is None:
             return []
@@ -104,12 +104,12 @@ class TransmitManager:
         return answer
 
     def housekeep(self, now: float) -> list[OutgoingDatagram]:
-        """Send what is due, and let those write on who waited for room."""
+        """Resume blocked writes and return the datagrams that are due."""
         found: list[OutgoingDatagram] = []
         for writer, due in list(self._busy.items()):
             if due > now and writer not in self._changed:
                 continue
-            # First of all: an acknowledgement may come meanwhile.
+            # Clear the flag first: an acknowledgement may arrive during this pass.
             self._changed.pop(writer, None)
             writer.resume(now)
             found += writer.conduit.housekeep(now)
@@ -117,7 +117,7 @@ class TransmitManager:
         return found
 
     def due(self) -> float:
-        """When `housekeep` has something to do."""
+        """Return the time at which `housekeep` next has work."""
         while self._changed:
             writer, _ = self._changed.popitem()
             self._refresh_due(writer)
@@ -137,7 +137,7 @@ class TransmitManager:
         return self._unicast.get(peer.index) if conduit == self.unicast_number else self.find(conduit)
 
     def _new_writer(self, number: int, settings: ConduitSettings, peer: int | None) -> ConduitWriter:
-        """Numbers begin anywhere, so that datagrams of an earlier session that are late fit nowhere."""
+        """Create a conduit with a random first sequence number, so that late datagrams of an old session do not fit."""
         if self._settings.authentication:
             settings = replace(settings, mtu=settings.mtu - OVERHEAD)
         first = self._random.getrandbits(settings.number_bits)

@@ -1,4 +1,4 @@
-"""What a conduit has sent and not seen acknowledged: the samples themselves, end to end in one ring of octets."""
+"""The transmit window: a ring buffer of the samples that are sent but not yet acknowledged."""
 
 from __future__ import annotations
 
@@ -9,55 +9,55 @@ if TYPE_CHECKING:
 
 
 class TransmitWindow:
-    """Samples by number, as they are on the wire.
+    """Encoded samples, addressed by sequence number.
 
-    There are no lengths in the ring: an index tells where each sample begins, also the one that is not there yet, so
-    that a sample ends where the next one begins. Numbers and positions are not wrapped. Only the sender moves `next`
-    and `end`, only acknowledgements move `base` and `start`; either may look at the other's at any time, for space can
-    but grow beside a sender.
+    The ring stores no lengths. An index holds the start of each sample, including the next one to be written, so a
+    sample ends where its successor starts. Numbers and positions are unwrapped. Only the sender advances `next` and
+    `end`, and only acknowledgements advance `base` and `start`. Each side may read the other's fields without a lock,
+    because a concurrent acknowledgement can only add free space.
     """
 
     __slots__ = ("_index", "_nbytes", "_resume_below", "_ring", "_samples", "base", "draining", "end", "next", "start")
 
     def __init__(self, nbytes: int, samples: int, first: int, drain_to: float = 0.0) -> None:
-        """`first` is the number of the first sample."""
+        """`first` is the sequence number of the first sample."""
         self.base = first
-        """The first number that is not acknowledged."""
+        """First unacknowledged sequence number."""
         self.next = first
-        """The number of the sample that will be written next."""
+        """Sequence number of the next sample to be written."""
         self.start = 0
         self.end = 0
         self.draining = False
-        """The window was full and takes nothing until it has drained."""
+        """Whether the window filled up and accepts nothing until it has drained."""
         self._nbytes = nbytes
         self._samples = samples
         self._resume_below = int(nbytes * drain_to)
         self._index = [0] * (samples + 1)
-        # Most peers never get a sample by their own conduit: the ring comes with the first one.
+        # Allocated on first use: most peers never get a sample on their unicast conduit.
         self._ring = bytearray()
 
     @property
     def unacknowledged(self) -> int:
-        """Samples that wait for acknowledgement."""
+        """Number of unacknowledged samples."""
         return self.next - self.base
 
     @property
     def used(self) -> int:
-        """Octets that wait for acknowledgement."""
+        """Number of unacknowledged bytes."""
         return self.end - self.start
 
     @property
     def free_samples(self) -> int:
-        """Samples that a sender may add; 0 while the window drains."""
+        """Number of samples that may be added; 0 while draining."""
         return 0 if self._drains() else self._samples - self.unacknowledged
 
     @property
     def free_bytes(self) -> int:
-        """Octets that a sender may add; 0 while the window drains."""
+        """Number of bytes that may be added; 0 while draining."""
         return 0 if self._drains() else self._nbytes - self.used
 
     def append(self, samples: Sequence[bytes]) -> None:
-        """Add samples that fit."""
+        """Add samples. The caller must have checked that they fit."""
         if not self._ring:
             self._ring = bytearray(self._nbytes)
         index, slots, number, end = self._index, self._samples + 1, self.next, self.end
@@ -70,14 +70,14 @@ class TransmitWindow:
         self.end, self.next = end, number
 
     def release(self, number: int) -> None:
-        """Forget the samples before `number`, which is in the window or the next one."""
+        """Discard the samples before `number`, which must be between `base` and `next`."""
         start = self._index[number % (self._samples + 1)]
-        # In this order, a sender that looks between the two sees too little space rather than too much.
+        # In this order, a concurrent sender sees too little free space rather than too much.
         self.start = start
         self.base = number
 
     def samples(self, first: int, stop: int) -> bytes:
-        """The samples from `first` to before `stop`, both within the window."""
+        """Return the encoded samples from `first` up to but excluding `stop`, both within the window."""
         slots = self._samples + 1
         return self._slice(self._index[first % slots], self._index[stop % slots])
 

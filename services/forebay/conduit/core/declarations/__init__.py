@@ -1,1 +1,1 @@
-"""Declarations: what nodes tell each other of resources, publishers, subscribers and selections, and what follows."""
+"""Declarations: how nodes exchange resources, publishers, subscribers and selections, and route samples by them."""

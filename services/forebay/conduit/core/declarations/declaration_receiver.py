@@ -1,4 +1,4 @@
-"""Takes the declarations of peers into the books, or says why not."""
+"""Validates and applies the declarations of peers, singly or as transactions."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ _MODES = frozenset(SubscriptionMode)
 
 
 class DeclarationReceiver:
-    """One declaration at a time. What was forgotten already may be forgotten once more."""
+    """Applies one declaration of a peer at a time. Withdrawing a declaration is idempotent."""
 
     def __init__(
         self,
@@ -76,7 +76,7 @@ class DeclarationReceiver:
         self._unicast_slots = unicast_slots
 
     def apply(self, remote: PeerDeclarations, declaration: Declaration, now: float, *, committed: bool) -> ResultStatus:
-        """Take one declaration; `committed`: the peer does not ask."""
+        """Apply one declaration and return its status. `committed` means that it is not part of a transaction."""
         if isinstance(declaration, DECLARING) and len(remote) >= self._settings.max_declarations:
             return ResultStatus.NO_SPACE
         match declaration:
@@ -99,7 +99,7 @@ class DeclarationReceiver:
                 return ResultStatus.UNSUPPORTED
 
     def forget(self, remote: PeerDeclarations, declaration: Forget) -> None:
-        """Take one back."""
+        """Withdraw one declaration."""
         match declaration:
             case ForgetResource(rid=rid):
                 self._forget_resource(remote, rid)
@@ -113,7 +113,7 @@ class DeclarationReceiver:
                 self._forget_token(remote, token)
 
     def remove_peer(self, remote: PeerDeclarations) -> None:
-        """All that a peer has declared is void: as much work as that is, whatever others have declared."""
+        """Withdraw all declarations of a peer, in time proportional to their number."""
         for rid in list(remote.subscriptions):
             self._forget_subscriber(remote, rid)
         for rid in list(remote.publishers):
@@ -154,7 +154,10 @@ class DeclarationReceiver:
         return ResultStatus.OK
 
     def _bind_peer_local(self, remote: PeerDeclarations, rid: int, uri: str) -> ResultStatus:
-        """It was defined before they met: with each node it stands for what that one says. A zhe program parts."""
+        """Let an ID that two nodes defined differently before they met keep its meaning per peer.
+
+        zhe does not support this, so for a zhe peer it is a conflict that ends the session.
+        """
         if not self._actions.knows_selections(remote.peer):
             return ResultStatus.CONFLICT
         if rid not in remote.ids:
@@ -280,7 +283,7 @@ class DeclarationReceiver:
         self._emit(DeclarationChange.FORGOTTEN, kind, remote, sid, query)
 
     def _use(self, remote: PeerDeclarations, kind: DeclarationKind, rid: int, use: ResourceSpec) -> None:
-        """Who uses a resource otherwise than it was defined is told of; the definition stays."""
+        """Record the QoS of a publisher or subscriber, and report a conflict with the definition, which stays."""
         if rid >= 0 and rid in remote.ids:
             return
         self._routing.uses.add(rid, QosUser(remote.peer.index, kind), use.qos)
@@ -306,7 +309,7 @@ class DeclarationReceiver:
 
 
 class TransactionReceiver:
-    """Keeps what waits for a commit, and answers it."""
+    """Handles DECLARE messages. Uncommitted declarations are buffered, then applied atomically on commit."""
 
     def __init__(
         self,
@@ -315,14 +318,14 @@ class TransactionReceiver:
         actions: DeferredActions,
         answered: Callable[[PeerDeclarations, Result, float], None],
     ) -> None:
-        """`answered` is called when a peer answers a commit of the node."""
+        """`answered` is called with each reply of a peer to one of this node's commits."""
         self._settings = settings
         self._receiver = receiver
         self._actions = actions
         self._answered = answered
 
     def receive(self, remote: PeerDeclarations, message: Declare, now: float) -> None:
-        """Take a DECLARE."""
+        """Handle a DECLARE."""
         for declaration in message.declarations:
             if isinstance(declaration, Result):
                 self._answered(remote, declaration, now)
@@ -364,7 +367,7 @@ class TransactionReceiver:
 
 
 def _bounded(declaration: Declaration, max_uri: int) -> Declaration:
-    """The same, but that no more is kept of a URI than tells that it is too long."""
+    """Truncate an overlong URI to bound memory use, keeping enough for it to fail validation later."""
     if isinstance(declaration, (ResourceDeclaration, TokenDeclaration)):
         return declaration._replace(uri=declaration.uri[: max_uri + 1])
     if isinstance(declaration, SelectionDeclaration):
@@ -373,7 +376,7 @@ def _bounded(declaration: Declaration, max_uri: int) -> Declaration:
 
 
 def _undo(remote: PeerDeclarations, declaration: Declaration) -> list[Forget]:
-    """What takes a declaration back, unless the peer had made it before."""
+    """Return the declarations that roll this one back; none if the peer had already declared it."""
     match declaration:
         case ResourceDeclaration(rid=rid) if rid not in remote.resources:
             return [ForgetResource(rid)]
@@ -390,7 +393,7 @@ def _undo(remote: PeerDeclarations, declaration: Declaration) -> list[Forget]:
 
 
 def _declaration_id(declaration: Declaration) -> int:
-    """The resource or selection that it is about."""
+    """Return the resource, selection or token ID that a declaration refers to."""
     for name in ("rid", "sid", "new", "token"):
         found: int | None = getattr(declaration, name, None)
         if found is not None:

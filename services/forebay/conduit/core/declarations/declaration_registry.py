@@ -1,4 +1,4 @@
-"""All declarations that a node knows: its own, and those of its peers."""
+"""Entry point of the declaration layer: holds all local and remote declarations of a node."""
 
 from __future__ import annotations
 
@@ -35,17 +35,17 @@ if TYPE_CHECKING:
 
 
 class DeclarationRegistry:
-    """`receive`, `recipients` and `route` may be called by any thread, the rest by the one that keeps house.
+    """Connects the parts of the declaration layer.
 
-    What is received changes the books at once; what follows from it - answers, events, further tries - is left to
-    `housekeep`.
+    `receive`, `recipients` and `route` may be called from any thread, and everything else only from the housekeeping
+    thread. A received message updates the state immediately; replies, events and retries are left to `housekeep`.
     """
 
     def __init__(self, own_id: bytes, settings: DeclarationSettings, random: Random, host: DeclarationHost) -> None:
         self._host = host
         self.actions = DeferredActions(host)
         self.remotes: dict[int, PeerDeclarations] = {}
-        """By the index of the peer."""
+        """Declarations of the peers, by slot index."""
         self.routing = RoutingTable(self.remotes)
         self.sender = DeclarationSender(settings, self.routing, host, self.actions)
         self.own = OwnDeclarations(self.routing, self.sender, self.actions)
@@ -61,10 +61,10 @@ class DeclarationRegistry:
         )
         self._transactions = TransactionReceiver(settings, self._receiver, self.actions, self._answered)
         self.lock = self.routing.lock
-        """Held by whoever changes something."""
+        """Held for every change."""
 
     def add_peer(self, peer: Peer, now: float) -> None:
-        """A session was established: the peer is told what there is."""
+        """Start sending the local declarations to a newly established peer."""
         with self.lock:
             remote = self._remote_state(peer)
             self.sender.add_peer(remote)
@@ -72,7 +72,7 @@ class DeclarationRegistry:
         self.actions.run(now)
 
     def remove_peer(self, peer: Peer) -> None:
-        """The session has ended: what the peer declared is void."""
+        """Remove all declarations of a peer whose session ended."""
         with self.lock:
             remote = self.remotes.get(peer.index)
             if remote is None or remote.peer is not peer:
@@ -84,7 +84,7 @@ class DeclarationRegistry:
             self.queries.remove_peer(peer)
 
     def publish(self, settings: PublisherSettings, now: float) -> None:
-        """The node has a publisher."""
+        """Register a local publisher."""
         with self.lock:
             self.own.publish(settings)
             self.histories.publish(settings)
@@ -92,7 +92,7 @@ class DeclarationRegistry:
         self.actions.run(now)
 
     def unpublish(self, settings: PublisherSettings, now: float) -> None:
-        """It has it no more."""
+        """Unregister a local publisher."""
         with self.lock:
             self.own.unpublish(settings)
             self.histories.unpublish(settings)
@@ -101,40 +101,40 @@ class DeclarationRegistry:
         self.actions.run(now)
 
     def subscribe(self, subscription: Subscription, now: float) -> None:
-        """The node has a subscriber. Raises `SettingError`."""
+        """Register a local subscription. Raises `SettingError`."""
         with self.lock:
             self.own.subscribe(subscription)
         self.actions.run(now)
 
     def expect(self, subscription: Subscription, uri: str) -> None:
-        """The node has a subscriber that peers are not told of yet."""
+        """Register a local subscription whose resource ID is not settled, without declaring it to peers."""
         with self.lock:
             self.routing.add_own(subscription, uri, settled=False)
 
     def settle(self, expected: Subscription, subscription: Subscription, now: float) -> None:
-        """Now they are told of it."""
+        """Replace an expected subscription with its settled form and declare it to peers."""
         with self.lock:
             self.routing.remove_own(expected)
             self.own.subscribe(subscription)
         self.actions.run(now)
 
     def cancel_expected(self, subscription: Subscription) -> None:
-        """It is gone before they were told."""
+        """Remove a subscription that was never declared to peers."""
         with self.lock:
             self.routing.remove_own(subscription)
 
     def unsubscribe(self, subscription: Subscription, now: float) -> None:
-        """It has it no more."""
+        """Unregister a local subscription."""
         with self.lock:
             self.own.unsubscribe(subscription)
         self.actions.run(now)
 
     def agrees(self, peer: Peer, message: NumberedMessage) -> bool:
-        """Whether such a message was agreed on with the peer."""
+        """Return whether the extras that this message needs were negotiated with the peer."""
         return self.actions.agrees(peer, message)
 
     def receive(self, peer: Peer, message: NumberedMessage, now: float) -> bool:
-        """Any message but a sample. Whether it was taken: if not, it comes again."""
+        """Handle a message that is not a sample, and return whether it was accepted."""
         with self.lock:
             remote = self._remote_state(peer)
             match message:
@@ -151,7 +151,7 @@ class DeclarationRegistry:
         return True
 
     def housekeep(self, now: float) -> None:
-        """Do what is due, and what follows from what was received."""
+        """Run the timers that are due and the deferred actions."""
         with self.lock:
             self.definer.housekeep(now)
             self.sample_buffer.housekeep(now)
@@ -161,7 +161,7 @@ class DeclarationRegistry:
         self.actions.run(now)
 
     def due(self, now: float) -> float:
-        """When `housekeep` has something to do."""
+        """Return the time at which `housekeep` next has work."""
         with self.lock:
             return min(
                 self.definer.due(),
@@ -172,14 +172,14 @@ class DeclarationRegistry:
             )
 
     def recipients(self, peer: Peer, sample: Data | WriteData) -> Recipients:
-        """The node's own subscribers of a sample."""
+        """Return the local subscribers of a sample."""
         remote = self._remote_state(peer)
         if isinstance(sample, Data) and sample.prid == 0:
             self.routing.open(remote, sample.rid)
         return self.routing.recipients(remote, sample)
 
     def route(self, settings: PublisherSettings) -> int | None:
-        """The conduit for the samples of a publisher; None: no peer gets them now."""
+        """Return the conduit for a publisher's samples, or None if no peer has a push subscription to them."""
         peers = self.own.targets(settings.rid).peers
         if not peers:
             return None
@@ -190,14 +190,14 @@ class DeclarationRegistry:
         return settings.conduit
 
     def keep(self, targets: SampleTargets, rid: int, samples: Sequence[bytes], now: float) -> None:
-        """Samples were written: keep them for those who get them later."""
+        """Buffer written samples for pull and periodic subscriptions."""
         if targets.buffered:
             with self.lock:
                 self.sample_buffer.keep(targets.buffered, rid, samples, now)
             self.actions.run(now)
 
     def keep_uri(self, targets: SampleTargets, uri: str, samples: Sequence[bytes], now: float) -> None:
-        """The same of a URI. Kept samples tell their resource by its id: one without an id is defined for that."""
+        """Buffer samples written by URI. Buffered samples need a resource ID, so one is defined if necessary."""
         if not targets.buffered:
             return
         with self.lock:
@@ -208,21 +208,21 @@ class DeclarationRegistry:
             self.actions.run(now)
 
     def subscribers(self, rid: int) -> set[int]:
-        """The slots of the peers that get samples of a resource as they are written."""
+        """Return the slot indexes of the peers with a push subscription to a resource."""
         return set(self.own.targets(rid).peers)
 
     def _keep_named(self, uri: str, rid: int, samples: Sequence[bytes], now: float) -> None:
         self.keep(self.routing.targets_for_uri(uri), rid, samples, now)
 
     def _kept_ids(self) -> set[int]:
-        """The resources that samples are kept of, for subscribers of peers."""
+        """Return the IDs of the resources that have buffered samples."""
         subscriptions = [
             each for remote in self.remotes.values() for each in remote.subscriptions.values() if each.keeps
         ]
         return {rid for subscription in subscriptions for rid, _ in subscription.kept}
 
     def _remote_state(self, peer: Peer) -> PeerDeclarations:
-        """A peer may say something before housekeeping has welcomed it."""
+        """Return a peer's declarations, creating them if its first message arrives before housekeeping has added it."""
         remote = self.remotes.get(peer.index)
         if remote is None or remote.peer is not peer:
             with self.lock:
@@ -266,20 +266,20 @@ class DeclarationRegistry:
 
 
 class KnownDeclaration(NamedTuple):
-    """One declaration that a node knows."""
+    """One entry in the list of all declarations."""
 
     peer_id: bytes
-    """Who made it; empty: the node itself."""
+    """The declaring peer; empty for this node."""
     kind: DeclarationKind
     rid: int
     uri: str
-    """Empty when nobody has defined it."""
+    """Empty if the ID is undefined."""
     mode: int = 0
-    """Of a subscriber: its `SubscriptionMode`."""
+    """For a subscriber, its `SubscriptionMode`."""
 
 
 def inventory(register: DeclarationRegistry) -> Iterator[KnownDeclaration]:
-    """The node's own declarations first, then those of its peers."""
+    """Yield all declarations: the local ones first, then those of peers."""
     yield from _own(register.own)
     yield from _of_peers(register.remotes.values(), register.routing.names)
 

@@ -1,4 +1,4 @@
-"""Tells peers what the node has declared: who comes late gets the history first, and what is fresh after it."""
+"""Sends this node's declarations to its peers, in order. A late joiner gets the existing ones before any new ones."""
 
 from __future__ import annotations
 
@@ -20,20 +20,21 @@ if TYPE_CHECKING:
     from forebay.conduit.core.wire.messages import Declaration
 
 POLL_INTERVAL = 0.005
-"""Seconds between two looks whether a late joiner has acknowledged its history."""
+"""Seconds between checks whether a late joiner has acknowledged the existing declarations."""
 
 
 class LogEntry(NamedTuple):
-    """One declaration."""
+    """A declaration and its position in the log."""
 
     serial: int
     declaration: Declaration
 
 
 class DeclarationLog:
-    """Entries by serial numbers, from 1 on. One that was forgotten is told to nobody who has not read as far.
+    """This node's current declarations, with serial numbers starting at 1.
 
-    Serials of forgotten entries are dropped from the order once they are the greater part of it.
+    A removed entry is never sent to a peer that has not reached it yet. The order list is compacted once most of its
+    serials are removed.
     """
 
     def __init__(self) -> None:
@@ -46,27 +47,27 @@ class DeclarationLog:
         return len(self._entries)
 
     def add(self, declaration: Declaration) -> int:
-        """Write an entry; returns its serial."""
+        """Append a declaration and return its serial."""
         self.last += 1
         self._entries[self.last] = declaration
         self._order.append(self.last)
         return self.last
 
     def remove(self, serial: int) -> None:
-        """Strike an entry out."""
+        """Remove an entry."""
         del self._entries[serial]
         if len(self._order) > 2 * len(self._entries) + 16:
             self._order = list(self._entries)
 
     def after(self, serial: int, count: int) -> list[LogEntry]:
-        """The next so many entries behind that one."""
+        """Return up to `count` entries after `serial`."""
         order, entries = self._order, self._entries
         serials = (order[position] for position in range(bisect_right(order, serial), len(order)))
         return list(islice((LogEntry(each, entries[each]) for each in serials if each in entries), count))
 
 
 class DeclarationSender:
-    """Each peer reads the chronicle at its own pace: no more of it is sent than the peer's window takes."""
+    """Sends the declaration log to each peer at the pace that the peer's window allows."""
 
     def __init__(
         self, settings: DeclarationSettings, routing: RoutingTable, host: DeclarationHost, actions: DeferredActions
@@ -78,45 +79,45 @@ class DeclarationSender:
         self._host = host
         self._actions = actions
         self._behind: dict[int, None] = {}
-        """Peers that have not been told all."""
+        """Peers that have not been sent the whole log."""
         self._catching_up: dict[int, None] = {}
-        """Peers that have not acknowledged their history."""
+        """Peers that have not acknowledged the initial declarations."""
 
     def add(self, declaration: Declaration) -> int:
-        """Something for all peers, now and later; returns its serial."""
+        """Send a declaration to all current and future peers, and return its serial."""
         serial = self.log.add(declaration)
         self._behind.update((index, None) for index, remote in self._remotes.items() if remote.peer.announced)
         self._actions.defer(self.advance)
         return serial
 
     def remove(self, serial: int, forget: Declaration) -> None:
-        """It holds no more: those who have been told are told that too."""
+        """Remove a declaration, and send `forget` to the peers that have received it."""
         self.log.remove(serial)
         for remote in self._remotes.values():
             if remote.cursor >= serial:
                 self._actions.declare(remote.peer, [forget])
 
     def replace(self, serial: int) -> None:
-        """What is added next takes its place, also at those who have been told."""
+        """Remove a declaration silently, because the next one added supersedes it."""
         self.log.remove(serial)
 
     def add_peer(self, remote: PeerDeclarations) -> None:
-        """A peer that knows nothing yet."""
+        """Start sending the log to a new peer."""
         self._behind[remote.peer.index] = None
         self._catching_up[remote.peer.index] = None
         self._actions.defer(self.advance)
 
     def remove_peer(self, remote: PeerDeclarations) -> None:
-        """It is gone."""
+        """Stop sending to a peer."""
         self._behind.pop(remote.peer.index, None)
         self._catching_up.pop(remote.peer.index, None)
 
     def due(self, now: float) -> float:
-        """When to look again."""
+        """Return the time of the next check."""
         return now + POLL_INTERVAL if self._catching_up else inf
 
     def advance(self, now: float) -> None:
-        """Go on with those peers that have room."""
+        """Continue sending to the peers whose window has space."""
         with self._routing.lock:
             self._advance(now)
 
@@ -132,7 +133,7 @@ class DeclarationSender:
                 self._routing.changed()
 
     def _send(self, remote: PeerDeclarations, now: float) -> bool:
-        """Whether the peer has been told all there is."""
+        """Send as much of the log as fits, and return whether the peer has been sent all of it."""
         while self._host.has_room(remote.peer):
             entries = self.log.after(remote.cursor, self._settings.batch)
             if not entries:

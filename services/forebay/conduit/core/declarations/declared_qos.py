@@ -1,4 +1,7 @@
-"""Quality of service as declarations tell it: a property that is absent says nothing, and contradicts nothing."""
+"""Quality of service (QoS) as stated in a declaration.
+
+An omitted property is unspecified and conflicts with nothing.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class DeclaredQos(NamedTuple):
-    """What was told about the quality of a resource, a publisher or a subscriber; None: nothing."""
+    """The declared QoS of a resource, publisher or subscriber. None means unspecified."""
 
     reliable: bool | None = None
     durability: Durability | None = None
@@ -27,7 +30,7 @@ UNSPECIFIED_QOS = DeclaredQos()
 
 
 def read_declared_qos(properties: Properties) -> DeclaredQos | None:
-    """What properties tell; None when one of them has a value that is none of the known."""
+    """Return the QoS that the properties state, or None if a value is invalid."""
     quality = read_qos(properties)
     if quality is None:
         return None
@@ -38,7 +41,7 @@ def read_declared_qos(properties: Properties) -> DeclaredQos | None:
 
 
 def declared_qos_properties(qos: DeclaredQos) -> Properties:
-    """Properties that tell it."""
+    """Return the properties for the specified QoS values."""
     found = []
     if qos.reliable is not None:
         found.append(number_property(PropertyId.RELIABILITY, int(qos.reliable)))
@@ -48,12 +51,12 @@ def declared_qos_properties(qos: DeclaredQos) -> Properties:
 
 
 def qos_conflict(first: DeclaredQos, second: DeclaredQos) -> bool:
-    """Whether both tell one thing, and differ in it."""
+    """Return whether both specify the same property with different values."""
     return any(one is not None and other is not None and one != other for one, other in zip(first, second, strict=True))
 
 
 def merge_qos(first: DeclaredQos, second: DeclaredQos) -> DeclaredQos:
-    """What both tell; where they differ, what the first tells."""
+    """Combine two declarations. The first takes precedence."""
     return DeclaredQos(
         second.reliable if first.reliable is None else first.reliable,
         second.durability if first.durability is None else first.durability,

@@ -1,4 +1,4 @@
-"""What is to be said to peers and to the node's owner: remembered by any thread, done by the one that keeps house."""
+"""A queue of outgoing messages and events. Any thread may add to it; the housekeeping thread runs it."""
 
 from __future__ import annotations
 
@@ -20,47 +20,47 @@ if TYPE_CHECKING:
 
 
 class DeclarationHost(Protocol):
-    """What the declarations need of a node. All but `wake` is called by the thread that keeps house."""
+    """The node, as the declaration layer uses it. Only `agreement` and `wake` may be called from any thread."""
 
     def send(self, peer: Peer, messages: Sequence[Unnumbered], now: float) -> None:
-        """Send messages to one peer, by its own conduit, in order after all that it was told before."""
+        """Send messages on a peer's unicast conduit, in order after all earlier ones."""
         ...
 
     def check(self, peer: Peer, message: Unnumbered) -> None:
-        """Raises `SampleTooLargeError` when the peer can't be told that."""
+        """Raise `SampleTooLargeError` if the message is too large for the peer."""
         ...
 
     def has_room(self, peer: Peer) -> bool:
-        """Whether nothing that the peer was told waits for room."""
+        """Return whether no message to the peer is waiting for window space."""
         ...
 
     def acknowledged(self, peer: Peer) -> bool:
-        """Whether the peer has acknowledged all that it was told."""
+        """Return whether the peer has acknowledged everything on its unicast conduit."""
         ...
 
     def mark(self, peer: Peer, now: float) -> tuple[int, ...] | None:
-        """How far everything has gone out that the peer gets; None: some of it waits for room."""
+        """Flush and return the send position of each conduit to the peer, or None if any has blocked writes."""
         ...
 
     def passed(self, peer: Peer, marks: tuple[int, ...]) -> bool:
-        """Whether the peer has acknowledged all as far as that."""
+        """Return whether the peer has acknowledged everything up to `marks`."""
         ...
 
     def agreement(self, peer: Peer) -> Extras:
-        """Which extras were agreed with the peer; on any thread."""
+        """Return the extras negotiated with the peer."""
         ...
 
     def emit(self, event: DeclarationEvent) -> None:
-        """Tell the owner."""
+        """Report an event to the node's owner."""
         ...
 
     def wake(self) -> None:
-        """There is something to do for who keeps house."""
+        """Schedule housekeeping."""
         ...
 
 
 class DeferredActions:
-    """Done in their order."""
+    """Actions that housekeeping runs in first-in, first-out order."""
 
     def __init__(self, host: DeclarationHost) -> None:
         self._host = host
@@ -68,44 +68,44 @@ class DeferredActions:
         self._early: list[Callable[[float], None]] = []
 
     def send(self, peer: Peer, *messages: Unnumbered) -> bool:
-        """Messages for one peer; whether it takes such, by what was agreed with it: if not, none is sent."""
+        """Queue messages for a peer. If any needs an extra that was not negotiated, queue none and return False."""
         if not self.agrees(peer, *messages):
             return False
         self.defer(lambda now: self._send(peer, messages, now))
         return True
 
     def agrees(self, peer: Peer, *messages: Message) -> bool:
-        """Whether such messages were agreed on with a peer."""
+        """Return whether the extras that these messages need were negotiated with the peer."""
         offered = self._host.agreement(peer).offered
         return not any(needed_for(message) & ~offered for message in messages)
 
     def knows_selections(self, peer: Peer) -> bool:
-        """Whether an id may stand for something else with that peer than with others, in both directions."""
+        """Return whether the peer supports peer-local IDs, in both directions."""
         return Extra.QUERIES in self._host.agreement(peer).offered
 
     def declare(self, peer: Peer, declarations: Iterable[Declaration], *, committed: bool = True) -> bool:
-        """Declarations for one peer, in one message; whether it takes them."""
+        """Queue declarations for a peer in one message, and return whether the peer supports them."""
         return self.send(peer, Declare(0, False, committed, 0, tuple(declarations)))
 
     def check(self, peer: Peer, message: Unnumbered) -> None:
-        """Raises `SampleTooLargeError` when the peer can't be told that."""
+        """Raise `SampleTooLargeError` if the message is too large for the peer."""
         self._host.check(peer, message)
 
     def emit(self, event: DeclarationEvent) -> None:
-        """Something for the owner."""
+        """Queue an event for the node's owner."""
         self.defer(lambda _: self._host.emit(event))
 
     def defer(self, action: Callable[[float], None]) -> None:
-        """Anything else."""
+        """Queue an arbitrary action."""
         self._todo.append(action)
         self._host.wake()
 
     def wake(self) -> None:
-        """Times have changed at which there is something to do."""
+        """Schedule housekeeping."""
         self._host.wake()
 
     def run(self, now: float) -> None:
-        """Do all of them."""
+        """Run all queued actions."""
         while self._todo:
             self._todo.popleft()(now)
         early, self._early = self._early, []
@@ -118,5 +118,5 @@ class DeferredActions:
         if peer.announced:
             self._host.send(peer, messages, now)
         else:
-            # It said something before the node has begun to speak to it.
+            # The peer sent a message before housekeeping created its conduit.
             self._early.append(lambda later: self._send(peer, messages, later))

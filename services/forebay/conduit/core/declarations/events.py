@@ -1,4 +1,4 @@
-"""What a node tells of declarations: its own and those of its peers."""
+"""Events that report changes to local and remote declarations."""
 
 from __future__ import annotations
 
@@ -10,50 +10,50 @@ if TYPE_CHECKING:
 
 
 class DeclarationChange(Enum):
-    """What happened to a declaration."""
+    """Kind of change to a declaration."""
 
     DECLARED = "declared"
     FORGOTTEN = "forgotten"
     CONFLICT = "conflict"
-    """It contradicts an earlier one; the earlier one stays."""
+    """It conflicts with an earlier declaration, which stays in effect."""
     REFUSED = "refused"
-    """It could not be taken, here or by a peer."""
+    """This node or a peer refused it."""
 
 
 class DeclarationKind(Enum):
-    """What is declared."""
+    """Kind of declaration."""
 
     RESOURCE = "resource"
     PUBLISHER = "publisher"
     SUBSCRIBER = "subscriber"
     SELECTION = "selection"
     LIVELINESS = "liveliness"
-    """Its id is the number of the token."""
+    """A liveliness token. The event's `rid` is the token number."""
 
 
 class ResourceSpec(NamedTuple):
-    """What an id stands for."""
+    """The definition of a resource ID."""
 
     uri: str
-    """Empty: nobody has defined it."""
+    """Empty if the ID is undefined."""
     qos: DeclaredQos
-    """The quality of service that was told with it."""
+    """The declared quality of service."""
     unicast: bool = False
-    """It has one subscriber at most."""
+    """Whether the resource allows at most one subscriber."""
 
 
 class DeclarationEvent(NamedTuple):
-    """One change of one declaration."""
+    """A change of one declaration."""
 
     change: DeclarationChange
     kind: DeclarationKind
     peer_id: bytes
-    """Who declared it; empty: the node itself."""
+    """The declaring peer; empty for this node."""
     rid: int
     uri: str = ""
     reason: str = ""
-    """CONFLICT and REFUSED: why, for people."""
+    """For CONFLICT and REFUSED, the cause."""
     first: ResourceSpec | None = None
-    """CONFLICT: the one that stays."""
+    """For CONFLICT, the definition that stays in effect."""
     second: ResourceSpec | None = None
-    """CONFLICT: the one that came later."""
+    """For CONFLICT, the later definition."""

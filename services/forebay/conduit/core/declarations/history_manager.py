@@ -1,8 +1,8 @@
-"""The last samples of the node's publishers, for peers that subscribe later and ask for them.
+"""Retains the recent samples of local publishers and replays them to late subscribers that request history.
 
-While a subscription catches up, publishers that it matches wait: what they had sent has to be at the peer (which passes
-over it), then come the samples that were kept and a mark that these were all, and once the peer has acknowledged that,
-what is fresh. So nothing comes twice, and the order is kept.
+Matching publishers wait during a replay. First the peer acknowledges (and discards) the live samples already sent. Then
+it is sent the retained samples and an end marker. Live samples resume once it has acknowledged those. This preserves
+order and avoids duplicates.
 """
 
 from __future__ import annotations
@@ -23,21 +23,21 @@ if TYPE_CHECKING:
     from forebay.conduit.core.declarations.routing_table import RoutingTable
 
 POLL_INTERVAL = 0.002
-"""Seconds between two looks whether a peer has acknowledged what it has to."""
+"""Seconds between checks for a peer's acknowledgement."""
 
 
 class SampleHistory:
-    """The last samples of one resource, at most so many and of so many octets together."""
+    """The most recent samples of one resource, limited by count and total size."""
 
     def __init__(self, max_bytes: int) -> None:
         self.publishers: Counter[int] = Counter()
-        """By how many samples they keep."""
+        """Number of publishers for each history depth."""
         self.samples: deque[bytes] = deque()
         self._max_bytes = max_bytes
         self._nbytes = 0
 
     def keep(self, samples: Sequence[bytes]) -> None:
-        """Samples were written."""
+        """Append samples and evict the oldest beyond the limits."""
         limit = max(self.publishers)
         latest = samples[-limit:]
         self.samples += latest
@@ -47,19 +47,19 @@ class SampleHistory:
 
 
 class _ReplayState:
-    """How far a subscription is."""
+    """Progress of one subscription's replay."""
 
     __slots__ = ("marks", "sent")
 
     def __init__(self) -> None:
         self.marks: tuple[int, ...] | None = None
-        """What the peer has to acknowledge next."""
+        """Send positions that the peer must acknowledge next."""
         self.sent = False
-        """Whether the samples are on their way."""
+        """Whether the retained samples have been sent."""
 
 
 class HistoryManager:
-    """By the id of the resource."""
+    """Sample histories by resource ID, and the replays in progress."""
 
     def __init__(self, max_bytes: int, routing: RoutingTable, actions: DeferredActions, host: DeclarationHost) -> None:
         self._max_bytes = max_bytes
@@ -70,13 +70,13 @@ class HistoryManager:
         self._catching_up: dict[RemoteSubscription, _ReplayState] = {}
 
     def publish(self, settings: PublisherSettings) -> None:
-        """There is a publisher."""
+        """Register a publisher."""
         if settings.history:
             history = self._histories.setdefault(settings.rid, SampleHistory(self._max_bytes))
             history.publishers[settings.history] += 1
 
     def unpublish(self, settings: PublisherSettings) -> None:
-        """There is one less; with the last of a resource its samples go."""
+        """Unregister a publisher. A resource's history is discarded with its last publisher."""
         if settings.history:
             publishers = self._histories[settings.rid].publishers
             publishers[settings.history] -= 1
@@ -86,11 +86,11 @@ class HistoryManager:
                 del self._histories[settings.rid]
 
     def keep(self, rid: int, samples: Sequence[bytes]) -> None:
-        """A publisher that keeps samples has written some."""
+        """Retain samples of a publisher that has history enabled."""
         self._histories[rid].keep(samples)
 
     def begin(self, subscription: RemoteSubscription, before: RemoteSubscription | None) -> None:
-        """A peer subscribes, in place of another subscription if it had one, which may have had what it asked for."""
+        """Start a replay for a new subscription, unless `before`, the one it replaces, already received history."""
         served = before is not None and before.history and not before.catching_up
         agreed = Extra.HISTORY in self._host.agreement(subscription.peer).offered
         if subscription.history and subscription.pushed and agreed and not served:
@@ -99,11 +99,11 @@ class HistoryManager:
             self._actions.wake()
 
     def forget(self, subscription: RemoteSubscription) -> None:
-        """There is no such subscription any more."""
+        """Cancel the replay of a removed subscription."""
         self._catching_up.pop(subscription, None)
 
     def housekeep(self, now: float) -> None:
-        """Go on with those that catch up."""
+        """Advance the replays in progress."""
         for subscription, catching in list(self._catching_up.items()):
             if catching.marks is None:
                 catching.marks = self._mark(subscription, now)
@@ -118,11 +118,11 @@ class HistoryManager:
                 catching.sent, catching.marks = True, None
 
     def due(self, now: float) -> float:
-        """When `housekeep` has something to do."""
+        """Return the time at which `housekeep` next has work."""
         return now + POLL_INTERVAL if self._catching_up else inf
 
     def _mark(self, subscription: RemoteSubscription, now: float) -> tuple[int, ...] | None:
-        # It has to know what the ids stand for.
+        # The peer needs the resource definitions first.
         remote = self._routing.remotes[subscription.peer.index]
         return self._host.mark(subscription.peer, now) if remote.caught_up else None
 

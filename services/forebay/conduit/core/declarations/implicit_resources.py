@@ -1,4 +1,4 @@
-"""Samples written by a URI that has no id yet, for peers that pull: they are kept once it has one."""
+"""Defines resources on demand for samples that are written by URI and must be buffered for pull subscribers."""
 
 from __future__ import annotations
 
@@ -14,10 +14,11 @@ if TYPE_CHECKING:
 
 
 class ImplicitResources:
-    """Defines the resources of such URIs; kept samples tell it by its id, so as long as there are some it stays.
+    """A least-recently-used cache of implicitly defined resources.
 
-    Of other ones so many stay that a program which writes the same URIs again and again defines none of them twice. If
-    peers refuse one, the event of that says so, and its samples are not kept.
+    Buffered samples refer to their resource by ID, so it stays defined while any are buffered. Others are cached so
+    that repeated writes to the same URIs do not redefine them. If peers refuse a definition, an event reports that and
+    the samples are not buffered.
     """
 
     def __init__(
@@ -27,7 +28,10 @@ class ImplicitResources:
         kept: Callable[[], set[int]],
         keep: Callable[[str, int, Sequence[bytes], float], None],
     ) -> None:
-        """`kept` gives the ids that samples are kept of; `keep` gets the URI, its id, the samples, and the time."""
+        """`kept` returns the IDs that have buffered samples.
+
+        `keep` is called with a URI, its ID, samples and the time.
+        """
         self._capacity = settings.max_implicit
         self._limit = settings.max_implicit
         self._max_kept = settings.kept_samples
@@ -35,12 +39,12 @@ class ImplicitResources:
         self._kept = kept
         self._keep = keep
         self._waiting: dict[str, deque[bytes]] = {}
-        """Of each URI that is being defined the last samples."""
+        """The latest samples of each URI whose definition is in progress."""
         self._defined: dict[str, Definition] = {}
-        """The ones that were written last at the end."""
+        """Ordered from least to most recently written."""
 
     def keep(self, uri: str, samples: Sequence[bytes], now: float) -> int | None:
-        """The id of a URI; None: it is being defined, and they are kept then, or it is refused."""
+        """Return the ID of a URI, or None if it was refused or is being defined, in which case the samples are held."""
         waiting = self._waiting.get(uri)
         if waiting is None:
             rid = self._own.rid(uri)
@@ -70,14 +74,14 @@ class ImplicitResources:
             self._defined[uri] = definition
 
     def _forget(self) -> None:
-        """Of too many, those go that were written first, and of which nothing is kept."""
+        """Withdraw the least recently written resources without buffered samples, if over the limit."""
         if len(self._defined) < self._limit:
             return
         kept = self._kept()
         spare = [uri for uri, each in self._defined.items() if each.rid not in kept and uri not in self._waiting]
         for uri in spare[: max(0, len(self._defined) - self._capacity // 2)]:
             self._own.undefine(self._defined.pop(uri).number)
-        # Not to look again soon where most have to stay.
+        # Avoid rescanning soon if most of them have to stay.
         self._limit = max(self._capacity, 2 * len(self._defined))
 
     def _settled(self, definition: Definition, now: float) -> None:

@@ -1,4 +1,4 @@
-"""What the node itself has declared."""
+"""This node's own resources, selections, tokens, publishers and subscribers."""
 
 from __future__ import annotations
 
@@ -43,31 +43,29 @@ if TYPE_CHECKING:
 
 
 class OwnDeclarations:
-    """Several publishers, or subscribers in one mode, of one resource are one to peers."""
+    """The local declarations. Several publishers or subscribers of one resource appear to peers as one."""
 
     definer: ResourceDefiner
-    """Set once: it needs this one to say what was settled."""
+    """Assigned after construction, because the definer calls back into this object."""
 
     def __init__(self, routing: RoutingTable, sender: DeclarationSender, actions: DeferredActions) -> None:
         self.ids: dict[int, str] = {}
-        """Selections, and what they stand for."""
+        """Patterns of the selections, by ID."""
         self.subscriptions: dict[int, Subscription] = {}
-        """By number."""
         self.definitions: dict[int, Definition] = {}
-        """By number."""
         self.waiting: dict[Definition, list[Callable[[float], None]]] = {}
-        """What is to be done once a definition is settled."""
+        """Actions to run once a definition is settled."""
         self._routing = routing
         self._sender = sender
         self._actions = actions
         self._numbers = count()
         self.tokens: dict[int, str] = {}
-        """What of the node is alive, by number."""
+        """URIs of the liveliness tokens, by number."""
         self._tokens_at: dict[int, int] = {}
         self._selections: dict[int, int] = {}
         self._globals: set[int] = set()
         self.published: Counter[int] = Counter()
-        """How many publishers each resource has."""
+        """Number of publishers per resource."""
         self._qualities: Counter[tuple[int, bool]] = Counter()
         self._published_at: dict[int, int] = {}
         self._subscribed: dict[int, list[Subscription]] = {}
@@ -75,7 +73,7 @@ class OwnDeclarations:
         self._by_uri: dict[str, Definition] = {}
 
     def define(self, rid: int | None, spec: ResourceSpec, now: float) -> Definition:
-        """Define a resource; one that the node has defined alike already has one user more."""
+        """Define a resource, or add a reference to an identical existing definition."""
         known = self._by_uri.get(spec.uri)
         if known is not None and known.status in (None, 0) and known.spec == spec and rid in (None, known.rid):
             known.users += 1
@@ -88,7 +86,7 @@ class OwnDeclarations:
         return definition
 
     def undefine(self, number: int) -> None:
-        """One user less; the last one takes the resource away. Raises `UnknownDeclarationError`."""
+        """Drop a reference to a definition, and withdraw it with the last one. Raises `UnknownDeclarationError`."""
         definition = self.definitions.get(number)
         if definition is None:
             raise UnknownDeclarationError(f"resource {number} is not declared")
@@ -107,7 +105,7 @@ class OwnDeclarations:
             self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.RESOURCE, definition.rid, definition.uri)
 
     def spec(self, uri: str) -> ResourceSpec:
-        """What a program means by a URI alone: the resource as it is known, or as the node has begun to define it."""
+        """Return the definition that a bare URI refers to: the local one, a peer's, or else a default."""
         known = self._by_uri.get(uri)
         if known is not None and not known.status:
             return known.spec
@@ -118,13 +116,13 @@ class OwnDeclarations:
         return ResourceSpec(uri, UNSPECIFIED_QOS)
 
     def rid(self, uri: str) -> int | None:
-        """The id of a URI; None when it has none that is settled."""
+        """Return the settled ID of a URI, or None."""
         known = self._by_uri.get(uri)
         pending = known is not None and known.status is None
         return None if pending else next(iter(self._routing.names.resources.exactly(uri)), None)
 
     def settled(self, definition: Definition) -> None:
-        """A definition holds, or has failed."""
+        """Publish a definition that succeeded, and in any case run the actions waiting for it."""
         if not definition.status:
             definition.serial = self._sender.add(definition.declaration())
             self._emit(DeclarationChange.DECLARED, DeclarationKind.RESOURCE, definition.rid, definition.uri)
@@ -133,13 +131,13 @@ class OwnDeclarations:
         self._actions.defer(lambda _: definition.done(definition))
 
     def select(self, query: str, *, globally: bool) -> int:
-        """Declare a selection; returns its id."""
+        """Declare a selection and return its ID."""
         sid = self._free_id()
         self._keep(sid, query, SelectionDeclaration(sid, query, globally), globally=globally)
         return sid
 
     def bind(self, old: int, *, globally: bool) -> int:
-        """Give what an id stands for another one; returns it. Raises `UnknownDeclarationError`."""
+        """Declare and return an additional ID for the URI of `old`. Raises `UnknownDeclarationError`."""
         uri = self.uri(old)
         if not uri:
             raise UnknownDeclarationError(f"ID {old} is not defined: declare it first")
@@ -148,7 +146,7 @@ class OwnDeclarations:
         return sid
 
     def unselect(self, sid: int) -> None:
-        """Forget a selection. Raises `UnknownDeclarationError`."""
+        """Withdraw a selection. Raises `UnknownDeclarationError`."""
         if sid not in self._selections:
             raise UnknownDeclarationError(f"selection {sid} is not declared")
         self._sender.remove(self._selections.pop(sid), ForgetSelection(sid))
@@ -159,7 +157,7 @@ class OwnDeclarations:
         self._routing.changed()
 
     def declare_token(self, uri: str) -> int:
-        """Something of the node is alive from now on; returns a number."""
+        """Declare a liveliness token and return its number."""
         token = next(self._numbers)
         self.tokens[token] = uri
         self._tokens_at[token] = self._sender.add(TokenDeclaration(token, uri))
@@ -167,14 +165,14 @@ class OwnDeclarations:
         return token
 
     def forget_token(self, token: int) -> None:
-        """It is no more. Raises `UnknownDeclarationError`."""
+        """Withdraw a liveliness token. Raises `UnknownDeclarationError`."""
         if token not in self.tokens:
             raise UnknownDeclarationError(f"token {token} is not declared")
         self._sender.remove(self._tokens_at.pop(token), ForgetToken(token))
         self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.LIVELINESS, token, self.tokens.pop(token))
 
     def publish(self, settings: PublisherSettings) -> None:
-        """The node has a publisher."""
+        """Register a publisher."""
         rid = settings.rid
         self._routing.uses.add(rid, _use(settings), DeclaredQos(settings.reliable))
         self._qualities[rid, settings.reliable] += 1
@@ -185,7 +183,7 @@ class OwnDeclarations:
             self._emit(DeclarationChange.DECLARED, DeclarationKind.PUBLISHER, rid, self.uri(rid))
 
     def unpublish(self, settings: PublisherSettings) -> None:
-        """It has it no more."""
+        """Unregister a publisher."""
         rid = settings.rid
         self.published[rid] -= 1
         self._qualities[rid, settings.reliable] -= 1
@@ -198,7 +196,7 @@ class OwnDeclarations:
             self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.PUBLISHER, rid, self.uri(rid))
 
     def check_mode(self, rid: int, mode: SubscriptionMode, period: Period | None) -> None:
-        """Raises `SettingError` when the node subscribes to that resource in another mode: peers know one."""
+        """Raise `SettingError` if the resource is already subscribed to in another mode. Peers track only one."""
         for other in self._subscribed.get(rid, ()):
             if (other.mode, other.period) != (mode, period):
                 raise SettingError(
@@ -207,7 +205,7 @@ class OwnDeclarations:
                 )
 
     def subscribe(self, subscription: Subscription) -> None:
-        """The node has a subscriber. Raises `SettingError`."""
+        """Register a subscription. Raises `SettingError`."""
         rid = subscription.rid
         self.check_mode(rid, subscription.mode, subscription.period)
         self.subscriptions[subscription.number] = subscription
@@ -219,7 +217,7 @@ class OwnDeclarations:
         self._announce(rid, others, others[:-1])
 
     def unsubscribe(self, subscription: Subscription) -> None:
-        """It has it no more."""
+        """Unregister a subscription."""
         rid = subscription.rid
         del self.subscriptions[subscription.number]
         self._routing.remove_own(subscription)
@@ -235,25 +233,25 @@ class OwnDeclarations:
             self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.SUBSCRIBER, rid, self.uri(rid))
 
     def uri(self, rid: int) -> str:
-        """What an id stands for; empty when nobody has defined it."""
+        """Return the URI of an ID, or "" if it is undefined."""
         return self._routing.names.uri(rid, self.ids)
 
     def targets(self, rid: int) -> SampleTargets:
-        """Whom samples of a resource of the node are for."""
+        """Return the destinations of local samples of a resource."""
         return self._routing.targets(rid, self.ids)
 
     def is_reliable(self, rid: int) -> bool:
-        """What the resource's definition says; reliable, if it says nothing."""
+        """Return whether a resource is reliable, which is the default."""
         resource = self._routing.names.resources.get(rid)
         return resource is None or resource.spec.qos.reliable is not False
 
     def is_unicast(self, rid: int) -> bool:
-        """Whether the resource has one subscriber at most."""
+        """Return whether a resource allows at most one subscriber."""
         resource = self._routing.names.resources.get(rid)
         return resource is not None and resource.spec.unicast
 
     def withdraw(self, rid: int) -> bool:
-        """Peers need not take the node for a subscriber any more; whether they did."""
+        """Withdraw the subscription to `rid` from peers, and return whether it had been declared to them."""
         serial = self._subscribed_at.pop(rid, None)
         if serial is not None:
             self._sender.remove(serial, ForgetSubscriber(rid))
@@ -275,12 +273,12 @@ class OwnDeclarations:
         self._emit(DeclarationChange.DECLARED, DeclarationKind.SELECTION, sid, query)
 
     def _announce(self, rid: int, subscriptions: list[Subscription], before: list[Subscription]) -> None:
-        """Tell peers, unless what they know says the same."""
+        """Declare the combined subscription to peers, unless it is unchanged."""
         declaration = _declaration(rid, subscriptions)
         if before and _declaration(rid, before) == declaration and rid in self._subscribed_at:
             return
         if rid in self._subscribed_at:
-            # The new one takes the place of the old one at those who have been told.
+            # The new declaration supersedes the old one at peers that already have it.
             self._sender.replace(self._subscribed_at[rid])
         self._subscribed_at[rid] = self._sender.add(declaration)
 
@@ -293,7 +291,7 @@ def _use(settings: PublisherSettings) -> QosUser:
 
 
 def _declaration(rid: int, subscriptions: list[Subscription]) -> SubscriberDeclaration:
-    """What peers are told of several subscribers in one mode."""
+    """Combine subscriptions of the same mode into one declaration."""
     history = max(each.history for each in subscriptions)
     properties = (history_property(history),) if history else ()
     return SubscriberDeclaration(rid, subscriptions[0].mode, subscriptions[0].period, properties)

@@ -1,4 +1,4 @@
-"""What one peer has declared, so that its end costs in proportion to that; and how far it has been told."""
+"""Per-peer declaration state: what the peer has declared, and how much of this node's log it has been sent."""
 
 from __future__ import annotations
 
@@ -13,18 +13,18 @@ if TYPE_CHECKING:
     from forebay.conduit.core.wire.messages import Declaration
 
 PUSHING = frozenset({SubscriptionMode.PUSH, SubscriptionMode.PUSH_AND_PULL})
-"""Modes whose samples go out as they are written."""
+"""Modes in which samples are sent as they are written."""
 PULLING = frozenset({SubscriptionMode.PULL, SubscriptionMode.PERIODIC_PULL, SubscriptionMode.PUSH_AND_PULL})
-"""Modes whose samples are kept until they are asked for."""
+"""Modes in which samples are buffered until they are pulled."""
 
 SUBSCRIPTION_COMMITS = 128
-"""Ids of transactions from here to before its double are of subscriptions, those below of definitions."""
+"""First commit ID used for subscriptions. Lower IDs are used for resource definitions."""
 LATE_COMMIT = 2 * SUBSCRIPTION_COMMITS - 1
-"""Id of no transaction: in a result that takes back what was taken before; the resource in it tells which."""
+"""Reserved commit ID for a result that revokes an accepted subscription, identified by the result's resource."""
 
 
 class RemoteSubscription:
-    """A peer's subscription, with the samples that are kept for it."""
+    """A peer's subscription and the samples buffered for it."""
 
     __slots__ = (
         "asked",
@@ -57,31 +57,31 @@ class RemoteSubscription:
         self.period = period if mode in PERIODIC else None
         self.qos = qos
         self.since = since
-        """When it was declared: its period counts from there."""
+        """Time of the declaration, from which the period counts."""
         self.kept: deque[tuple[int, bytes]] = deque(maxlen=max_kept)
-        """Resources and payloads."""
+        """Buffered pairs of resource ID and payload."""
         self.history = history
-        """So many of the last samples of each resource it asks for at first."""
+        """Number of recent samples per resource requested on subscribing."""
         self.peer_local = False
-        """Its id stands with its peer for something else than with others."""
+        """Whether the ID has a different meaning for this peer than for others."""
         self.catching_up = False
-        """It has not got them yet."""
+        """Whether the history replay is still in progress."""
         self.asked: int | None = None
-        """How many a pull asked for that waits for its time."""
+        """Number of samples requested by a pull that is waiting for the periodic window."""
 
     @property
     def pushed(self) -> bool:
-        """Whether samples go to it as they are written."""
+        """Whether samples are sent as they are written."""
         return self.mode in PUSHING
 
     @property
     def keeps(self) -> bool:
-        """Whether samples are kept for it."""
+        """Whether samples are buffered for this subscription."""
         return self.mode != SubscriptionMode.PUSH
 
 
 class PeerDeclarations:
-    """One peer."""
+    """The declarations of one peer, stored together so that they can be removed without a global scan."""
 
     __slots__ = (
         "_commits",
@@ -104,40 +104,39 @@ class PeerDeclarations:
     def __init__(self, peer: Peer, *, gives_history: bool) -> None:
         self.peer = peer
         self.gives_history = gives_history
-        """Who of the node asks for the last samples gets them of this peer, and before that nothing else."""
+        """Whether the peer supports history. Local subscriptions that request it get no live samples before it."""
         self.opened: set[int] = set()
-        """Subscriptions of the node, by resource, that have got them."""
+        """Resource IDs of the local subscriptions that have received this peer's history."""
         self.resources: set[int] = set()
         self.publishers: dict[int, DeclaredQos] = {}
         self.subscriptions: dict[int, RemoteSubscription] = {}
         self.ids: dict[int, str] = {}
-        """Its selections and bindings, and what each stands for; also ids of resources that others have defined as
-        something else."""
+        """URIs of the peer's selections, bindings and peer-local resource IDs."""
         self.tokens: dict[int, str] = {}
-        """What it says is alive."""
+        """URIs of the peer's liveliness tokens, by number."""
         self.globals: set[int] = set()
-        """Those of them that are valid for all nodes."""
+        """The entries of `ids` that are valid for all nodes."""
         self.pending: list[Declaration] = []
-        """What waits for a commit."""
+        """Declarations waiting for a commit."""
         self.overflowed = False
-        """There was more than may wait."""
+        """Whether the current transaction exceeded the size limit."""
         self.cursor = 0
-        """Serial of the last entry of the chronicle that it has been told."""
+        """Serial of the last log entry sent to the peer."""
         self.caught_up = False
-        """It has acknowledged all that there was when its session began."""
+        """Whether the peer has acknowledged the declarations that existed when its session started."""
         self.commits: dict[int, int] = {}
-        """Ids of transactions of which it has to say whether it takes a subscription, and to what."""
+        """Resource IDs of the subscription transactions awaiting the peer's reply, by commit ID."""
         self._commits = 0
 
     def holds_back(self, rid: int, history: int) -> bool:
-        """Whether the node's subscription waits for the last samples of this peer."""
+        """Return whether a local subscription is still waiting for this peer's history."""
         return bool(history) and self.gives_history and rid not in self.opened
 
     def __len__(self) -> int:
         return len(self.resources) + len(self.publishers) + len(self.subscriptions) + len(self.ids) + len(self.tokens)
 
     def commit(self, rid: int) -> int:
-        """An id for such a transaction: the highest half of them take turns."""
+        """Allocate a commit ID for a subscription transaction, cycling through the upper half of the range."""
         commit_id = SUBSCRIPTION_COMMITS + self._commits % (SUBSCRIPTION_COMMITS - 1)
         self._commits += 1
         self.commits[commit_id] = rid

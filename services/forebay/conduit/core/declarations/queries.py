@@ -1,4 +1,4 @@
-"""Queries: the node's own, which wait for the answers of peers, and those of peers, which programs answer."""
+"""Request/reply queries: sending them to peers, and passing those of peers to local handlers."""
 
 from __future__ import annotations
 
@@ -19,35 +19,35 @@ if TYPE_CHECKING:
 
 
 class IncomingQuery(NamedTuple):
-    """A peer's query."""
+    """A query from a peer."""
 
     peer: Peer
     query: int
-    """The peer's own id of it."""
+    """ID chosen by the peer."""
     uri: str
     payload: bytes
 
 
 class QueryReply(NamedTuple):
-    """An answer to a query of the node, or the end of them."""
+    """A reply to a local query, or the marker that ends its replies."""
 
     query: int
     peer_id: bytes
-    """Who answered; empty at the end."""
+    """The replying peer; empty in the end marker."""
     uri: str
     payload: bytes
     final: bool = False
-    """No more answers come."""
+    """Whether this is the end marker."""
     unanswered: tuple[bytes, ...] = ()
-    """At the end: peers that were asked, and have not said that they are done, or that they could not answer."""
+    """In the end marker, the peers that timed out, disconnected or reported an error."""
 
 
 Answers = tuple[tuple[str, bytes], ...]
-"""URIs and payloads."""
+"""Pairs of URI and payload."""
 
 
 class _OpenQuery:
-    """A query that waits for answers."""
+    """A query that is waiting for replies."""
 
     __slots__ = ("awaited", "deadline", "on_reply", "silent")
 
@@ -59,7 +59,7 @@ class _OpenQuery:
 
 
 class Queryable:
-    """A program that answers queries for a URI or pattern."""
+    """A local query handler for a URI or pattern."""
 
     __slots__ = ("answer", "number", "uri")
 
@@ -69,11 +69,11 @@ class Queryable:
         self.number = number
         self.uri = uri
         self.answer = answer
-        """Returns its answers; None: it gives them later."""
+        """Returns the replies, or None to reply later."""
 
 
 class QueryManager:
-    """Handlers are called by the thread that keeps house."""
+    """Tracks outgoing and incoming queries. Handlers run on the housekeeping thread."""
 
     def __init__(self, max_open: int, actions: DeferredActions, remotes: Mapping[int, PeerDeclarations]) -> None:
         self._max_open = max_open
@@ -83,18 +83,18 @@ class QueryManager:
         self._numbers = count(1)
         self._queryables: UriIndex[Queryable] = UriIndex()
         self._unfinished: dict[Peer, dict[int, int]] = {}
-        """Queries of peers that programs have not finished answering, and how many of these."""
+        """Number of handlers that have yet to reply, by peer and query ID."""
 
     def add(self, queryable: Queryable) -> None:
-        """A program answers from now on."""
+        """Register a query handler."""
         self._queryables.add(queryable.uri, queryable)
 
     def remove(self, queryable: Queryable) -> None:
-        """It does no more."""
+        """Unregister a query handler."""
         self._queryables.remove(queryable.uri, queryable)
 
     def ask(self, uri: str, payload: bytes, on_reply: Callable[[QueryReply], None], deadline: float) -> int:
-        """Ask all peers; returns the query's id.
+        """Send a query to all peers and return its ID.
 
         Raises `NotAgreedError`, `TooManyQueriesError`, `SampleTooLargeError`.
         """
@@ -115,14 +115,14 @@ class QueryManager:
         return number
 
     def on_reply_received(self, peer: Peer, reply: Reply) -> None:
-        """A peer answers."""
+        """Handle a peer's reply."""
         entry = self._open.get(reply.query)
         if entry is None or peer.index not in entry.awaited:
             return
         if reply.final:
             del entry.awaited[peer.index]
             if reply.payload:
-                # It says why there is no answer, or not all of it.
+                # The payload is an error message: the replies are missing or incomplete.
                 entry.silent.append(peer.peer_id)
             self._conclude(reply.query, entry)
         else:
@@ -130,11 +130,11 @@ class QueryManager:
             self._actions.defer(lambda _: entry.on_reply(answered))
 
     def on_query_received(self, peer: Peer, query: Query) -> None:
-        """A peer asks."""
+        """Handle a peer's query."""
         self._actions.defer(lambda _: self._answer(IncomingQuery(peer, query.query, query.uri, query.payload)))
 
     def answer(self, asked: IncomingQuery, answers: Iterable[tuple[str, bytes]]) -> None:
-        """A program that had put it off gives its answers. Raises `SampleTooLargeError`."""
+        """Send the replies of a handler that deferred them. Raises `SampleTooLargeError`."""
         self._send_replies(asked, tuple(answers))
         of_peer = self._unfinished.get(asked.peer, {})
         left = of_peer.get(asked.query, 0) - 1
@@ -144,7 +144,7 @@ class QueryManager:
             self._end(asked)
 
     def remove_peer(self, peer: Peer) -> None:
-        """A peer is gone: it answers no more, and needs no answers."""
+        """Stop waiting for a peer's replies and discard its open queries."""
         self._unfinished.pop(peer, None)
         for number, entry in list(self._open.items()):
             if entry.awaited.pop(peer.index, None) is not None:
@@ -152,7 +152,7 @@ class QueryManager:
                 self._conclude(number, entry)
 
     def housekeep(self, now: float) -> None:
-        """End those whose time is up."""
+        """End the queries whose deadline has passed."""
         for number, entry in list(self._open.items()):
             if entry.deadline <= now:
                 entry.silent += entry.awaited.values()
@@ -160,7 +160,7 @@ class QueryManager:
                 self._conclude(number, entry)
 
     def due(self) -> float:
-        """When `housekeep` has something to do."""
+        """Return the time at which `housekeep` next has work."""
         return min((entry.deadline for entry in self._open.values()), default=inf)
 
     def _conclude(self, number: int, entry: _OpenQuery) -> None:

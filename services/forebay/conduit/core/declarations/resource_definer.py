@@ -1,7 +1,7 @@
-"""Defines resources: asks all peers at once, and tries again after another node was at the same resource.
+"""Agreement with all peers on the definition of a resource: its ID, URI and quality of service.
 
-Of two that are at it, the lowest peer id wins; the other one takes back what it asked for, waits, and tries again. It
-then finds that it agrees with the winner, or, if the node chose the id, takes another one, or else is in conflict.
+If two nodes define the same ID concurrently, the lower peer ID wins. The loser withdraws, backs off and retries. It
+then either agrees with the winner, picks another ID (if the ID was chosen automatically), or reports a conflict.
 """
 
 from __future__ import annotations
@@ -27,15 +27,15 @@ if TYPE_CHECKING:
     from forebay.conduit.core.session.peer import Peer
 
 MAX_COMMITS = 128
-"""Transactions that are under way at once at most, by their ids."""
+"""Maximum concurrent transactions, limited by the range of commit IDs."""
 MAX_STALE_TIMERS = 64
-"""Times that no longer hold are dropped once they are so many more than those that do."""
+"""Number of excess stale entries that triggers a rebuild of the timer heap."""
 MAX_ID_COLLISIONS = 64
-"""Ids that the node tries when peers have defined one after the other as something else."""
+"""Maximum alternative IDs to try when peers already use the chosen ones for other resources."""
 
 
 class Definition:
-    """One resource that the node defines, and what has become of that."""
+    """A resource that this node defines, and the progress of the agreement on it."""
 
     __slots__ = (
         "asked",
@@ -59,49 +59,49 @@ class Definition:
     def __init__(self, number: int, rid: int | None, spec: ResourceSpec) -> None:
         self.number = number
         self.rid = 0 if rid is None else rid
-        """May change until it is done, if the node has chosen it."""
+        """The resource ID. If chosen automatically, it may change until the definition is settled."""
         self.chosen = rid is None
         self.spec = spec
         self.status: ResultStatus | None = None
-        """None while peers are asked, or another try is to come."""
+        """The outcome; None while peers are being asked or a retry is pending."""
         self.reason = ""
-        """Why it failed, for people."""
+        """Description of the failure."""
         self.done: Callable[[Definition], None] = ignore
-        """Called when `status` is there."""
+        """Called once `status` is set."""
         self.users = 0
-        """Publishers and subscribers of the node that stand on it."""
+        """Reference count of the local users of the resource."""
         self.tries = 0
-        """How often another node was at it."""
+        """Number of retries caused by competing definitions."""
         self.elsewhere = 0
-        """How often the id that the node chose was another resource's."""
+        """Number of chosen IDs that belonged to other resources."""
         self.retry_at = inf
         self.serial = 0
-        """In the chronicle; 0 when it is not there."""
+        """Serial in the declaration log, or 0."""
         self.commit_id = -1
-        """Of the transaction that is under way; below 0: none is."""
+        """ID of the transaction in progress, or -1."""
         self.asked: dict[int, Peer] = {}
-        """Peers that were asked, by index,"""
+        """Peers that were asked, by slot index."""
         self.awaited: set[int] = set()
-        """and those that have not answered."""
+        """Slot indexes of the peers that have not replied."""
         self.deadline = inf
 
     @property
     def uri(self) -> str:
-        """What it defines."""
+        """The resource's URI."""
         return self.spec.uri
 
     @property
     def asking(self) -> bool:
-        """Whether peers are being asked."""
+        """Whether a transaction is in progress."""
         return self.commit_id >= 0
 
     @property
     def due(self) -> float:
-        """When there is something to do for it."""
+        """Time of the next timeout or retry."""
         return self.deadline if self.asking else self.retry_at
 
     def declaration(self) -> ResourceDeclaration:
-        """As it goes to peers."""
+        """Build the declaration to send to peers."""
         properties = declared_qos_properties(self.spec.qos)
         return ResourceDeclaration(
             self.rid, self.spec.uri, (*properties, unicast_property()) if self.spec.unicast else properties
@@ -109,11 +109,11 @@ class Definition:
 
 
 def ignore(_definition: Definition) -> None:
-    """Nobody waits for it."""
+    """Do nothing; the default completion callback."""
 
 
 class ResourceDefiner:
-    """All definitions of the node that are not settled."""
+    """Drives this node's unsettled definitions to agreement or failure."""
 
     def __init__(
         self,
@@ -135,26 +135,26 @@ class ResourceDefiner:
         self._asking: dict[int, Definition] = {}
         """By commit id."""
         self._trying: dict[Definition, None] = {}
-        """All that have no status."""
+        """All unsettled definitions."""
         self._by_rid: dict[int, Definition] = {}
-        """Of these the first one of each id."""
+        """The first unsettled definition of each ID."""
         self._queued: dict[Definition, None] = {}
-        """Those that wait for the id of a transaction."""
+        """Definitions waiting for a free commit ID."""
         self._due: list[tuple[float, int, Definition]] = []
-        """When there is something to do for each; a heap, with times that no longer hold."""
+        """Heap of due times. It may contain stale entries."""
 
     def begin(self, definition: Definition, now: float) -> None:
-        """Define a resource."""
+        """Start defining a resource."""
         self._trying[definition] = None
         self._attempt(definition, now)
 
     def give_up(self, definition: Definition) -> None:
-        """Nobody wants it any more."""
+        """Cancel a definition that is no longer needed."""
         self._withdraw(definition)
         self._stop_trying(definition)
 
     def result(self, peer: Peer, commit_id: int, status: int, now: float) -> None:
-        """A peer has answered."""
+        """Handle a peer's reply to a commit."""
         definition = self._asking.get(commit_id)
         if definition is None or peer.index not in definition.awaited:
             return
@@ -171,7 +171,7 @@ class ResourceDefiner:
             self._fail(definition, known, f"peer {peer.peer_id.hex()} answered {known.name}")
 
     def on_competing_definition(self, peer: Peer, rid: int, now: float, *, final: bool) -> bool:
-        """A peer defines a resource too; whether it may. `final`: it does not ask."""
+        """Return whether a peer's definition of `rid` may proceed. `final` means that it is already committed."""
         definition = self._by_rid.get(rid)
         if definition is None:
             return True
@@ -182,19 +182,19 @@ class ResourceDefiner:
         return True
 
     def add_peer(self, peer: Peer, now: float) -> None:
-        """One more to ask."""
+        """Include a new peer in the transactions in progress."""
         for definition in list(self._asking.values()):
             self._ask(definition, peer)
 
     def remove_peer(self, peer: Peer) -> None:
-        """One less."""
+        """Stop waiting for a peer's replies."""
         for definition in list(self._asking.values()):
             definition.asked.pop(peer.index, None)
             definition.awaited.discard(peer.index)
             self._conclude(definition)
 
     def housekeep(self, now: float) -> None:
-        """Try again what has waited long enough, and give up on peers that do not answer."""
+        """Run the retries that are due, and fail the definitions whose peers did not reply in time."""
         while self.due() <= now:
             _, _, definition = heappop(self._due)
             if definition.asking:
@@ -204,7 +204,7 @@ class ResourceDefiner:
                 self._attempt(definition, now)
 
     def due(self) -> float:
-        """When `housekeep` has something to do."""
+        """Return the time at which `housekeep` next has work."""
         due = self._due
         while due and (due[0][2].due != due[0][0] or due[0][2] not in self._trying):
             heappop(due)
@@ -278,7 +278,7 @@ class ResourceDefiner:
         self._actions.wake()
 
     def _start_queued(self, now: float) -> None:
-        """An id of a transaction is free again."""
+        """Start queued definitions after a commit ID became free."""
         with self._routing.lock:
             while self._queued and len(self._asking) < MAX_COMMITS:
                 definition = next(iter(self._queued))
@@ -295,7 +295,7 @@ class ResourceDefiner:
             del self._by_rid[definition.rid]
 
     def _withdraw(self, definition: Definition) -> None:
-        """Take back what peers were asked for."""
+        """Retract the definition from the peers that were asked."""
         if definition.asking:
             for peer in definition.asked.values():
                 self._actions.declare(peer, [ForgetResource(definition.rid)])
@@ -312,7 +312,7 @@ class ResourceDefiner:
         definition.awaited.clear()
 
     def _try_other_id(self, definition: Definition) -> bool:
-        """Whether there is another id to try."""
+        """Count an ID collision and return whether another ID may be tried."""
         known: Iterable[int] = self._routing.names.resources.exactly(definition.uri)
         if not definition.chosen or any(rid != definition.rid for rid in known):
             return False

@@ -1,4 +1,4 @@
-"""The resources that a node knows: id and URI, what quality was told, and who defined them."""
+"""Tables of the known resources, of the meaning of IDs, and of the quality of service that IDs are used with."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ if TYPE_CHECKING:
     from forebay.conduit.core.declarations.events import DeclarationKind, ResourceSpec
 
 OWN = -1
-"""The node itself, where others are named by the index of their slot."""
+"""Owner value for this node. Peers are identified by their slot index."""
 CHOSEN_RIDS = 8191
-"""Ids that a node chooses by itself are 1 to this: they take two octets at most."""
+"""Highest automatically chosen ID. IDs up to this encode in two bytes."""
 
 
 class Resource:
-    """One id and what it stands for."""
+    """A resource ID, its definition and the nodes that defined it."""
 
     __slots__ = ("holders", "rid", "spec")
 
@@ -29,20 +29,22 @@ class Resource:
         self.rid = rid
         self.spec = spec
         self.holders: dict[int, float] = {}
-        """Who defined it, and until when it was tentative of each; infinity while the node's own is."""
+        """For each defining node, the time until which its definition is tentative; infinity for a local one in
+        progress.
+        """
 
     def tentative(self, now: float) -> bool:
-        """Whether nobody's definition is final yet."""
+        """Return whether no node's definition is final yet."""
         return all(until > now for until in self.holders.values())
 
     def agrees(self, spec: ResourceSpec) -> bool:
-        """Whether another definition says the same."""
+        """Return whether another definition is compatible with this one."""
         mine = self.spec
         return mine.uri == spec.uri and mine.unicast == spec.unicast and not qos_conflict(mine.qos, spec.qos)
 
 
 class ResourceTable:
-    """By id, and by URI or pattern."""
+    """The known resources, indexed by ID and by URI."""
 
     def __init__(self) -> None:
         self._by_rid: dict[int, Resource] = {}
@@ -55,24 +57,24 @@ class ResourceTable:
         return iter(list(self._by_rid.values()))
 
     def get(self, rid: int) -> Resource | None:
-        """The resource of that id."""
+        """Return the resource with this ID."""
         return self._by_rid.get(rid)
 
     def uri(self, rid: int) -> str:
-        """What the id stands for; empty when nobody has defined it."""
+        """Return the URI of an ID, or "" if it is undefined."""
         found = self._by_rid.get(rid)
         return found.spec.uri if found else ""
 
     def exactly(self, uri: str) -> list[int]:
-        """The ids of that very URI or pattern."""
+        """Return the IDs of exactly this URI or pattern."""
         return self._by_uri.exactly(uri)
 
     def matching(self, uri: str) -> list[int]:
-        """The ids of every URI and pattern that matches."""
+        """Return the IDs of all matching URIs and patterns."""
         return self._by_uri.matching(uri)
 
     def hold(self, owner: int, rid: int, spec: ResourceSpec, until: float = -inf) -> bool:
-        """One more defines it, who agrees with the others; whether it is new. `until`: it is tentative as long."""
+        """Add an owner whose compatible definition is tentative until `until`. Return whether the resource is new."""
         resource = self._by_rid.get(rid)
         new = resource is None
         if resource is None:
@@ -84,7 +86,7 @@ class ResourceTable:
         return new
 
     def release(self, owner: int, rid: int) -> ResourceSpec | None:
-        """One less defines it; what it stood for, if that was the last one."""
+        """Remove an owner. Return the definition if that was its last owner."""
         resource = self._by_rid.get(rid)
         if resource is None or resource.holders.pop(owner, None) is None or resource.holders:
             return None
@@ -93,10 +95,10 @@ class ResourceTable:
         return resource.spec
 
     def choose(self, uri: str, attempt: int) -> int:
-        """An id for a URI: one that it has, or else one that is free; `attempt`: so many were taken elsewhere.
+        """Return the existing ID of a URI, or else a free one. `attempt` counts the earlier collisions.
 
-        It begins where the URI's checksum says, so that nodes which define a resource at the same moment mostly choose
-        the same id without a word, and different ones for different resources.
+        The search starts at the URI's checksum, so nodes that define resources concurrently usually pick the same ID
+        for the same URI and different IDs for different URIs.
         """
         known = self._by_uri.exactly(uri)
         if known:
@@ -108,14 +110,14 @@ class ResourceTable:
 
 
 class IdResolver:
-    """The ids of resources, and those that were declared for all nodes."""
+    """Resolves IDs to URIs. Resources are global; selections and bindings are per node unless declared global."""
 
     def __init__(self) -> None:
         self.resources = ResourceTable()
         self._globals: dict[int, list[str]] = {}
 
     def uri(self, rid: int, ids: Mapping[int, str]) -> str:
-        """What an id stands for when a node says it that has declared `ids` by itself; empty when that is unknown."""
+        """Return the URI of an ID used by a node whose own selections are `ids`, or "" if it is unknown."""
         found = ids.get(rid)
         if found is None:
             everywhere = self._globals.get(rid)
@@ -123,11 +125,11 @@ class IdResolver:
         return found
 
     def share(self, rid: int, uri: str) -> None:
-        """An id is valid for all nodes; of several meanings the first one counts, for as long as it is there."""
+        """Register a global ID. If it has several meanings, the oldest remaining one applies."""
         self._globals.setdefault(rid, []).append(uri)
 
     def unshare(self, rid: int, uri: str) -> None:
-        """It is no more."""
+        """Remove one meaning of a global ID."""
         uris = self._globals[rid]
         uris.remove(uri)
         if not uris:
@@ -135,33 +137,33 @@ class IdResolver:
 
 
 class QosUser(NamedTuple):
-    """Who uses an id, and what as."""
+    """A publisher or subscriber that uses an ID."""
 
     owner: int
-    """Index of the peer; `OWN` for the node."""
+    """Slot index of the peer, or `OWN`."""
     kind: DeclarationKind
     number: Hashable = 0
-    """Tells several of one owner apart."""
+    """Distinguishes several users with the same owner and kind."""
 
 
 class QosUsage:
-    """By id. Those that tell nothing about quality contradict nothing, and are not kept."""
+    """The QoS that each ID is used with, for checking later definitions. Users that declare no QoS are not stored."""
 
     def __init__(self) -> None:
         self._qos: dict[int, dict[QosUser, DeclaredQos]] = {}
 
     def add(self, rid: int, use: QosUser, qos: DeclaredQos) -> None:
-        """An id is used."""
+        """Record a use of an ID."""
         if qos != UNSPECIFIED_QOS:
             self._qos.setdefault(rid, {})[use] = qos
 
     def remove(self, rid: int, use: QosUser) -> None:
-        """It is used so no more."""
+        """Remove a use of an ID."""
         uses = self._qos.get(rid)
         if uses and uses.pop(use, None) and not uses:
             del self._qos[rid]
 
     def contradiction(self, rid: int, qos: DeclaredQos) -> DeclaredQos | None:
-        """What one that uses the id has told, and a definition contradicts."""
+        """Return the QoS of a user of this ID that conflicts with `qos`, if any."""
         uses = self._qos.get(rid, {})
         return next((used for used in uses.values() if qos_conflict(used, qos)), None)

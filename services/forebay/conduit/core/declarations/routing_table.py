@@ -1,4 +1,4 @@
-"""Who gets what: ids and their meanings, and the subscriptions of the node and of its peers that match them."""
+"""The routing table: finds the local and remote subscriptions that match a sample."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ if TYPE_CHECKING:
 
 
 class HasResourceId(Protocol):
-    """Something that subscribes to a resource or selection."""
+    """A subscription to a resource or selection."""
 
     @property
     def rid(self) -> int:
-        """The resource; below 0 a selection."""
+        """The resource ID; negative for a selection."""
         ...
 
 
@@ -34,19 +34,19 @@ S = TypeVar("S", bound=HasResourceId)
 
 
 class MatchIndex(Generic[S]):
-    """A look-up costs in proportion to what it finds.
+    """Subscriptions indexed by ID and URI. The cost of a lookup is proportional to its result.
 
-    A resource may be used before it is defined: what subscribes to its id is found by its URI once there is one.
+    An ID may be subscribed to before it is defined. The subscription is indexed by URI as soon as there is one.
     """
 
     def __init__(self) -> None:
         self._by_rid: dict[int, list[S]] = {}
         self._by_uri: UriIndex[S] = UriIndex()
         self._selected: dict[S, str] = {}
-        """URIs of those that subscribe to selections, or to ids that stand for them with one peer alone."""
+        """URIs of the subscriptions to selections and to peer-local IDs."""
 
     def add(self, subscription: S, uri: str, *, peer_local: bool = False) -> None:
-        """`uri`: what its id stands for, empty when that is not known; `peer_local`: with its peer alone."""
+        """Add a subscription. `uri` is empty if unknown; `peer_local` means that the ID is specific to its peer."""
         if subscription.rid >= 0 and not peer_local:
             self._by_rid.setdefault(subscription.rid, []).append(subscription)
         else:
@@ -55,7 +55,7 @@ class MatchIndex(Generic[S]):
             self._by_uri.add(uri, subscription)
 
     def remove(self, subscription: S, uri: str) -> None:
-        """Take it away again."""
+        """Remove a subscription."""
         if subscription not in self._selected:
             rest = self._by_rid[subscription.rid]
             rest.remove(subscription)
@@ -67,21 +67,21 @@ class MatchIndex(Generic[S]):
             self._by_uri.remove(uri, subscription)
 
     def defined(self, rid: int, uri: str) -> None:
-        """An id has got a meaning."""
+        """Index the subscriptions to an ID under its newly defined URI."""
         for subscription in self._by_rid.get(rid, ()):
             self._by_uri.add(uri, subscription)
 
     def undefined(self, rid: int, uri: str) -> None:
-        """It has it no more."""
+        """Undo `defined`."""
         for subscription in self._by_rid.get(rid, ()):
             self._by_uri.remove(uri, subscription)
 
     def for_id(self, rid: int) -> Sequence[S]:
-        """What subscribes to that very id."""
+        """Return the subscriptions to exactly this ID."""
         return self._by_rid.get(rid, ()) if rid >= 0 else [each for each in self._selected if each.rid == rid]
 
     def find(self, rid: int, uri: str) -> list[S]:
-        """What subscribes to that id, or to one whose URI matches."""
+        """Return the subscriptions to this ID or to a matching URI or pattern."""
         found = list(self._by_rid.get(rid, ())) if rid >= 0 else []
         if uri:
             others = self._by_uri.matching(uri)
@@ -90,26 +90,26 @@ class MatchIndex(Generic[S]):
 
 
 class SampleTargets(NamedTuple):
-    """Whom the samples of a resource are for."""
+    """The destinations of a resource's samples."""
 
     peers: tuple[int, ...]
-    """Indexes of the peers that get them as they are written."""
+    """Slot indexes of the peers with push subscriptions."""
     buffered: tuple[RemoteSubscription, ...]
-    """Subscriptions that they are kept for."""
+    """Pull and periodic subscriptions, for which samples are buffered."""
     catching_up: bool
-    """Whether one of those peers has not got the last samples that it asked for: fresh ones wait."""
+    """Whether one of the peers is still receiving history, so that new samples must wait."""
     own: tuple[Subscription, ...]
-    """The node's own subscribers that get them as they are written."""
+    """Local push subscriptions."""
     uri: str
-    """What the resource stands for; empty when nobody has defined it."""
+    """The resource's URI; empty if it is undefined."""
 
 
 MAX_CACHED = 16384
-"""Look-ups that are remembered; peers may name as many ids and URIs as they like."""
+"""Maximum cached lookups. Peers can send any number of distinct IDs and URIs."""
 
 
 class RoutingTable:
-    """Look-ups are remembered until anything changes. Whoever changes something holds `lock`."""
+    """Resource IDs and subscriptions, with lookups cached until the next change. Hold `lock` to make changes."""
 
     def __init__(self, remotes: Mapping[int, PeerDeclarations]) -> None:
         self.lock = RLock()
@@ -117,19 +117,19 @@ class RoutingTable:
         self.uses = QosUsage()
         self.remotes = remotes
         self.unicast_slots: dict[int, int] = {}
-        """Of unicast resources that the node publishes: the peer that has the one place."""
+        """Slot index of the chosen subscriber, for each unicast resource that this node publishes."""
         self._remote: MatchIndex[RemoteSubscription] = MatchIndex()
         self._own: MatchIndex[Subscription] = MatchIndex()
         self._targets: dict[int | str, SampleTargets] = {}
         self._recipients: dict[object, Recipients] = {}
 
     def changed(self) -> None:
-        """What was looked up may no longer hold."""
+        """Invalidate the cached lookups."""
         self._targets = {}
         self._recipients = {}
 
     def hold(self, owner: int, rid: int, spec: ResourceSpec, until: float) -> bool:
-        """One more defines a resource; whether it is new."""
+        """Add an owner to a resource definition and return whether the resource is new."""
         new = self.names.resources.hold(owner, rid, spec, until)
         if new:
             self._remote.defined(rid, spec.uri)
@@ -138,7 +138,7 @@ class RoutingTable:
         return new
 
     def release(self, owner: int, rid: int) -> ResourceSpec | None:
-        """One less defines it; what it stood for, if that was the last one."""
+        """Remove an owner from a resource definition. Return the definition if that was its last owner."""
         gone = self.names.resources.release(owner, rid)
         if gone is not None:
             self._remote.undefined(rid, gone.uri)
@@ -147,31 +147,31 @@ class RoutingTable:
         return gone
 
     def add_remote(self, subscription: RemoteSubscription, uri: str) -> None:
-        """A peer subscribes."""
+        """Add a peer's subscription."""
         self._remote.add(subscription, uri, peer_local=subscription.peer_local)
         self.changed()
 
     def remove_remote(self, subscription: RemoteSubscription) -> None:
-        """It does no more."""
+        """Remove a peer's subscription."""
         self._remote.remove(subscription, self.names.resources.uri(subscription.rid))
         self.changed()
 
     def add_own(self, subscription: Subscription, uri: str, *, settled: bool = True) -> None:
-        """The node subscribes; if its id is not settled, to what matches the URI."""
+        """Add a local subscription. If its ID is not settled, it is matched by URI only."""
         self._own.add(subscription, uri, peer_local=not settled)
         self.changed()
 
     def remove_own(self, subscription: Subscription) -> None:
-        """It does no more."""
+        """Remove a local subscription."""
         self._own.remove(subscription, self.names.resources.uri(subscription.rid))
         self.changed()
 
     def subscriptions(self, rid: int, uri: str) -> list[RemoteSubscription]:
-        """Those of peers that match."""
+        """Return the matching subscriptions of peers."""
         return self._remote.find(rid, uri)
 
     def targets(self, rid: int, ids: Mapping[int, str]) -> SampleTargets:
-        """Whom the node's samples of a resource are for; `ids` are those that the node has declared."""
+        """Return the destinations of local samples of a resource. `ids` are this node's selections."""
         targets = self._targets.get(rid)
         if targets is None:
             with self.lock:
@@ -179,7 +179,7 @@ class RoutingTable:
         return targets
 
     def targets_for_uri(self, uri: str) -> SampleTargets:
-        """Whom samples are for that are written by URI."""
+        """Return the destinations of local samples that are written by URI."""
         targets = self._targets.get(uri)
         if targets is None:
             with self.lock:
@@ -189,7 +189,7 @@ class RoutingTable:
         return targets
 
     def recipients(self, remote: PeerDeclarations, sample: Data | WriteData) -> Recipients:
-        """The node's own subscribers of a sample of a peer."""
+        """Return the local subscribers of a peer's sample."""
         key = _key(remote, sample)
         found = self._recipients.get(key)
         if found is None and not isinstance(sample, Data) and uri_error(sample.uri):
@@ -202,21 +202,21 @@ class RoutingTable:
         return found
 
     def open(self, remote: PeerDeclarations, rid: int) -> None:
-        """The peer has given all that the node's subscription of that id asks for at first."""
+        """Record that a peer has finished sending history for the local subscription to `rid`."""
         if rid not in remote.opened and self._own.for_id(rid):
             with self.lock:
                 remote.opened.add(rid)
                 self.changed()
 
     def close(self, rid: int) -> None:
-        """There is no such subscription any more; the next one of that id asks again."""
+        """Reset the history state of a removed subscription, so that the next one to `rid` waits for history again."""
         for remote in self.remotes.values():
             remote.opened.discard(rid)
 
     def _find_targets(self, rid: int, uri: str, *, by_id: bool = True) -> SampleTargets:
         found = self._remote.find(rid, uri)
         if by_id:
-            # Who has not read yet what the id stands for would take the sample for nothing.
+            # A peer that has not received the ID's definition yet would discard the sample.
             found = [each for each in found if _knows(self.remotes[each.peer.index], each, rid)]
         for holder in [
             self.unicast_slots[each] for each in (rid, *self.names.resources.exactly(uri)) if each in self.unicast_slots
@@ -246,7 +246,7 @@ def _pushed(subscriptions: list[Subscription]) -> tuple[Subscription, ...]:
 
 
 def _knows(remote: PeerDeclarations, subscription: RemoteSubscription, rid: int) -> bool:
-    """Whether the peer knows what an id of the node means."""
+    """Return whether a peer can resolve one of this node's IDs."""
     return remote.caught_up or (subscription.rid == rid and not subscription.peer_local)
 
 

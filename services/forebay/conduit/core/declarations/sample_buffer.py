@@ -1,4 +1,4 @@
-"""Samples that are kept for subscribers of peers: until they are pulled, or until their time comes."""
+"""Buffers samples for the pull and periodic subscriptions of peers."""
 
 from __future__ import annotations
 
@@ -17,21 +17,21 @@ if TYPE_CHECKING:
 
 
 class SampleBuffer:
-    """Answers pulls, and gives samples to periodic subscribers while these are open.
+    """Serves pull requests, and sends buffered samples to periodic subscriptions while their window is open.
 
-    What it sends has the subscription's id as the first, and that of the resource that was written as the second; an
-    answer to a pull ends with a second id of 0.
+    Each sample carries the subscription's ID as `rid` and the written resource's ID as `prid`. A `prid` of 0 ends the
+    reply to a pull.
     """
 
     def __init__(self, max_bytes: int, actions: DeferredActions) -> None:
-        """`max_bytes`: of what is kept for one subscription."""
+        """`max_bytes` limits the buffer of each subscription."""
         self._max_bytes = max_bytes
         self._actions = actions
         self._waiting: dict[RemoteSubscription, None] = {}
-        """Periodic ones that get something once they are open."""
+        """Periodic subscriptions to serve when their window next opens."""
 
     def keep(self, subscriptions: Sequence[RemoteSubscription], rid: int, samples: Sequence[bytes], now: float) -> None:
-        """Samples were written."""
+        """Buffer newly written samples."""
         for subscription in subscriptions:
             subscription.kept.extend((rid, sample) for sample in samples)
             nbytes = sum(len(sample) for _, sample in subscription.kept)
@@ -41,7 +41,7 @@ class SampleBuffer:
                 self._serve(subscription, now)
 
     def pull(self, subscription: RemoteSubscription, limit: int | None, now: float) -> bool:
-        """A peer asks for what is kept; whether its subscription is one that may."""
+        """Serve a pull request, or return False if the subscription's mode does not allow pulls."""
         if subscription.mode not in PULLING:
             return False
         room = subscription.kept.maxlen or 0
@@ -50,16 +50,16 @@ class SampleBuffer:
         return True
 
     def forget(self, subscription: RemoteSubscription) -> None:
-        """There is no such subscription any more."""
+        """Stop serving a removed subscription."""
         self._waiting.pop(subscription, None)
 
     def housekeep(self, now: float) -> None:
-        """Serve those whose time has come."""
+        """Serve the subscriptions whose window has opened."""
         for subscription in list(self._waiting):
             self._serve(subscription, now)
 
     def due(self, now: float) -> float:
-        """When `housekeep` has something to do."""
+        """Return the time at which `housekeep` next has work."""
         return min((opens_at(each.period, each.since, now) for each in self._waiting), default=inf)
 
     def _serve(self, subscription: RemoteSubscription, now: float) -> None:
@@ -83,9 +83,10 @@ def _sample(rid: int, prid: int, payload: bytes) -> Data:
 
 
 def opens_at(period: Period | None, since: float, now: float) -> float:
-    """When it is open next: `now` if it is; without a period it always is. All but the period in seconds.
+    """Return the time at which a subscription's window next opens: `now` if it is open or there is no period.
 
-    The period counts from `since`, when the subscription was declared: clocks of nodes have no origin in common.
+    The period counts from `since`, the time of the declaration, because the nodes' clocks have no common origin. Times
+    are in seconds, except within `period`.
     """
     if period is None:
         return now

@@ -1,4 +1,4 @@
-"""What can be set of a node's declarations."""
+"""Limits and timeouts of the declaration layer."""
 
 from __future__ import annotations
 
@@ -10,36 +10,36 @@ from forebay.conduit.core.uri.syntax import MAX_URI
 
 @dataclass(frozen=True)
 class DeclarationSettings:
-    """Limits of what peers may declare, and times in seconds."""
+    """Limits on declarations, and related timeouts in seconds."""
 
     max_uri: int = MAX_URI
-    """Characters of the longest URI."""
+    """Maximum URI length in characters."""
     max_declarations: int = 16384
-    """Declarations that are kept of one peer; of more the peer is told NO_SPACE."""
+    """Maximum declarations per peer. Further ones get NO_SPACE."""
     max_pending: int = 1024
-    """Declarations in one transaction of a peer; of more it is told TRANSACTION_SIZE."""
+    """Maximum declarations in one transaction of a peer. A larger one gets TRANSACTION_SIZE."""
     batch: int = 64
-    """Declarations of the history that go to a late joiner at once; the next ones go when there is room."""
+    """Number of log entries sent to a peer at a time."""
     retry_first: float = 0.02
-    """About how long a definition that lost against another one waits before it tries again,"""
+    """Approximate initial backoff of a definition that lost against a concurrent one."""
     retry_max: float = 1.0
-    """and what that grows to."""
+    """Approximate maximum backoff."""
     answer_timeout: float = 30.0
-    """A peer that has not answered by then refuses."""
+    """Time after which a missing reply counts as a refusal."""
     tentative_for: float = 5.0
-    """How long a peer's definition counts as tentative if the peer does not confirm it, as zhe programs never do."""
+    """Time that a peer's unconfirmed definition stays tentative. zhe never confirms one."""
     kept_samples: int = 64
-    """Samples that are kept for each subscriber that pulls, or gets them at certain times; older ones are dropped."""
+    """Maximum samples buffered per pull or periodic subscription. The oldest are dropped."""
     history_bytes: int = 1 << 20
-    """Octets that the last samples of one resource, kept for late subscribers, have together at most."""
+    """Maximum size of one resource's history."""
     kept_bytes: int = 1 << 20
-    """Octets that the samples which are kept for one such subscriber have together at most."""
+    """Maximum bytes buffered per pull or periodic subscription."""
     max_queries: int = 1024
-    """Queries of the node that wait for answers, and of one peer that wait for those of programs."""
+    """Maximum open queries of this node, and of each peer."""
     max_unsent: int = 16384
-    """A peer that so many messages wait for, because it does not acknowledge what it was told, loses its session."""
+    """Number of blocked writes to a peer at which its session is closed for not acknowledging."""
     max_implicit: int = 1024
-    """URIs that were written by name and defined for that; ids that nobody keeps samples of are forgotten beyond it."""
+    """Number of implicitly defined resources above which those without buffered samples are withdrawn."""
 
     def __post_init__(self) -> None:
         for name, value in vars(self).items():

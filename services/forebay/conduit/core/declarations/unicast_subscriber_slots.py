@@ -1,7 +1,7 @@
-"""Who has the one place of a unicast resource that the node publishes.
+"""Chooses the single subscriber of each unicast resource that this node publishes.
 
-The first one keeps it. Of several that come at the same moment, or were there before the publisher, it is the one with
-the lowest peer id, so that two publishers choose the same one.
+The first subscriber keeps the slot. Among subscribers that arrive at about the same time, or that predate the
+publisher, the lowest peer ID wins, so that different publishers choose the same one.
 """
 
 from __future__ import annotations
@@ -23,36 +23,36 @@ if TYPE_CHECKING:
     from forebay.conduit.core.session.peer import Peer
 
 TIE_BREAK_WINDOW = 1.0
-"""Seconds after a place was opened or taken in which a lower peer id still gets it."""
+"""Seconds after a slot is opened or taken during which a lower peer ID can still take it over."""
 
 
 class UnicastSubscriberSlots:
-    """By the id of the resource. Subscriptions without the place stay in the books, and take it when it is free."""
+    """Subscriber slots by resource ID. A subscription that loses stays registered and gets the slot when it is free."""
 
     def __init__(self, routing: RoutingTable, actions: DeferredActions, host: DeclarationHost) -> None:
         self._routing = routing
         self._actions = actions
         self._host = host
         self._opened: dict[int, float] = {}
-        """Since when the node publishes each resource, unicast or not."""
+        """Time since which this node has published each resource, unicast or not."""
         self._taken: dict[int, float] = {}
-        """Since when each place has been taken."""
+        """Time at which each slot was taken."""
 
     def open(self, rid: int, now: float) -> None:
-        """The node publishes a resource."""
+        """Record that this node publishes a resource."""
         if rid not in self._opened:
             self._opened[rid] = now
             self.settle([rid], now)
 
     def close(self, rid: int) -> None:
-        """It does no more."""
+        """Record that this node no longer publishes a resource."""
         self._opened.pop(rid, None)
         self._taken.pop(rid, None)
         if self._routing.unicast_slots.pop(rid, None) is not None:
             self._routing.changed()
 
     def holder(self, subscription: RemoteSubscription, uri: str, now: float) -> bytes | None:
-        """Id of the peer that has the place that a new subscription of that very resource asks for; it keeps it."""
+        """Return the ID of the peer that keeps the slot against a new subscription, or None if there is none."""
         rid = subscription.rid
         peer = self._peer(rid)
         if peer is None or all(each.peer is not peer for each in self._routing.subscriptions(rid, uri)):
@@ -62,11 +62,11 @@ class UnicastSubscriberSlots:
         return peer.peer_id
 
     def changed(self, rid: int, uri: str, now: float) -> None:
-        """Subscriptions of that id or pattern have changed, or what it stands for."""
+        """Reassign the slots affected by a change to the subscriptions or the definition of an ID or pattern."""
         self.settle((rid, *(self._routing.names.resources.matching(uri) if uri else ())), now)
 
     def settle(self, rids: Iterable[int], now: float) -> None:
-        """Give places away, and tell those who have lost or not got them."""
+        """Assign the slots of these resources and notify the subscribers that lose."""
         with self._routing.lock:
             for rid in dict.fromkeys(rids):
                 resource = self._routing.names.resources.get(rid)
@@ -76,13 +76,13 @@ class UnicastSubscriberSlots:
     def refuse(
         self, rid: int, uri: str, subscription: RemoteSubscription, holder: bytes, *, answered: bool = False
     ) -> None:
-        """A subscription does not get the place; `answered`: its peer has asked, and is answered."""
+        """Report that a subscription did not get the slot. `answered` means that its transaction result says so."""
         peer = subscription.peer
         reason = f"the resource is unicast and peer {holder.hex()} already subscribes to it"
         self._actions.emit(
             DeclarationEvent(DeclarationChange.REFUSED, DeclarationKind.SUBSCRIBER, peer.peer_id, rid, uri, reason)
         )
-        # A zhe program expects no result but of what it has asked; a pattern may be for other resources too.
+        # zhe expects no unsolicited results, and a pattern subscription may also cover other resources.
         if subscription.rid == rid and not answered and self._host.agreement(peer) != NO_EXTRAS:
             self._actions.declare(peer, [Result(LATE_COMMIT, ResultStatus.OTHER, rid)])
 

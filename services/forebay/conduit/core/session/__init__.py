@@ -1,1 +1,1 @@
-"""Sessions with peers: scouting, opening, leases, and their end."""
+"""Peer sessions: discovery (scouting), opening, leases and expiry."""

@@ -1,4 +1,4 @@
-"""What a node tells of its peers."""
+"""Events that report peers connecting and disconnecting."""
 
 from __future__ import annotations
 
@@ -10,21 +10,21 @@ if TYPE_CHECKING:
 
 
 class PeerChange(Enum):
-    """What happened to a session."""
+    """Kind of session change."""
 
     CONNECTED = "connected"
     DISCONNECTED = "disconnected"
     RECONNECTED = "reconnected"
-    """The peer had restarted, or had lost the session: what it had declared is void, and a new session is there."""
+    """The peer restarted or lost its session. A new session is established and its earlier declarations are void."""
 
 
 class PeerEvent(NamedTuple):
-    """One change of one session."""
+    """A change of one session."""
 
     change: PeerChange
     peer_id: bytes
     address: Hashable
     previous: bytes | None = None
-    """RECONNECTED: the id that the peer had before; the same one when it did not restart."""
+    """For RECONNECTED, the peer's previous ID. It is unchanged if the peer did not restart."""
     reason: str = ""
-    """DISCONNECTED: why."""
+    """For DISCONNECTED, the cause."""

@@ -1,8 +1,8 @@
-"""What nodes of our own kind add to SCOUT, OPEN and ACCEPT, as a vendor's properties that others skip.
+"""Vendor properties that identify the sender and its session in SCOUT, OPEN and ACCEPT.
 
-A SCOUT says whose it is, so that a peer that restarted at the same address is known at once. OPEN and ACCEPT say which
-session of their sender they belong to: its numbers rise, so that one that was duplicated in the network, or late, is
-told from one of a peer that has lost its session.
+SCOUT carries the peer ID, so a peer that restarted at the same address is recognised immediately. OPEN and ACCEPT carry
+an increasing session number, which distinguishes a duplicated or delayed message from one sent by a peer that lost its
+session. Other implementations ignore these properties.
 """
 
 from __future__ import annotations
@@ -17,33 +17,33 @@ if TYPE_CHECKING:
 PEER_ID = 33
 """Property of SCOUT: the sender's peer id."""
 SESSION = 35
-"""Property of OPEN and ACCEPT: the sender's number of this session, 8 octets, big-endian."""
+"""Property of OPEN and ACCEPT: the sender's session number, 8 bytes, big-endian."""
 SESSION_BYTES = 8
 INCARNATION_BITS = 32
 MASK = (1 << 8 * SESSION_BYTES) - 1
 
 
 def with_session(properties: Properties, session: int) -> Properties:
-    """The properties and the number of a session."""
+    """Return the properties with the session number appended."""
     return (*properties, (SESSION, (session & MASK).to_bytes(SESSION_BYTES, "big")))
 
 
 def read_session(properties: Properties) -> int | None:
-    """The number of the sender's session; None where it does not tell."""
+    """Return the sender's session number, or None if it is absent."""
     value = property_value(properties, SESSION)
     return int.from_bytes(value, "big") if value is not None and len(value) == SESSION_BYTES else None
 
 
 def read_peer_id(properties: Properties) -> bytes | None:
-    """Whose SCOUT it is; None where it does not tell."""
+    """Return the peer ID in a SCOUT, or None if it is absent."""
     return property_value(properties, PEER_ID)
 
 
 def is_later(session: int, other: int) -> bool:
-    """Whether a session began after another one of the same node; the numbers wrap."""
+    """Return whether `session` started after `other` on the same node, allowing for wraparound."""
     return 0 < (session - other & MASK) <= MASK >> 1
 
 
 def session_incarnation(session: int | None) -> int | None:
-    """The life of the node that began a session; None where it does not tell."""
+    """Return the incarnation of the node that started a session, or None if the session number is unknown."""
     return None if session is None else session >> INCARNATION_BITS

@@ -1,4 +1,4 @@
-"""One peer: where it is, what is known of it, and the state of the session with it."""
+"""Per-peer session state, and the table that finds peers by slot, ID or address."""
 
 from __future__ import annotations
 
@@ -17,22 +17,22 @@ if TYPE_CHECKING:
 
 
 class PeerState(Enum):
-    """Where the session stands."""
+    """State of the session with a peer."""
 
     UNKNOWN = "unknown"
-    """There is none; the peer's slot is free."""
+    """No session; the peer's slot is free."""
     OPENING = "opening"
-    """OPENs are sent; `tries` counts them."""
+    """OPEN has been sent; `tries` counts the attempts."""
     ESTABLISHED = "established"
     EXPIRED = "expired"
-    """It has ended, but its receivers may still be active: nothing more is received, and housekeeping cleans up."""
+    """Ended. Receiver threads may still be active, but no new datagram is accepted. Housekeeping cleans up."""
 
 
 class Peer:
-    """A slot's peer.
+    """A remote node and the session with it.
 
-    While a session is OPENING, housekeeping alone moves `next_open`; once it is ESTABLISHED, the receive path alone
-    moves `heard`. The two do not share a field, so that neither has to look whose turn it is.
+    While the session is OPENING, only housekeeping writes `next_open`. Once it is ESTABLISHED, only the receive path
+    writes `heard`. The two are separate fields so that neither side has to coordinate with the other.
     """
 
     __slots__ = (
@@ -62,61 +62,61 @@ class Peer:
 
     def __init__(self, index: int, address: Hashable, session: int) -> None:
         self.index = index
-        """Of its slot, and so of its unicast conduit, which is -index - 1."""
+        """Slot index. The ID of the peer's unicast conduit is -index - 1."""
         self.address = address
         self.session = session
-        """Own number of the session."""
+        """This node's number for the session."""
         self.remote_session: int | None = None
-        """The peer's number of it; None: it does not tell."""
+        """The peer's number for the session, if it sends one."""
         self.peer_id = b""
         """Empty until it is known."""
         self.previous: bytes | None = None
-        """Id of the peer in whose place this one came."""
+        """ID of the peer that this one replaced."""
         self.state = PeerState.UNKNOWN
         self.tries = 0
-        """OPENs sent without an answer."""
+        """Unanswered OPENs."""
         self.next_open = 0.0
         self.open_sent_at = -inf
-        """When the last OPEN was sent."""
+        """Time of the last OPEN."""
         self.extras = NO_EXTRAS
-        """What was agreed on with it."""
+        """The negotiated extensions."""
         self.long_conduit = -1
-        """The conduit whose numbers are long, if that was agreed."""
+        """The conduit with 28-bit sequence numbers, or -1."""
         self.lease = inf
-        """Seconds, as the peer advertised them."""
+        """The lease that the peer advertised, in seconds."""
         self.heard = 0.0
-        """When its last datagram came."""
+        """Time of the last datagram from the peer."""
         self.sent = 0.0
-        """When the last datagram went to it alone."""
+        """Time of the last unicast datagram to the peer."""
         self.established_at = 0.0
         self.reason = ""
-        """Why it expired."""
+        """Cause of the expiry."""
         self.close_reason: int | None = None
-        """EXPIRED: with what the peer is told so by a CLOSE; None: it knows already, or is gone."""
+        """Reason code of the CLOSE to send after expiry; None if the peer already knows or is unreachable."""
         self.replaced = False
-        """EXPIRED: another session has taken its place already."""
+        """Whether a new session has already replaced this expired one."""
         self.announced = False
-        """Whether others were told of the session."""
+        """Whether the session has been reported to the `SessionListener`."""
         self._active = 0
         self._lock = Lock()
 
     @property
     def active(self) -> int:
-        """How many receivers are at work on its datagrams."""
+        """Number of threads that are processing datagrams of this peer."""
         return self._active
 
     @property
     def lease_ends(self) -> float:
-        """When the peer is taken for dead, unless something comes from it."""
+        """Time at which the session expires unless another datagram arrives."""
         return self.heard + self.lease
 
     def agree(self, extras: Extras) -> None:
-        """That holds for the session, which is not there yet."""
+        """Store the negotiated extensions. Call this before the session is established."""
         self.extras = extras
         self.long_conduit = extras.conduits if extras.number_bits == LONG_NUMBER_BITS else -1
 
     def enter(self) -> bool:
-        """A receiver takes one of its datagrams, if there is a session; `leave` has to follow."""
+        """Start processing a datagram, or return False if there is no session. On success, call `leave` afterwards."""
         with self._lock:
             if self.state is not PeerState.ESTABLISHED:
                 return False
@@ -124,12 +124,12 @@ class Peer:
             return True
 
     def leave(self) -> None:
-        """The receiver is done."""
+        """Finish processing a datagram."""
         with self._lock:
             self._active -= 1
 
     def establish(self) -> bool:
-        """The session is there, unless it was given up in the meantime."""
+        """Mark the session as established, or return False if it has expired in the meantime."""
         with self._lock:
             if self.state not in {PeerState.UNKNOWN, PeerState.OPENING}:
                 return False
@@ -137,7 +137,7 @@ class Peer:
             return True
 
     def expire(self, reason: str, close_reason: int | None = None) -> None:
-        """End the session; `close_reason` is told to the peer. Housekeeping does the rest."""
+        """End the session. Housekeeping cleans up and sends `close_reason` to the peer."""
         with self._lock:
             if self.state in {PeerState.ESTABLISHED, PeerState.OPENING}:
                 self.state = PeerState.EXPIRED
@@ -146,11 +146,11 @@ class Peer:
 
 
 class PeerTable:
-    """Peers by the index of their slot; loops go over used slots only."""
+    """The peers of a node, in numbered slots. Iteration visits only the used slots."""
 
     def __init__(self, size: int) -> None:
         self.group_sent = 0.0
-        """When something last went out that reaches all peers at once."""
+        """Time of the last multicast datagram."""
         self._size = size
         self._slots: Slots[Peer] = Slots()
         self._by_id: dict[bytes, Peer] = {}
@@ -163,37 +163,37 @@ class PeerTable:
         return iter(self._slots.all())
 
     def at(self, index: int) -> Peer | None:
-        """The peer in a slot."""
+        """Return the peer in a slot."""
         return self._slots.get(index)
 
     def by_id(self, peer_id: bytes) -> Peer | None:
-        """The peer of that id."""
+        """Return the peer with this ID."""
         return self._by_id.get(peer_id)
 
     def by_address(self, address: Hashable) -> Peer | None:
-        """The peer whose datagrams come from there."""
+        """Return the peer with this source address."""
         return self._by_address.get(address)
 
     def add(self, address: Hashable, session: int) -> Peer | None:
-        """A peer at that address, in place of any other there; None when all slots are used."""
+        """Add a peer, taking over the address from any other peer. Return None if all slots are used."""
         if len(self._slots) >= self._size:
             return None
         peer = self._by_address[address] = self._slots.add(lambda index: Peer(index, address, session))
         return peer
 
     def name(self, peer: Peer, peer_id: bytes) -> None:
-        """The peer's id has become known."""
+        """Record a peer's ID."""
         peer.peer_id = peer_id
         self._by_id[peer_id] = peer
 
     def move(self, peer: Peer, address: Hashable) -> None:
-        """The peer's datagrams come from another address."""
+        """Change a peer's source address."""
         self._forget_address(peer)
         peer.address = address
         self._by_address[address] = peer
 
     def detach(self, peer: Peer) -> None:
-        """Find the peer neither by id nor by address any more; its slot stays used."""
+        """Remove a peer from the ID and address indexes, but keep its slot."""
         self._forget_address(peer)
         if self._by_id.get(peer.peer_id) is peer:
             del self._by_id[peer.peer_id]

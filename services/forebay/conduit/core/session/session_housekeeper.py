@@ -1,4 +1,4 @@
-"""The housekeeping of sessions: scouting, OPENs again, leases, keepalives, and the end of what has expired."""
+"""Timer-driven session work: scouting, OPEN retries, lease expiry, keepalives and cleanup."""
 
 from __future__ import annotations
 
@@ -17,40 +17,40 @@ if TYPE_CHECKING:
 
 
 class SessionListener(Protocol):
-    """What depends on sessions. All of it is called by housekeeping alone."""
+    """Callbacks for session changes. Only housekeeping calls them."""
 
     def add_peer(self, peer: Peer, now: float) -> None:
-        """The session is established: the peer becomes a member of conduits, and gets declarations."""
+        """Add a newly established peer to the conduits and send it the declarations."""
         ...
 
     def remove_peer(self, peer: Peer, now: float) -> None:
-        """There is no session, or none any more: nothing of the peer stays."""
+        """Discard all state of a peer whose session ended or never opened."""
         ...
 
     def notify(self, event: PeerEvent) -> None:
-        """Tell who wants to know."""
+        """Report an event to the node's owner."""
         ...
 
 
 class SessionHousekeeper:
-    """Moves sessions on as time goes by. All times are monotonic, in seconds."""
+    """Runs the session timers. Times are monotonic, in seconds."""
 
     def __init__(self, sessions: SessionManager, listener: SessionListener) -> None:
         self._sessions = sessions
         self._listener = listener
         self._scouts = 0
         self._static_peers: Sequence[Hashable] = sessions.settings.static_peers
-        """Addresses that are scouted one by one; names of them may come to stand for others."""
+        """Addresses scouted by unicast. They change when host names resolve differently."""
         self._next_scout = inf if sessions.settings.scout_interval == inf else -inf
 
     def seek(self, addresses: Sequence[Hashable]) -> None:
-        """Scout these addresses one by one from now on, and no others; at once when there are new ones."""
+        """Replace the addresses that are scouted by unicast. New ones are scouted immediately."""
         if self._next_scout < inf and not set(addresses).issubset(self._static_peers):
             self._next_scout = -inf
         self._static_peers = addresses
 
     def run(self, now: float) -> list[AddressedMessage]:
-        """Do what is due; returns what is to be sent."""
+        """Do the work that is due and return the messages to send."""
         with self._sessions.lock:
             return self._run(now)
 
@@ -58,13 +58,13 @@ class SessionHousekeeper:
         addressed: list[AddressedMessage] = []
         for peer in self._sessions.peers:
             addressed += self._check_peer(peer, now)
-        # After those that expired: what replaces a session finds its predecessor gone.
+        # Add new peers after removing expired ones, so that a session never overlaps the one it replaces.
         while self._sessions.fresh:
             self._add_peer(self._sessions.fresh.popleft(), now)
         return addressed + self._scout(now) + self._keep_alive(now)
 
     def due(self) -> float:
-        """When `run` has something to do."""
+        """Return the time at which `run` next has work."""
         due = self._next_scout
         keepalive = self._sessions.settings.keepalive_interval
         for peer in self._sessions.peers:
@@ -103,7 +103,7 @@ class SessionHousekeeper:
     def _remove_peer(self, peer: Peer, now: float) -> list[AddressedMessage]:
         self._sessions.peers.remove(peer)
         peer.state = PeerState.UNKNOWN
-        # Something of it may have been received before others were told of the session.
+        # Messages may have been received before the session was announced.
         self._listener.remove_peer(peer, now)
         if peer.announced and not peer.replaced:
             event = PeerEvent(PeerChange.DISCONNECTED, peer.peer_id, peer.address, reason=peer.reason)
@@ -126,13 +126,13 @@ class SessionHousekeeper:
         ]
 
     def _absent(self) -> list[object]:
-        """The addresses of static peers without a session."""
+        """Return the addresses of the static peers that have no session."""
         peers = self._sessions.peers
         found = ((address, peers.by_address(address)) for address in self._static_peers)
         return [address for address, peer in found if peer is None or peer.state is not PeerState.ESTABLISHED]
 
     def _keep_alive(self, now: float) -> list[AddressedMessage]:
-        """To the one peer that has heard nothing for long; to all when it is more than one."""
+        """Send a keepalive to the one peer that is due, or to all peers if several are."""
         settings = self._sessions.settings
         interval, group_sent = settings.keepalive_interval, self._sessions.peers.group_sent
         silent = [

@@ -1,4 +1,4 @@
-"""The receive path of sessions: what peers say of themselves, and what is answered."""
+"""Handling of received session messages: SCOUT, HELLO, OPEN, ACCEPT, CLOSE and KEEPALIVE."""
 
 from __future__ import annotations
 
@@ -26,45 +26,47 @@ MAX_OWN_ADDRESSES = 16
 GROUP_SILENCE = 4.0
 """Seconds without a datagram to the group, just over the default scout interval, after which a node counts as idle."""
 MIN_OPEN_INTERVAL = 0.1
-"""Seconds between two OPENs to a peer that shows that it is there."""
+"""Minimum seconds between OPENs to a peer that is known to be reachable."""
 
 
 class Audience(Enum):
-    """Whom a message is for that is not for one address."""
+    """Destination of a message that is not sent to a single address."""
 
     GROUP = "group"
-    """Whoever listens to the multicast address."""
+    """The multicast group."""
     PEERS = "peers"
-    """Every peer with a session: by the multicast address, or by one copy each where there is none."""
+    """Every peer with a session: by multicast if available, otherwise one copy each."""
 
 
 class AddressedMessage(NamedTuple):
-    """A message and where it goes."""
+    """An outgoing session message and its destination."""
 
     message: SessionMessage
     to: Hashable
     """An address, or an `Audience`."""
     receiver: bytes = b""
-    """Id of the peer that alone may take it; empty: whoever is there."""
+    """ID of the only peer that may accept the message; empty for any."""
 
 
 class SessionManager:
-    """All sessions of a node.
+    """The session state machine of a node.
 
-    What is here changes a peer's state at most to EXPIRED, or to ESTABLISHED from OPENING; housekeeping, which is to be
-    woken then, does what follows from it.
+    Its methods only move a peer to OPENING, ESTABLISHED or EXPIRED. The caller then wakes housekeeping, which carries
+    out the consequences. The `on_` methods return the replies to send.
     """
 
     def __init__(self, settings: SessionSettings, number_bits: int, random: Random, conduits: int = 0) -> None:
-        """`number_bits`: of the numbers of samples, which all peers have to share; `conduits`: those to all peers."""
+        """`number_bits` is the sequence number width that all peers must share; `conduits` counts the multicast
+        ones.
+        """
         self.settings = settings
         self.peers = PeerTable(settings.max_peers)
         self.fresh: deque[Peer] = deque()
-        """Peers whose session has just been established, for housekeeping."""
+        """Newly established peers that housekeeping has not processed yet."""
         self.refused = 0
-        """Peers that were turned away: there was no slot left, or they speak otherwise."""
+        """Peers refused because no slot was free or their protocol parameters differ."""
         self.lock = Lock()
-        """Held by whoever takes a message of a session, or keeps house: never while samples are taken or written."""
+        """Held while handling a session message or housekeeping, never while samples are received or written."""
         self._number_bits = number_bits
         self._own_addresses: set[Hashable] = set()
         self._session = settings.first_session(random)
@@ -72,26 +74,26 @@ class SessionManager:
         if number_bits != DEFAULT_NUMBER_BITS:
             self._properties += (number_property(PropertyId.NUMBER_BITS, number_bits),)
         self.extras = settings.extras
-        """What is offered."""
+        """The extensions that this node offers."""
         if settings.extras != NO_EXTRAS:
             self.extras = settings.extras._replace(conduits=conduits)
             self._properties += (extras_property(self.extras),)
 
     def scout_message(self) -> Scout:
-        """Asks who is there."""
+        """Build a SCOUT."""
         mine = ((PEER_ID, self.settings.peer_id),) if self.settings.extended else ()
         return Scout(self.settings.seeks, mine)
 
     def close_message(self, reason: int) -> Close:
-        """Ends or refuses a session."""
+        """Build a CLOSE."""
         return Close(self.settings.peer_id, reason)
 
     def keepalive_message(self, source: Hashable) -> AddressedMessage:
-        """Tells a peer that there is a session: if it knows of none, it asks for one."""
+        """Build a KEEPALIVE. A peer that has no session responds by opening one."""
         return AddressedMessage(KeepAlive(self.settings.peer_id), source)
 
     def close(self, reason: str, *, peer_id: bytes | None = None, address: Hashable = None) -> None:
-        """End the session with the peer of that id, or at that address. Raises `UnknownPeerError`."""
+        """Close the session with the peer that has this ID or address. Raises `UnknownPeerError`."""
         peers = self.peers
         peer = peers.by_id(peer_id) if peer_id is not None else peers.by_address(address)
         if peer is None or peer.state is not PeerState.ESTABLISHED:
@@ -100,12 +102,12 @@ class SessionManager:
         peer.expire(reason, CloseReason.OK)
 
     def at(self, source: Hashable) -> Peer | None:
-        """The peer that has a session and sends from there."""
+        """Return the peer with an established session at this address."""
         peer = self.peers.by_address(source)
         return peer if peer and peer.state is PeerState.ESTABLISHED else None
 
     def on_scout(self, scout: Scout, source: Hashable, now: float) -> list[AddressedMessage]:
-        """Answer a SCOUT: with HELLO, or with a keepalive if its sender may have missed that it has a session."""
+        """Reply to a SCOUT with HELLO, or with a keepalive if its sender may have missed that it has a session."""
         scouter = read_peer_id(scout.properties)
         if self._is_own(scouter, source) or not scout.mask & self.settings.role:
             return []
@@ -117,7 +119,7 @@ class SessionManager:
         return [AddressedMessage(Hello(self.settings.role, self.settings.locators), source)]
 
     def on_hello(self, hello: Hello, source: Hashable, now: float) -> list[AddressedMessage]:
-        """A node that has no session with this one answers a SCOUT; or it answered one before it had it."""
+        """Handle a HELLO, which means that the sender has no session with this node, or had none when it was sent."""
         if source in self._own_addresses or not hello.mask & self.settings.seeks:
             return []
         peer = self.at(source)
@@ -131,7 +133,7 @@ class SessionManager:
         return self.open_session(source, now, previous=peer.peer_id)
 
     def open_session(self, source: Hashable, now: float, previous: bytes | None = None) -> list[AddressedMessage]:
-        """A node shows that it is there, or that it believes in a session that is none: open one."""
+        """Start opening a session with a node that was discovered, or that assumes a session which does not exist."""
         if source in self._own_addresses:
             return []
         known = self.peers.by_address(source)
@@ -145,13 +147,13 @@ class SessionManager:
         return [self.retry_open(peer, now)]
 
     def retry_open(self, peer: Peer, now: float) -> AddressedMessage:
-        """Ask a peer for a session, once more."""
+        """Build the next OPEN for a peer and count the attempt."""
         peer.tries += 1
         peer.next_open = now + self.settings.open_interval
         return self._open_message(peer, now)
 
     def on_open(self, message: Open, source: Hashable, now: float) -> list[AddressedMessage]:
-        """A peer asks for a session: it gets a new one, unless it has that very session already."""
+        """Handle an OPEN: establish a new session, unless it is a duplicate for the current one."""
         if self._is_own(message.peer_id, source):
             return []
         if message.version != VERSION:
@@ -169,7 +171,7 @@ class SessionManager:
         return [AddressedMessage(self._accept_message(peer), source, peer.peer_id)]
 
     def on_accept(self, message: Accept, source: Hashable, now: float) -> list[AddressedMessage]:
-        """A peer grants a session; or it turns out that it has another one than it had."""
+        """Handle an ACCEPT: establish the session, or reopen it if the peer turns out to have a different one."""
         if message.opener != self.settings.peer_id or message.accepter == self.settings.peer_id:
             return []
         peer = self.peers.by_address(source)
@@ -183,14 +185,14 @@ class SessionManager:
             same = peer.peer_id == message.accepter and not self._is_new(peer, session)
             return [] if same else self._reopen(peer, now)
         if (elsewhere := self._established(message.accepter)) is not None:
-            # It had a session under another address.
+            # The peer had a session at another address.
             self._replace(elsewhere)
             peer.previous = elsewhere.peer_id
         self._establish(peer, message.accepter, message.lease, message.properties, now)
         return []
 
     def on_close(self, message: Close, source: Hashable) -> list[AddressedMessage]:
-        """A peer ends its session, or refuses one."""
+        """Handle a CLOSE, which ends or refuses a session."""
         peer = self._established(message.peer_id)
         if peer is None:
             at = self.peers.by_address(source)
@@ -200,7 +202,7 @@ class SessionManager:
         return []
 
     def on_keepalive(self, message: KeepAlive, source: Hashable, now: float) -> list[AddressedMessage]:
-        """A peer is alive, perhaps at another address than before."""
+        """Handle a KEEPALIVE: renew the lease, and follow the peer if its address changed."""
         if self._is_own(message.peer_id, source):
             return []
         peer = self._established(message.peer_id)
@@ -212,16 +214,16 @@ class SessionManager:
         return []
 
     def _is_own(self, peer_id: bytes | None, source: Hashable) -> bool:
-        """Whether the message is the node's own, come back by multicast."""
+        """Return whether a message is this node's own, looped back by multicast."""
         if peer_id == self.settings.peer_id and len(self._own_addresses) < MAX_OWN_ADDRESSES:
             self._own_addresses.add(source)
-            # It may have been met before it was known: itself, or who was there before it.
+            # A session may exist at this address, with the node itself or with the address's previous user.
             if (peer := self.peers.by_address(source)) is not None:
                 peer.expire("the address belongs to this node")
         return peer_id == self.settings.peer_id or source in self._own_addresses
 
     def _resend_open(self, peer: Peer, now: float) -> list[AddressedMessage]:
-        """It shows that it is there, so the OPEN was lost, unless that was just now. This counts as no try."""
+        """Resend OPEN to a peer that is evidently reachable, unless one was just sent. It does not count as a try."""
         return [self._open_message(peer, now)] if now >= peer.open_sent_at + MIN_OPEN_INTERVAL else []
 
     def _open_message(self, peer: Peer, now: float) -> AddressedMessage:
@@ -245,9 +247,9 @@ class SessionManager:
         return session is not None and (peer.remote_session is None or is_later(session, peer.remote_session))
 
     def _is_duplicate(self, peer: Peer, session: int | None, now: float) -> bool:
-        """Whether an OPEN of an established peer asks for the session that there is, or for one before it."""
+        """Return whether an OPEN from an established peer belongs to the current session or an earlier one."""
         if session is None:
-            # It does not tell; its OPENs follow each other at an interval until ours was heard.
+            # No session number. The peer repeats its OPEN at intervals until it receives the reply.
             return now - peer.established_at < 2 * self.settings.open_interval
         return not self._is_new(peer, session)
 
@@ -259,7 +261,7 @@ class SessionManager:
         return [AddressedMessage(self._accept_message(peer), source, peer.peer_id)]
 
     def _slot_for(self, known: Peer | None, peer_id: bytes, source: Hashable) -> Peer | None:
-        """Where the session of that peer goes: a new slot, but for a peer that is being opened."""
+        """Return the peer entry for a new session: the one being opened at this address, or else a new one."""
         at = self.peers.by_address(source)
         if known is None and at and at.state is PeerState.OPENING:
             return at
@@ -283,7 +285,7 @@ class SessionManager:
         return peer
 
     def _reopen(self, peer: Peer, now: float) -> list[AddressedMessage]:
-        """Another one is there, or it has another session: what came of that was taken to be of the one that was."""
+        """Replace a session after finding a different peer, or a different session, at its address."""
         self._replace(peer)
         return self.open_session(peer.address, now, previous=peer.peer_id)
 
@@ -293,7 +295,7 @@ class SessionManager:
         self.peers.detach(peer)
 
     def _move(self, peer: Peer, source: Hashable) -> None:
-        """What else was at that address is there no more."""
+        """Change a peer's address, expiring any other peer at the new address."""
         if (at := self.peers.by_address(source)) is not None:
             at.expire(f"the address now belongs to peer {peer.peer_id.hex()}")
             self.peers.detach(at)

@@ -1,4 +1,4 @@
-"""What can be set of a node's sessions."""
+"""Settings for peer discovery and sessions."""
 
 from __future__ import annotations
 
@@ -20,38 +20,38 @@ KEEPALIVES_PER_LEASE = 4
 
 @dataclass(frozen=True)
 class SessionSettings:
-    """How a node finds peers and keeps its sessions with them. Times are in seconds."""
+    """Discovery and session settings of a node. Times are in seconds."""
 
     peer_id: bytes
-    """Own id, 1 to 16 octets: another one for each start of a node, unless `incarnation` tells its starts apart."""
+    """This node's ID, 1 to 16 bytes. It must differ for each start, unless `incarnation` distinguishes the starts."""
     incarnation: int = 0
-    """Which start of a node with this id it is, 0 to 2^32 - 1: each later one has a higher number."""
+    """A number from 0 to 2^32 - 1 that increases with each start of a node with this ID."""
     lease: float = 5.0
-    """How long others take the node for alive after its last datagram; 0: for ever."""
+    """Time that peers consider this node alive after its last datagram; 0 never expires."""
     role: Role = Role.PEER
-    """What the node tells others that it is."""
+    """The role that this node advertises."""
     seeks: Role = Role.PEER | Role.BROKER
-    """Whom its SCOUTs ask for."""
+    """The roles that this node scouts for."""
     scout_interval: float = 3.0
-    """Time between two SCOUTs; infinity: none is sent."""
+    """Time between SCOUTs; infinity disables scouting."""
     scout_count: int = 0
-    """How many SCOUTs are sent; 0: for ever."""
+    """Number of SCOUTs to send; 0 is unlimited."""
     static_peers: tuple[Hashable, ...] = ()
-    """Addresses that are scouted one by one, beside the group."""
+    """Addresses to scout by unicast, in addition to the multicast group."""
     open_interval: float = 1.0
-    """Time between two OPENs to a peer that does not answer."""
+    """Time between OPENs to a peer that does not reply."""
     open_tries: int = 5
-    """OPENs after which such a peer is forgotten."""
+    """Number of unanswered OPENs after which a peer is dropped."""
     max_peers: int = 256
-    """Peers at once; more are refused."""
+    """Maximum number of peers. Further ones are refused."""
     locators: tuple[str, ...] = ()
-    """Where the node is reached, as HELLO and OPEN tell."""
+    """Addresses advertised in HELLO and OPEN."""
     properties: Properties = ((12, b"\x02\x03"),)
-    """Sent with OPEN and ACCEPT; this one is what zhe programs send."""
+    """Properties sent with OPEN and ACCEPT. The default matches zhe."""
     extras: Extras = NO_EXTRAS
-    """What is offered to other nodes of our own kind; a zhe program is spoken to without."""
+    """Extensions offered to other Forebay nodes."""
     extended: bool = True
-    """Tell other nodes of our own kind which session is meant, so that late duplicates of OPEN end none."""
+    """Whether to send session numbers, so that a delayed duplicate OPEN does not end a session."""
 
     def __post_init__(self) -> None:
         if not 1 <= len(self.peer_id) <= MAX_PEER_ID:
@@ -67,20 +67,20 @@ class SessionSettings:
                 raise SettingError(f"{name} is {getattr(self, name)}: must be greater than 0")
 
     def first_session(self, random: Random) -> int:
-        """Where the numbers of its sessions begin: anywhere in this life, but not at its end."""
+        """Return a random first session number in the lower half of this incarnation's range."""
         return self.incarnation << INCARNATION_BITS | random.getrandbits(INCARNATION_BITS - 1)
 
     @property
     def lease_units(self) -> int:
-        """The lease as OPEN and ACCEPT tell it."""
+        """The lease in wire units."""
         return ceil(self.lease / LEASE_UNIT - 1e-9)
 
     @property
     def keepalive_interval(self) -> float:
-        """The longest silence towards any peer."""
+        """Maximum time without a datagram to any one peer."""
         return self.lease_units * LEASE_UNIT / KEEPALIVES_PER_LEASE or inf
 
 
 def lease_seconds(units: int) -> float:
-    """What a lease on the wire means."""
+    """Convert a lease from wire units to seconds."""
     return units * LEASE_UNIT or inf

@@ -1,4 +1,4 @@
-"""URIs of resources and patterns of them: which are valid, which match, and an index of many."""
+"""Validation, matching and indexing of resource URIs and wildcard patterns."""
 
 from forebay.conduit.core.uri.index import UriIndex
 from forebay.conduit.core.uri.pattern import matches

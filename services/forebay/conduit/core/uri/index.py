@@ -1,4 +1,4 @@
-"""Many URIs and patterns with what belongs to them, found by URI or pattern without a look at all of them."""
+"""An index that finds matching URIs and patterns without scanning all of them."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ V = TypeVar("V")
 
 
 _AFTER_ALL = "\x7f"
-"""Sorts behind every character of a URI."""
+"""Sorts after every character that is valid in a URI."""
 
 
 class UriIndex(Generic[V]):
-    """Values by URI or pattern, all of them valid; one URI may have several values, and a value several URIs.
+    """A multimap keyed by valid URIs and patterns.
 
-    A look-up tests those alone that share some characters with what is sought, or agree with it at one end.
+    A lookup tests only the keys that share a segment, a trigram, a prefix or a suffix with the search term.
     """
 
     def __init__(self) -> None:
@@ -34,14 +34,14 @@ class UriIndex(Generic[V]):
         return len(self._values)
 
     def add(self, uri: str, value: V) -> None:
-        """Put a value under a URI or pattern."""
+        """Add a value under a URI or pattern."""
         if uri not in self._values:
             self._values[uri] = []
             self._kind(uri).add(uri)
         self._values[uri].append(value)
 
     def remove(self, uri: str, value: V) -> None:
-        """Take it away again; raises `KeyError` when it is not there."""
+        """Remove a value. Raises `KeyError` if it is not present."""
         values = self._values.get(uri, [])
         if value not in values:
             raise KeyError(uri)
@@ -51,15 +51,15 @@ class UriIndex(Generic[V]):
             self._kind(uri).remove(uri)
 
     def exactly(self, uri: str) -> list[V]:
-        """The values under that very URI or pattern."""
+        """Return the values stored under exactly this URI or pattern."""
         return list(self._values.get(uri, ()))
 
     def matching(self, uri: str) -> list[V]:
-        """The values under every URI and pattern that matches this one; in no order."""
+        """Return the values of all URIs and patterns that match `uri`, in no particular order."""
         return [value for found in self.uris_matching(uri) for value in self._values[found]]
 
     def uris_matching(self, uri: str) -> Iterator[str]:
-        """Those URIs and patterns; the index must not change meanwhile."""
+        """Yield the URIs and patterns that match `uri`. The index must not change during iteration."""
         if is_pattern(uri):
             sought = compile_pattern(uri)
             yield from filter(sought.matches, self._literals.candidates(uri))
@@ -76,7 +76,7 @@ class UriIndex(Generic[V]):
 
 
 class _Literals:
-    """URIs without wildcards, by each of their parts."""
+    """URIs without wildcards, indexed by path segment."""
 
     def __init__(self) -> None:
         self._by_part: dict[str, set[str]] = {}
@@ -93,7 +93,7 @@ class _Literals:
             _discard(self._by_part, part, uri)
 
     def candidates(self, uri: str) -> Iterable[str]:
-        """Those that may match a pattern."""
+        """Return the URIs that may match a pattern."""
         groups = [self._by_part.get(part, set()) for part in _whole_parts(uri)]
         rarest = min(groups, key=len, default=None)
         count, compatible = self._affixes.compatible(uri)
@@ -101,15 +101,15 @@ class _Literals:
 
 
 class _Patterns:
-    """Patterns, each by three characters in a row that it asks for: those that the fewest had when it came."""
+    """Patterns, each indexed by the one of its trigrams that was rarest when it was added."""
 
     def __init__(self) -> None:
         self._by_gram: dict[str, set[str]] = {}
         self._gram_of: dict[str, str] = {}
         self._loose = AffixIndex()
-        """Those that ask for no three in a row."""
+        """Patterns without a literal trigram."""
         self._affixes = AffixIndex()
-        """All."""
+        """All patterns."""
 
     def add(self, uri: str) -> None:
         self._affixes.add(uri)
@@ -129,24 +129,24 @@ class _Patterns:
             _discard(self._by_gram, gram, uri)
 
     def candidates(self, uri: str) -> Iterator[str]:
-        """Those that may match a URI without wildcards."""
+        """Yield the patterns that may match a URI without wildcards."""
         for gram in _grams(uri):
             yield from self._by_gram.get(gram, ())
         yield from self._loose.compatible(uri)[1]
 
     def pattern_candidates(self, uri: str) -> Iterator[str]:
-        """Those that may match a pattern."""
+        """Return the patterns that may match another pattern."""
         return self._affixes.compatible(uri)[1]
 
 
 def _grams(uri: str) -> set[str]:
-    """Three characters in a row, without wildcards: every URI that matches has them too."""
+    """Return the trigrams without wildcards. Every matching URI contains them."""
     grams = {uri[at : at + 3] for at in range(len(uri) - 2)}
     return {gram for gram in grams if not is_pattern(gram)} if is_pattern(uri) else grams
 
 
 def _whole_parts(uri: str) -> set[str]:
-    """Parts without wildcards: every URI that matches has them too."""
+    """Return the path segments without wildcards. Every matching URI contains them."""
     return {part for part in uri.split("/") if part and not is_pattern(part)}
 
 
@@ -157,24 +157,24 @@ def _discard(groups: dict[str, set[str]], part: str, uri: str) -> None:
 
 
 class AffixIndex:
-    """Patterns and URIs by their prefix and by their suffix."""
+    """URIs and patterns, indexed by their literal prefix and suffix."""
 
     def __init__(self) -> None:
         self._prefixes = _SortedKeys()
         self._suffixes = _SortedKeys()
 
     def add(self, uri: str) -> None:
-        """Keep one."""
+        """Add a URI or pattern."""
         self._prefixes.add(literal_prefix(uri), uri)
         self._suffixes.add(literal_suffix(uri)[::-1], uri)
 
     def remove(self, uri: str) -> None:
-        """Keep it no more."""
+        """Remove a URI or pattern."""
         self._prefixes.remove(literal_prefix(uri), uri)
         self._suffixes.remove(literal_suffix(uri)[::-1], uri)
 
     def compatible(self, uri: str) -> tuple[int, Iterator[str]]:
-        """Those that may match, by the end that leaves fewer of them, and how many they are."""
+        """Return the count and an iterator of possible matches, by prefix or by suffix, whichever gives fewer."""
         candidates = (
             self._prefixes.compatible(literal_prefix(uri)),
             self._suffixes.compatible(literal_suffix(uri)[::-1]),
@@ -183,7 +183,7 @@ class AffixIndex:
 
 
 class _SortedKeys:
-    """URIs by one spelling of each, which many may share."""
+    """URIs grouped by a sorted, non-unique key."""
 
     def __init__(self) -> None:
         self._order: list[str] = []
@@ -204,7 +204,7 @@ class _SortedKeys:
             del self._order[bisect_left(self._order, key)]
 
     def compatible(self, key: str) -> tuple[int, Iterator[str]]:
-        """URIs whose spelling begins with that one, or the other way round, and how many they are."""
+        """Return the count and an iterator of the URIs whose key is a prefix or an extension of `key`."""
         start, stop = bisect_left(self._order, key), bisect_left(self._order, key + _AFTER_ALL)
         shorter = [part for length in range(len(key)) if (part := key[:length]) in self._uris]
         groups = [self._uris[found] for found in shorter + self._order[start:stop]]

@@ -1,8 +1,8 @@
-"""Patterns made ready for matching: against a URI, and against another pattern.
+"""Matching of wildcard patterns against URIs and against other patterns.
 
-A pattern is taken as an automaton with a state before each of its characters or wildcards and one behind the last;
-a set of states is the bits of one integer. Work grows with the product of both lengths at most, however many wildcards
-there are: patterns come from peers, and a matcher that tries all ways in turn could be kept busy by one.
+A pattern is compiled to a nondeterministic automaton with one state before each token and one after the last. A set of
+states is a bit mask. Matching time is bounded by the product of the two lengths, whatever the number of wildcards. This
+matters because patterns come from peers, and a crafted one could stall a backtracking matcher such as `re`.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ _ONE = "?"
 
 
 class Pattern:
-    """A valid URI or pattern; two of them match when some string matches both."""
+    """A compiled URI or pattern. Two patterns match if some string matches both."""
 
     __slots__ = (
         "_accepting",
@@ -43,7 +43,7 @@ class Pattern:
         self._literals = {token: self._states(token) for token in self._tokens if token not in (_ANY, _PART, _ONE)}
 
     def matches(self, uri: str) -> bool:
-        """Whether this pattern matches a URI without wildcards."""
+        """Return whether this pattern matches a URI without wildcards."""
         if not (uri.startswith(self._prefix) and uri.endswith(self._suffix)):
             return False
         states = self._closure(1 << len(self._prefix))
@@ -54,13 +54,13 @@ class Pattern:
         return bool(states & self._accepting)
 
     def intersects(self, other: Pattern) -> bool:
-        """Whether some string matches both."""
+        """Return whether some string matches both patterns."""
         if not (_agree(self._prefix, other._prefix) and _agree(self._suffix[::-1], other._suffix[::-1])):
             return False
         states = self._closure(1)
         for token in other._tokens:
             if token == _ANY:
-                # From a state every later one is reached by some string.
+                # Every later state is reachable by some string.
                 states = (self._accepting << 1) - (states & -states)
             elif token == _PART:
                 states = self._after_part(states)
@@ -76,11 +76,11 @@ class Pattern:
         return sum(1 << position for position, found in enumerate(self._tokens) if found == token)
 
     def _closure(self, states: int) -> int:
-        """With the states that are reached without a character: a star may stand for nothing; no two are adjacent."""
+        """Add the states that are reachable without input: a star may match nothing. No two stars are adjacent."""
         return states | (states & self._stars) << 1
 
     def _after(self, states: int, character: str) -> int:
-        """States after one more character."""
+        """Return the states after consuming `character`."""
         moving, staying = self._literals.get(character, 0), self._deep
         if character != "/":
             moving |= self._singles
@@ -88,12 +88,12 @@ class Pattern:
         return self._closure((states & moving) << 1 | states & staying)
 
     def _after_one(self, states: int) -> int:
-        """States after some character that is no slash."""
+        """Return the states after consuming any one character except a slash."""
         moving = ~(self._literals.get("/", 0) | self._stars | self._accepting)
         return self._closure((states & moving) << 1 | states & self._stars)
 
     def _after_part(self, states: int) -> int:
-        """States after any number of characters without a slash."""
+        """Return the states after consuming any string without a slash."""
         while (more := states | self._after_one(states)) != states:
             states = more
         return states
@@ -101,12 +101,12 @@ class Pattern:
 
 @lru_cache(maxsize=4096)
 def compile_pattern(uri: str) -> Pattern:
-    """The pattern of a valid URI; those used of late are kept."""
+    """Compile a valid URI or pattern. Recent results are cached."""
     return Pattern(uri)
 
 
 def matches(first: str, second: str) -> bool:
-    """Whether some string matches both of two valid URIs or patterns."""
+    """Return whether some string matches both of two valid URIs or patterns."""
     if not is_pattern(second):
         return first == second or (is_pattern(first) and compile_pattern(first).matches(second))
     if not is_pattern(first):
@@ -115,7 +115,7 @@ def matches(first: str, second: str) -> bool:
 
 
 def _agree(first: str, second: str) -> bool:
-    """Whether one begins with the other."""
+    """Return whether one string is a prefix of the other."""
     return first.startswith(second) or second.startswith(first)
 
 

@@ -1,7 +1,7 @@
-"""Which URIs and patterns are valid, and the one form in which a pattern is written.
+"""Syntax rules and the canonical form of URIs and patterns.
 
-A URI names a resource, as `/plant/oven-1/temp`. In a pattern `?` stands for one character of a part, `*` for any number
-of them, none too, and `**` for any number of characters, slashes too.
+A URI names a resource, such as `/plant/oven-1/temp`. In a pattern, `?` matches one character of a path segment, `*`
+matches zero or more of them, and `**` matches zero or more characters including slashes.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import re
 from forebay.conduit.core.errors import InvalidUriError
 
 MAX_URI = 256
-"""Characters that a URI may have unless a node is told otherwise. A zhe program takes 100, or 40 in its large form."""
+"""Default maximum URI length. zhe accepts 100 characters, or 40 in its large configuration."""
 
 _INVALID_CHARACTER = re.compile(r"[^A-Za-z0-9_\-/?*]")
 _WILDCARDS = re.compile(r"[*?]{2,}")
@@ -19,7 +19,7 @@ _TOKENS = re.compile(r"\*{2,}|\*|\?")
 
 
 def uri_error(uri: str, limit: int = MAX_URI) -> str | None:
-    """Which rule a URI or pattern breaks, and what would do; None for a valid one."""
+    """Return the rule that a URI or pattern breaks, with the remedy, or None if it is valid."""
     if len(uri) > limit:
         return f"it has {len(uri)} characters, but this node's limit is {limit}; use a shorter URI"
     if not uri.startswith(("/", "**")):
@@ -51,24 +51,24 @@ def check_uri(uri: str, limit: int = MAX_URI) -> None:
 
 
 def is_pattern(uri: str) -> bool:
-    """Whether it holds wildcards, and so may stand for many resources."""
+    """Return whether `uri` contains wildcards."""
     return "*" in uri or "?" in uri
 
 
 def literal_prefix(uri: str) -> str:
-    """What comes before the first wildcard: every URI that matches begins with it."""
+    """Return the text before the first wildcard. Every matching URI starts with it."""
     return uri[: min((position for position in map(uri.find, "*?") if position >= 0), default=len(uri))]
 
 
 def literal_suffix(uri: str) -> str:
-    """What comes behind the last wildcard: every URI that matches ends with it."""
+    """Return the text after the last wildcard. Every matching URI ends with it."""
     return uri[max(uri.rfind("*"), uri.rfind("?")) + 1 :]
 
 
 def canonical(uri: str, limit: int = MAX_URI) -> str:
-    """The valid URI or pattern that matches the same strings, of which there is one way to write its wildcards.
+    """Return the equivalent pattern with its wildcards in canonical order.
 
-    Raises `InvalidUriError` when there is none.
+    Raises `InvalidUriError` if there is none.
     """
     found = _WILDCARDS.sub(_ordered, uri)
     check_uri(found, limit)
@@ -76,9 +76,9 @@ def canonical(uri: str, limit: int = MAX_URI) -> str:
 
 
 def _ordered(match: re.Match[str]) -> str:
-    """A run of wildcards in order: single characters, then one star, or two if any were adjacent.
+    """Normalise a run of wildcards to `?` characters followed by `*`, or by `**` if the run contains it.
 
-    What follows `**` is left as it is unless it is a star: the last character before a part's end cannot be told else.
+    A `?` after `**` stays in place, because no other pattern expresses that the last character is not a slash.
     """
     tokens = _TOKENS.findall(match[0])
     deep = next((position for position, token in enumerate(tokens) if len(token) > 1), len(tokens))

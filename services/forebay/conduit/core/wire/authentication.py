@@ -1,13 +1,13 @@
-"""A keyed hash for datagrams between nodes that share a key: what others made, changed, sent again or back is refused.
+"""Datagram authentication with a shared-key MAC, which rejects forged, modified, replayed and reflected datagrams.
 
-    sealed datagram = id and flag 1 | key 1 | stream 8 | stamp 8 | hash 16 | datagram
+    authenticated datagram = id and flag 1 | key 1 | stream 8 | stamp 8 | MAC 16 | datagram
 
-The stream is a random number that a sender takes at its start. Stamps are microseconds since the epoch and grow with
-every datagram of a stream. The hash is BLAKE2b over all of it but itself, with the id of the peer that it is for
-between stamp and datagram; of a multicast datagram, or one to a peer whose id is not known yet, that is empty.
+The stream is a random ID that a sender picks at startup. The stamp is in microseconds since the epoch and increases
+with every datagram of a stream. The MAC is keyed BLAKE2b over all other fields, with the receiver's peer ID inserted
+between stamp and datagram. That ID is empty for multicast, and for a peer whose ID is not known yet.
 
-A stream is known as long as its last stamp is fresh, so an old record that is played again is either of a known stream
-and repeated, or not fresh: clocks of the nodes may differ by the tolerance, no more.
+A stream is remembered while its latest stamp is within the tolerance, so a replayed datagram is either a known
+duplicate or too old. The nodes' clocks must therefore agree to within the tolerance.
 """
 
 from __future__ import annotations
@@ -28,19 +28,19 @@ HASH_SIZE: Final = 16
 STREAM_SIZE: Final = 8
 KEY_IDS: Final = range(256)
 KEY_SIZES: Final = range(16, 65)
-"""Octets that a key may have."""
+"""Valid key lengths in bytes."""
 _HEAD = Struct(">BB8sQ")
 OVERHEAD: Final = _HEAD.size + HASH_SIZE
-"""Octets by which a sealed datagram is longer."""
+"""Bytes that authentication adds to a datagram."""
 REPLAY_WINDOW: Final = 1024
-"""Stamps of a stream that are told apart; a datagram that comes later than so many that followed it is refused."""
+"""Stamps remembered per stream. A datagram that is overtaken by more than this many is rejected."""
 
 
 class Rejection(NamedTuple):
-    """Why a datagram was not let in."""
+    """The reason a datagram failed authentication."""
 
     reason: str
-    """For people, and short: one of a few."""
+    """One of a fixed set of strings, used as a metric label value."""
 
 
 NOT_AUTHENTICATED: Final = Rejection("not sealed")
@@ -53,7 +53,7 @@ TOO_MANY_STREAMS: Final = Rejection("too many streams")
 
 
 def check_key(key_id: int, key: bytes) -> None:
-    """Raise `SettingError` unless the key can be used."""
+    """Raise `SettingError` if the key or its ID is invalid."""
     if key_id not in KEY_IDS:
         raise SettingError(f"invalid key ID {key_id}: must be between 0 and 255")
     if len(key) not in KEY_SIZES:
@@ -61,7 +61,7 @@ def check_key(key_id: int, key: bytes) -> None:
 
 
 class DatagramSigner:
-    """Seals what one node sends. Not for threads."""
+    """Adds a MAC to the datagrams that one node sends. Not thread-safe."""
 
     __slots__ = ("_key", "_key_id", "_last", "stream")
 
@@ -73,19 +73,22 @@ class DatagramSigner:
         self.stream = stream
 
     def change(self, key_id: int, key: bytes) -> None:
-        """Seal with another key."""
+        """Switch to another signing key."""
         self._key_id = key_id
         self._key = key
 
     def sign(self, datagram: bytes, receiver: bytes, now: int) -> bytes:
-        """A datagram for the peer with that id, empty for all; `now` is in microseconds since the epoch."""
+        """Return the datagram with its authentication header.
+
+        `receiver` is the peer ID, or empty for any peer. `now` is in microseconds since the epoch.
+        """
         self._last = stamp = max(now, self._last + 1)
         head = _HEAD.pack(AUTHENTICATED | O * bool(receiver), self._key_id, self.stream, stamp)
         return head + _hash(self._key, head, receiver, datagram) + datagram
 
 
 class _Stream:
-    """Stamps that came from one sender since its start."""
+    """Replay detection state for one sender since its startup."""
 
     __slots__ = ("_floor", "_order", "_seen", "newest")
 
@@ -96,7 +99,7 @@ class _Stream:
         self.newest = 0
 
     def take(self, stamp: int) -> bool:
-        """Whether it came for the first time."""
+        """Record a stamp and return whether it is new."""
         if stamp <= self._floor or stamp in self._seen:
             return False
         self._seen.add(stamp)
@@ -110,7 +113,7 @@ class _Stream:
 
 
 class DatagramVerifier:
-    """Opens what comes to one node."""
+    """Checks the MAC and freshness of the datagrams that one node receives."""
 
     __slots__ = ("_keys", "_limit", "_own_id", "_own_stream", "_streams", "_tolerance")
 
@@ -122,9 +125,7 @@ class DatagramVerifier:
         tolerance: int = 30_000_000,
         limit: int = 1024,
     ) -> None:
-        """`keys` by their ids, two while one takes the place of another; `tolerance` of stamps in microseconds; `limit`
-        of streams that are known at a time.
-        """
+        """Accept any of `keys`, by key ID. `tolerance` is in microseconds; `limit` bounds the streams tracked."""
         self._keys = keys
         self._own_id = own_id
         self._own_stream = own_stream
@@ -133,11 +134,11 @@ class DatagramVerifier:
         self._streams: dict[bytes, _Stream] = {}
 
     def change(self, keys: Mapping[int, bytes]) -> None:
-        """Take other keys; what came already is not taken again."""
+        """Replace the accepted keys, keeping the replay detection state."""
         self._keys = keys
 
     def verify(self, signed: bytes, now: int) -> bytes | Rejection:
-        """The datagram in it; `now` is in microseconds since the epoch."""
+        """Return the inner datagram, or the reason for rejecting it. `now` is in microseconds since the epoch."""
         if len(signed) < OVERHEAD or signed[0] & ID_MASK != AUTHENTICATED:
             return NOT_AUTHENTICATED
         flags, key_id, stream, stamp = _HEAD.unpack_from(signed)
@@ -151,7 +152,7 @@ class DatagramVerifier:
         return self._refusal(stream, stamp, now) or datagram
 
     def _refusal(self, stream: bytes, stamp: int, now: int) -> Rejection | None:
-        """Why a datagram with a good hash is not let in after all."""
+        """Return the reason for rejecting a datagram whose MAC is valid, if any."""
         if stream == self._own_stream:
             return OWN
         if abs(stamp - now) > self._tolerance:
@@ -164,7 +165,7 @@ class DatagramVerifier:
         return None if known.take(stamp) else REPLAYED
 
     def _forget(self, now: int) -> bool:
-        """Drop streams whose stamps are all too old to be taken again; whether there were any."""
+        """Drop the streams whose stamps are all too old to be replayed, and return whether there were any."""
         stale = [stream for stream, known in self._streams.items() if now - known.newest > self._tolerance]
         for stream in stale:
             del self._streams[stream]

@@ -1,4 +1,4 @@
-"""How declarations look on the wire: an octet with the kind in its low four bits, then the fields."""
+"""Encoding and decoding of declarations: one octet with the kind in its low four bits, followed by the fields."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ FORGET_SUBSCRIBER: Final = 10
 FORGET_SELECTION: Final = 11
 TOKEN: Final = 12
 FORGET_TOKEN: Final = 13
-"""The last two are not of the protocol."""
+"""TOKEN and FORGET_TOKEN are Forebay extensions."""
 
 _PERIOD_LIMIT = 1 << 32
 _MODES = frozenset(SubscriptionMode)
@@ -56,7 +56,7 @@ _NO_PERIOD = Period(0, 0, 0)
 
 
 def read_declaration(reader: Reader) -> Declaration:
-    """One declaration; raises `UnreadableError` when there is none that is known."""
+    """Read one declaration. Raises `UnreadableError` if it is malformed or of an unknown kind."""
     head = reader.octet("a declaration")
     read = _READERS.get(head & KIND_MASK)
     if read is None:

@@ -1,4 +1,4 @@
-"""From datagrams to messages. Whatever the octets are, nothing is raised."""
+"""Decoding of datagrams into messages. Malformed input is reported in the result and never raises."""
 
 from __future__ import annotations
 
@@ -82,12 +82,12 @@ _CONDUITS = 256
 def decode(
     datagram: bytes | bytearray | memoryview, number_bits: int, long_conduit: int = -1
 ) -> tuple[list[Message], Malformed | None]:
-    """Messages of a datagram, and what was wrong with the rest of it, if anything.
+    """Return the messages of a datagram, and the error that stopped decoding, if any.
 
-    `number_bits` is the length of the numbers of samples in that session: a longer number is an error, but for one
-    conduit, if the nodes agreed that it has the long ones. A CONDUIT marker
-    holds for all that follows in the datagram, as for zhe programs; the protocol's text has it hold for one message, so
-    senders keep to one conduit a datagram. Messages before an error are good; by the protocol it ends the session.
+    `number_bits` is the session's sequence number width; a wider number is an error, except on `long_conduit`. A
+    CONDUIT marker applies to the rest of the datagram, as in zhe. The protocol specification applies it to one message
+    only, so senders use a single conduit per datagram. Messages before an error are valid, but the protocol requires
+    the error to end the session.
     """
     data, numbers = bytes(datagram), 1 << number_bits
     messages: list[Message] = []
@@ -185,7 +185,7 @@ def _read_declare(reader: Reader, head: int, conduit: int) -> Declare:
 
 
 def _read_fragment(reader: Reader, head: int, conduit: int) -> Fragment:
-    """The marker and the message that it goes with."""
+    """Read a FRAGMENT marker and the message that follows it."""
     base = reader.number()
     if not head & N:
         raise UnreadableError("the fragment has no fragment count")

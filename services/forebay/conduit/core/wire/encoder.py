@@ -1,7 +1,7 @@
-"""From messages to datagrams.
+"""Encoding of messages into datagrams.
 
-A message is appended without the marker of its conduit: a datagram is of one conduit, and begins with its marker. What
-is given must be within the bounds that `messages` tells; it is the node's own.
+Messages are appended without a conduit marker, because a datagram belongs to one conduit and starts with its marker.
+Field values are not validated: they come from this node and must be within the bounds given in `messages`.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ if TYPE_CHECKING:
     from forebay.conduit.core.wire.messages import Message, Properties
 
 COMPACT_CONDUITS = range(1, 5)
-"""Conduits whose marker is one octet."""
+"""Conduits with a one-octet marker."""
 
 
 def encode(out: bytearray, message: Message) -> None:
@@ -82,7 +82,7 @@ def encode(out: bytearray, message: Message) -> None:
 
 
 def conduit_marker(conduit: int) -> bytes:
-    """What a datagram of that conduit, 0 to 255, begins with: nothing for conduit 0."""
+    """Return the marker that starts a datagram of a conduit (0 to 255). It is empty for conduit 0."""
     if conduit in COMPACT_CONDUITS:
         return bytes((CONDUIT | Z | conduit - 1 << 5,))
     return bytes((CONDUIT,)) + vle(conduit) if conduit else b""
@@ -163,7 +163,7 @@ def encode_acknack(out: bytearray, message: AckNack) -> None:
 
 
 def encode_data(out: bytearray, message: Data) -> None:
-    """Append one SDATA; `samples.encode_samples` makes many."""
+    """Append one SDATA. Use `samples.encode_samples` for many."""
     out.append(SDATA | R * message.reliable | S * message.s | A * (message.prid is not None))
     out += vle(message.number) + vle(id_to_wire(message.rid))
     if message.prid is not None:
@@ -188,7 +188,7 @@ def encode_declare(out: bytearray, message: Declare) -> None:
 
 
 def encode_fragment(out: bytearray, message: Fragment) -> None:
-    """Append one piece of a sample, with its marker."""
+    """Append one fragment of a sample, preceded by its marker."""
     encode_fragment_marker(out, message)
     encode(out, message.chunk)
 

@@ -1,4 +1,4 @@
-"""How the messages look that go to peers alone with whom the extras were agreed."""
+"""Encoding and decoding of the messages that require negotiated extras."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 def read_batch(reader: Reader, head: int, conduit: int) -> BatchData:
-    """BDATA behind its first octet."""
+    """Read the body of a BDATA."""
     number, rid = reader.number(), reader.id("the id of a resource")
     count = reader.count("the count of samples")
     if not head & A:
@@ -42,32 +42,32 @@ def read_batch(reader: Reader, head: int, conduit: int) -> BatchData:
 
 
 def read_pull(reader: Reader, head: int, conduit: int) -> Pull:
-    """PULL behind its first octet."""
+    """Read the body of a PULL."""
     number, rid = reader.number(), reader.id("the id of a resource")
     limit = reader.vle("the count of samples") if head & N else None
     return Pull(conduit, bool(head & S), bool(head & F), number, rid, limit)
 
 
 def read_query(reader: Reader, head: int, conduit: int) -> Query:
-    """QUERY behind its first octet."""
+    """Read the body of a QUERY."""
     number, query = reader.number(), reader.vle("the id of a query")
     return Query(conduit, bool(head & S), number, query, reader.text("the URI"), reader.octets("the payload"))
 
 
 def read_reply(reader: Reader, head: int, conduit: int) -> Reply:
-    """REPLY behind its first octet."""
+    """Read the body of a REPLY."""
     number, query = reader.number(), reader.vle("the id of a query")
     uri, payload = reader.text("the URI"), reader.octets("the payload")
     return Reply(conduit, bool(head & S), bool(head & F), number, query, uri, payload)
 
 
 def read_conduit_close(reader: Reader, head: int, conduit: int) -> ConduitClose:
-    """CONDUIT_CLOSE behind its first octet."""
+    """Read the body of a CONDUIT_CLOSE."""
     return ConduitClose(conduit, bool(head & S), reader.number())
 
 
 def read_migrate(reader: Reader, head: int, conduit: int) -> Migrate:
-    """MIGRATE behind its first octet."""
+    """Read the body of a MIGRATE."""
     number, old = reader.number(), reader.vle("the old conduit", 256)
     rid = reader.id("the id of a resource") if head & I else None
     return Migrate(conduit, number, old, rid, reader.number(), reader.number())
@@ -120,7 +120,7 @@ def encode_migrate(out: bytearray, message: Migrate) -> None:
 
 
 def encode_fragment_marker(out: bytearray, message: Fragment) -> None:
-    """Append the marker that goes before the piece."""
+    """Append the marker that precedes a fragment."""
     out.append(FRAGMENT | N)
     out += vle(message.base) + vle(message.total)
 

@@ -1,13 +1,13 @@
-"""What our own nodes add to the protocol, and how two of them agree on it.
+"""Negotiation of the protocol extensions ("extras") that Forebay nodes use with each other.
 
-A node tells its extras by one property of OPEN and ACCEPT, so anew for each session. Its id is odd, so a zhe program
-passes over it and a peer without it is spoken to as the protocol has it. The value: a magic octet and a version, since
-other vendors may use the same id; then, each a number of variable length, the extras as bits, the length of the numbers
-of samples, the octets of the largest sample that is put together from pieces, and how many conduits to all the node
-has. What follows is of newer releases and is passed over.
+A node advertises its extras in a property of OPEN and ACCEPT, so they are negotiated per session. The property ID is
+odd (vendor-specific), so zhe ignores it, and a peer that omits it gets the plain protocol. The value starts with a
+magic octet and a version, because other vendors may use the same ID. Four variable-length integers follow: the extras
+as a bit mask, the sequence number width, the maximum reassembled sample size, and the number of multicast conduits.
+Anything after them is reserved for later releases and ignored.
 
-Numbers of the longer length are those of the conduit to one peer alone, and only if it has the same number with both
-nodes: what goes to all has the length that all peers share, which OPEN tells by the protocol's own property.
+Long sequence numbers apply only to the unicast conduit, and only if it has the same number on both nodes. Multicast
+conduits use the width that all peers share, which OPEN carries in a standard property.
 """
 
 from __future__ import annotations
@@ -42,60 +42,62 @@ if TYPE_CHECKING:
     from forebay.conduit.core.wire.messages import Declaration, Message, Properties
 
 EXTRAS: Final = 123
-"""Property of a session: its sender's extras."""
+"""Session property: the extras that the sender offers."""
 HISTORY: Final = 125
-"""Property of a subscriber: how many of the last samples of each resource it wants at first."""
+"""Subscriber property: the number of recent samples per resource that it requests on subscribing."""
 UNICAST: Final = 127
-"""Property of a resource, without a value: it has one subscriber at most."""
+"""Resource property without a value: the resource allows at most one subscriber."""
 LONG_NUMBER_BITS: Final = 28
-"""Length of the numbers of samples that our own nodes prefer."""
+"""Sequence number width that Forebay nodes prefer."""
 
 _MAGIC = b"\xfb\x01"
 _NUMBER_BITS = frozenset({DEFAULT_NUMBER_BITS, LONG_NUMBER_BITS})
 
 
 class Extra(IntFlag):
-    """One thing that two nodes may agree on."""
+    """A negotiable protocol extension."""
 
     FRAGMENTS = 1
     """Samples larger than a datagram."""
     AUTHENTICATION = 2
-    """Datagrams with a keyed hash."""
+    """Datagrams with a MAC."""
     HISTORY = 4
-    """The last samples for those who subscribe late."""
+    """Replay of recent samples to late subscribers."""
     LIVELINESS = 8
     """Liveliness tokens."""
     QUERIES = 16
-    """Selections and bindings, queries and pulls, batches, and the end of conduits."""
+    """Selections, bindings, queries, pulls, batches, and closing or migrating conduits."""
 
 
 _KNOWN = Extra(sum(Extra))
 
 
 class Extras(NamedTuple):
-    """What a node offers, or what two of them agreed on."""
+    """The extensions that a node offers, or that two nodes negotiated."""
 
     offered: Extra = Extra(0)
     number_bits: int = DEFAULT_NUMBER_BITS
-    """Length of the numbers of samples, 14 or 28."""
+    """Sequence number width: 14 or 28."""
     largest_sample: int = 0
-    """Octets of the largest sample in pieces; of an agreement, that the other one takes."""
+    """Maximum size in bytes of a fragmented sample. After negotiation, the peer's limit."""
     conduits: int = 0
-    """How many conduits to all a node has, or the other one: the conduit to one peer has the number after those. 0: it
-    does not tell."""
+    """Number of multicast conduits (after negotiation, the peer's), or 0 if not advertised.
+
+    It is also the wire number of the unicast conduit.
+    """
 
 
 NO_EXTRAS: Final = Extras()
-"""What holds with a peer that knows of none."""
+"""The negotiation result for a peer that supports no extensions."""
 
 
 def extras_property(extras: Extras) -> tuple[int, bytes]:
-    """The property that tells them."""
+    """Return the property that advertises `extras`."""
     return EXTRAS, _MAGIC + b"".join(map(vle, extras))
 
 
 def read_extras(properties: Properties) -> Extras:
-    """What a peer offers; nothing when it has no such property, or one that is not ours."""
+    """Return the extras that a peer offers, or `NO_EXTRAS` if the property is missing, invalid or another vendor's."""
     value = property_value(properties, EXTRAS)
     if value is None or not value.startswith(_MAGIC):
         return NO_EXTRAS
@@ -108,7 +110,7 @@ def read_extras(properties: Properties) -> Extras:
 
 
 def agreed(ours: Extras, theirs: Extras) -> Extras:
-    """What holds between two nodes that offer these: what both offer, the shorter numbers, what the other one takes."""
+    """Negotiate: return the common extensions, the narrower sequence number width and the peer's size limit."""
     both = ours.offered & theirs.offered
     largest = theirs.largest_sample if Extra.FRAGMENTS in both else 0
     alike = ours.conduits == theirs.conduits
@@ -117,22 +119,22 @@ def agreed(ours: Extras, theirs: Extras) -> Extras:
 
 
 def history_property(samples: int) -> tuple[int, bytes]:
-    """The property by which a subscriber asks for the last samples of each resource."""
+    """Return the property that requests the most recent `samples` of each resource."""
     return HISTORY, vle(samples)
 
 
 def read_history(properties: Properties) -> int:
-    """How many of the last samples a subscriber asks for."""
+    """Return the number of recent samples that a subscriber requests."""
     return property_number(properties, HISTORY, 0) or 0
 
 
 def unicast_property() -> tuple[int, bytes]:
-    """The property by which a resource has one subscriber at most."""
+    """Return the property that limits a resource to one subscriber."""
     return UNICAST, b""
 
 
 def is_unicast(properties: Properties) -> bool:
-    """Whether a resource has one subscriber at most."""
+    """Return whether the properties limit a resource to one subscriber."""
     return property_value(properties, UNICAST) is not None
 
 
@@ -155,10 +157,10 @@ _EXTENSION_DECLARATIONS: dict[type, Extra] = {
 
 
 def needed_for(message: Message) -> Extra:
-    """Which extras must be agreed with whom this message goes to: a zhe program ends the session over it, or worse.
+    """Return the extras that a peer must have negotiated to receive `message`.
 
-    It knows no ids of selections: it may stop over one. A subscription other than push it refuses with UNSUPPORTED, and
-    closes the session if that was committed.
+    zhe closes the session on an extension message, and may crash on a selection ID. It answers UNSUPPORTED to a
+    subscription mode other than push, and closes the session if that subscription was already committed.
     """
     if isinstance(message, Data):
         return _needed_for_ids(message.rid, message.prid or 0)
@@ -171,7 +173,7 @@ def needed_for(message: Message) -> Extra:
 
 
 def check_agreed(message: Message, agreement: Extras) -> None:
-    """Raise `NotAgreedError` unless the message may go to a peer with whom this was agreed."""
+    """Raise `NotAgreedError` if `message` needs extras that are not in `agreement`."""
     missing = needed_for(message) & ~agreement.offered
     if missing:
         names = " and ".join(extra.name.lower() for extra in Extra if extra in missing and extra.name)

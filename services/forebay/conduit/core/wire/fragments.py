@@ -1,4 +1,4 @@
-"""Samples that are larger than a datagram: cut into pieces, and put together again, whole or not at all."""
+"""Splitting and reassembly of samples larger than a datagram. A sample is delivered whole or not at all."""
 
 from __future__ import annotations
 
@@ -13,34 +13,32 @@ if TYPE_CHECKING:
 
 
 class IncompleteSample(NamedTuple):
-    """A sample of which pieces came, and which will not come whole."""
+    """A partly received sample that can no longer be completed."""
 
     base: int
-    """Number of its first piece."""
+    """Sequence number of the first fragment."""
     total: int
-    """In all, as the sender told."""
+    """Number of fragments announced by the sender."""
     received: int
-    """Of them."""
     reason: str
-    """For people."""
 
 
 def split_payload(payload: bytes, chunk_size: int) -> list[bytes]:
-    """Pieces of a payload of at most `chunk_size` octets each, all but the last of the same size."""
+    """Split a payload into chunks of `chunk_size` bytes. The last one may be shorter."""
     return [payload[at : at + chunk_size] for at in range(0, len(payload), chunk_size)]
 
 
 def marker_size(base: int, total: int) -> int:
-    """Octets of the marker that goes before each piece."""
+    """Return the size of the marker that precedes each fragment."""
     return 1 + vle_size(base) + vle_size(total)
 
 
 class Reassembler:
-    """The pieces that came over one channel of one peer, which hands them over in the order of their numbers.
+    """Reassembles the fragments of one channel of one peer, which must arrive in sequence order.
 
-    It keeps those of one sample, of at most `limit` octets: the pieces of a sample have numbers without a gap, so
-    whatever else comes between them shows that the rest was lost. Each loss is told once, to `lost`. A sample that is
-    whole is kept until it was `delivered`, since its last piece comes again when its subscriber refuses it.
+    It holds one sample of at most `limit` bytes. The fragments of a sample are numbered consecutively, so any other
+    message between them means that the rest was lost. Each loss is reported once, to `lost`. A complete sample is held
+    until `delivered` is called, because its last fragment is retransmitted if a subscriber refuses it.
     """
 
     __slots__ = ("_abandoned", "_limit", "_lost", "_mask", "_payload", "_received", "_series", "_whole")
@@ -52,22 +50,25 @@ class Reassembler:
         self._payload = bytearray()
         self._received = 0
         self._series: Fragment | None = None
-        """The first piece of what is being put together."""
+        """First fragment of the sample being reassembled."""
         self._abandoned: int | None = None
-        """Number of the first piece of what was lost last: more of its pieces may come."""
+        """Base number of the last abandoned sample, whose remaining fragments may still arrive."""
         self._whole: Data | WriteData | None = None
 
     @property
     def busy(self) -> bool:
-        """Whether a sample is kept, or pieces of one."""
+        """Whether a complete or partial sample is held."""
         return self._series is not None
 
     def begins(self, fragment: Fragment) -> bool:
-        """Whether that is the first piece of a sample."""
+        """Return whether `fragment` is the first of its sample."""
         return fragment.number == fragment.base
 
     def add(self, fragment: Fragment) -> Data | WriteData | None:
-        """Take the next piece; the whole sample with the last one, under the number of that."""
+        """Add the next fragment.
+
+        If it is the last, return the complete sample under that fragment's sequence number.
+        """
         position = (fragment.number - fragment.base) & self._mask
         if self._whole is not None:
             if self._whole.number == fragment.number:
@@ -82,14 +83,14 @@ class Reassembler:
         return self._extend(self._series, fragment, position)
 
     def interrupted(self) -> None:
-        """Something else came over the channel, or it was closed: what was begun is lost."""
+        """Abandon the partial sample, because another message arrived on the channel or the channel closed."""
         if self._whole is not None:
             self._clear()
         elif self._series is not None:
             self._abandon(self._series, "the remaining fragments did not arrive")
 
     def delivered(self) -> None:
-        """The sample was taken."""
+        """Release the complete sample after its delivery."""
         self._clear()
 
     def _extend(self, first: Fragment, fragment: Fragment, position: int) -> Data | WriteData | None:
@@ -106,7 +107,7 @@ class Reassembler:
         return self._whole
 
     def _validate(self, first: Fragment, fragment: Fragment, position: int) -> str:
-        """Why the series can't be completed with this piece, if so."""
+        """Return the reason this fragment cannot continue the sample, or "" if it can."""
         size, chunk_size = len(fragment.chunk.payload), len(first.chunk.payload)
         if not 2 <= first.total <= self._mask:
             return f"invalid fragment count {first.total}"
@@ -121,7 +122,7 @@ class Reassembler:
         return ""
 
     def _drop_orphan(self, fragment: Fragment) -> None:
-        """A piece of a sample whose beginning did not come, or which was given up."""
+        """Drop a fragment whose sample was abandoned or whose first fragment never arrived."""
         self.interrupted()
         if fragment.base != self._abandoned:
             self._abandoned = fragment.base

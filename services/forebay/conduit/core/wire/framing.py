@@ -1,7 +1,7 @@
-"""Datagrams in a stream, as over TCP: each goes behind its length as a number of variable length.
+"""Length-prefixed framing of datagrams on a TCP stream.
 
-The protocol lets a length of 0 stand for a stream without any further lengths; that is refused here, since nothing
-would bound what an unfinished message holds.
+The protocol lets a length of 0 switch a stream to unframed mode. That is rejected here, because nothing would bound the
+size of an incomplete message.
 """
 
 from __future__ import annotations
@@ -10,18 +10,18 @@ from forebay.conduit.core.wire.messages import Malformed
 from forebay.conduit.core.wire.vle import MORE, vle
 
 MAX_FRAME = 65_535
-"""Octets of the longest datagram, as over UDP."""
+"""Maximum datagram size in bytes, the same as over UDP."""
 _LENGTH_OCTETS = 3
-"""Of the longest length that is taken."""
+"""Maximum size of a length prefix."""
 
 
 def frame(datagram: bytes) -> bytes:
-    """A datagram as it goes into a stream."""
+    """Return the datagram with its length prefix."""
     return vle(len(datagram)) + datagram
 
 
 class FrameBuffer:
-    """What came over one stream and is no whole datagram yet: at most one, whatever the other end sends."""
+    """Splits a stream into datagrams, buffering at most one incomplete datagram."""
 
     __slots__ = ("_limit", "_octets", "_passed", "problem")
 
@@ -29,12 +29,12 @@ class FrameBuffer:
         self._limit = limit
         self._octets = bytearray()
         self._passed = 0
-        """Octets of whole datagrams and their lengths before this one."""
+        """Stream offset of the first buffered byte."""
         self.problem: Malformed | None = None
-        """Why nothing more can be read of the stream: its session has to be closed. The offset is the stream's."""
+        """The framing error, with its stream offset. Once it is set, the session must be closed."""
 
     def feed(self, octets: bytes) -> list[bytes]:
-        """Take what came; return the datagrams that are whole now. After a fault nothing is taken."""
+        """Add received bytes and return the datagrams that are now complete. Input after an error is ignored."""
         if self.problem is not None:
             return []
         self._octets += octets
@@ -46,7 +46,7 @@ class FrameBuffer:
         return found
 
     def end(self) -> Malformed | None:
-        """The stream has ended: what is wrong with it, such as a datagram that was cut short."""
+        """Handle the end of the stream and return the framing error, such as a truncated datagram, if any."""
         if self.problem is None and self._octets:
             self.problem = Malformed(
                 self._passed, f"the stream ends after {len(self._octets)} bytes of an incomplete datagram"
@@ -66,7 +66,7 @@ class FrameBuffer:
         return found, at
 
     def _length(self, data: bytes, at: int) -> tuple[int, int] | None:
-        """How many octets the length at `at` takes, and what it is; None when it is not there, or is a fault."""
+        """Return the size and value of the length prefix at `at`, or None if it is incomplete or invalid."""
         head = data[at : at + _LENGTH_OCTETS]
         size = next((index + 1 for index, octet in enumerate(head) if octet < MORE), 0)
         if not size and len(head) < _LENGTH_OCTETS:

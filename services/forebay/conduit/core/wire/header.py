@@ -1,7 +1,7 @@
-"""The octet that begins every message: its id in the low five bits, three flags above them.
+"""Constants for the first octet of a message: the message ID in the low five bits and three flags above it.
 
-A flag has one letter a message, so several letters share a bit; flags that a message does not know are zero when
-sent and ignored when received.
+The protocol names flags per message, so several letters share a bit. Flags that a message does not define are sent as
+zero and ignored on receipt.
 """
 
 from typing import Final
@@ -9,29 +9,29 @@ from typing import Final
 ID_MASK: Final = 0x1F
 
 S: Final = 0x20
-"""Numbered messages and SYNCH: acknowledge at once."""
+"""Numbered messages and SYNCH: acknowledge immediately."""
 M: Final = 0x20
 """ACKNACK: a mask follows."""
 P: Final = 0x20
 """Session messages and declarations: properties follow."""
 I: Final = 0x20  # noqa: E741 (the protocol's name)
-"""MIGRATE: one resource or selection alone is moved."""
+"""MIGRATE: only one resource or selection moves."""
 R: Final = 0x40
-"""Data and SYNCH: of the reliable channel."""
+"""Data and SYNCH: the reliable channel."""
 C: Final = 0x40
-"""DECLARE: committed already."""
+"""DECLARE: already committed."""
 N: Final = 0x40
 """PULL and FRAGMENT: a count follows."""
 Z: Final = 0x80
 """CONDUIT: the compact form."""
 A: Final = 0x80
-"""Data: the resource itself is named beside the one that matched."""
-O: Final = 0x20  # noqa: E741 (one letter as all of them)
-"""SEALED: for one peer alone."""
+"""Data: the ID of the written resource follows the ID that matched."""
+O: Final = 0x20  # noqa: E741 (flags have one-letter names)
+"""AUTHENTICATED: addressed to a single peer."""
 U: Final = 0x80
-"""SYNCH: the count of samples not yet acknowledged follows."""
+"""SYNCH: the count of unacknowledged samples follows."""
 F: Final = 0x80
-"""PULL and REPLY: the last one."""
+"""PULL and REPLY: final message."""
 G: Final = 0x80
 """SELECTION and BINDID: the selection id is valid for all nodes."""
 
@@ -56,9 +56,9 @@ FRAGMENT: Final = 18
 CONDUIT: Final = 19
 MIGRATE: Final = 20
 REPLY: Final = 25
-"""Not of the protocol: the answer to a QUERY, which it leaves open."""
+"""Forebay extension: the reply to a QUERY, which the protocol leaves undefined."""
 AUTHENTICATED: Final = 26
-"""Not of the protocol: an authenticated datagram; see `authentication`."""
+"""Forebay extension: an authenticated datagram; see `authentication`."""
 
 EXTENSION_IDS: Final = frozenset({BDATA, QUERY, PULL, CONDUIT_CLOSE, FRAGMENT, MIGRATE, REPLY, AUTHENTICATED})
-"""A zhe program resets the session on these: for peers alone with whom the extras were agreed."""
+"""Messages that require negotiated extras. zhe resets the session on receiving one."""

@@ -1,4 +1,4 @@
-"""Locators: where a node is reached, as `udp/239.255.0.1:7447`."""
+"""Locators: network addresses of nodes in the protocol's notation, such as `udp/239.255.0.1:7447`."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ TRANSPORTS = frozenset({"udp", "tcp"})
 
 
 class Locator(NamedTuple):
-    """One place where a node is reached."""
+    """A transport, IP address and port."""
 
     transport: str
     """`udp` or `tcp`."""
     host: str
-    """An IPv4 or IPv6 address; without brackets."""
+    """IPv4 or IPv6 address, without brackets."""
     port: int
 
     def __str__(self) -> str:
@@ -23,12 +23,12 @@ class Locator(NamedTuple):
 
     @property
     def multicast(self) -> bool:
-        """Whether it is a group rather than a node."""
+        """Whether the address is a multicast group."""
         return ip_address(self.host).is_multicast
 
 
 def parse_locator(text: str) -> Locator | None:
-    """Read a locator; None when it is of a kind that this node can't reach. Peers may tell others: that is no fault."""
+    """Parse a locator. Return None if it is unsupported, which is not an error: peers may advertise other kinds."""
     transport, _, rest = text.partition("/")
     host, _, port = rest.rpartition(":")
     if transport not in TRANSPORTS or not (port.isascii() and port.isdecimal() and 0 < int(port[:6]) < 1 << 16):

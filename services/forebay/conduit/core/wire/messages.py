@@ -1,7 +1,11 @@
-"""Every message as a tuple, as it lies on the wire: numbers are not extended, leases are in units of 100 ms.
+"""Message and declaration types, as tuples that mirror the wire format.
 
-A numbered message says which conduit carries it. The id of a resource is 0 or more; the id of a selection is the
-complement of its number (`~number`), so always below 0.
+Sequence numbers are wrapped and leases are in units of 100 ms. A numbered message names the conduit that carries it. A
+resource ID is 0 or greater; a selection ID is the complement of its number (`~number`), so it is negative.
+
+zhe knows every declaration except liveliness tokens, but answers UNSUPPORTED to selections, bindings and subscription
+modes other than push. It resets the session on any `ExtensionMessage`. The protocol names most of those messages, but
+leaves the bodies of QUERY and CONDUIT_CLOSE undefined and has no REPLY.
 """
 
 from __future__ import annotations
@@ -10,20 +14,20 @@ from enum import IntEnum, IntFlag
 from typing import NamedTuple, TypeAlias
 
 VERSION = 1
-"""Of the protocol, as OPEN tells it."""
+"""Protocol version sent in OPEN."""
 LEASE_UNIT = 0.1
-"""Seconds that one unit of a lease is."""
+"""Seconds per lease unit."""
 MAX_PEER_ID = 16
-"""Octets of the longest peer id; the shortest has 1."""
+"""Maximum length of a peer ID in bytes. The minimum is 1."""
 MAX_NACK_BITS = 32
-"""Bits of an ACKNACK's mask that are looked at."""
+"""Number of significant bits in an ACKNACK mask."""
 
 Properties: TypeAlias = tuple[tuple[int, bytes], ...]
-"""Ids and values; even ids are the protocol's, odd ones a vendor's."""
+"""Pairs of ID and value. Even IDs belong to the protocol, odd IDs to vendors."""
 
 
 class Role(IntFlag):
-    """What a node is: bits of the mask of SCOUT and HELLO."""
+    """Node roles: the bits of the SCOUT and HELLO mask."""
 
     BROKER = 1
     DURABILITY = 2
@@ -32,7 +36,7 @@ class Role(IntFlag):
 
 
 class CloseReason(IntEnum):
-    """Why a session ends or was refused; 64 to 254 are a vendor's own."""
+    """Reason for closing or refusing a session. Codes 64 to 254 are vendor-specific."""
 
     OK = 0
     BAD_AUTHENTICATION = 1
@@ -45,7 +49,7 @@ class CloseReason(IntEnum):
 
 
 class SubscriptionMode(IntEnum):
-    """How a subscriber gets its samples."""
+    """Delivery mode of a subscription."""
 
     PUSH = 1
     PULL = 2
@@ -55,11 +59,11 @@ class SubscriptionMode(IntEnum):
 
 
 PERIODIC = frozenset({SubscriptionMode.PERIODIC_PUSH, SubscriptionMode.PERIODIC_PULL})
-"""Modes that a period goes with."""
+"""Modes that require a `Period`."""
 
 
 class ResultStatus(IntEnum):
-    """What became of a transaction."""
+    """Outcome of a declaration transaction."""
 
     OK = 0
     NO_SPACE = 1
@@ -72,14 +76,14 @@ class ResultStatus(IntEnum):
 
 
 class Period(NamedTuple):
-    """When a periodic subscription gets or may pull samples: from origin + n * period on, for a duration."""
+    """Schedule of a periodic subscription: it is open for `duration`, starting at each origin + n * period."""
 
     origin: int
     """Milliseconds."""
     period: int
     """Milliseconds."""
     duration: int
-    """Milliseconds, below the period."""
+    """Milliseconds; less than the period."""
 
 
 class ResourceDeclaration(NamedTuple):
@@ -98,13 +102,13 @@ class PublisherDeclaration(NamedTuple):
 
 
 class SubscriberDeclaration(NamedTuple):
-    """The sender wants samples of this resource or selection."""
+    """The sender subscribes to this resource or selection."""
 
     rid: int
     mode: int = SubscriptionMode.PUSH
     """A `SubscriptionMode`."""
     period: Period | None = None
-    """With the periodic modes, and with them alone; absent it is sent as zeros."""
+    """Only for the periodic modes. None is encoded as zeros."""
     properties: Properties = ()
 
 
@@ -119,7 +123,7 @@ class SelectionDeclaration(NamedTuple):
 
 
 class BindingDeclaration(NamedTuple):
-    """Gives a selection another id."""
+    """Binds an additional ID to a selection."""
 
     old: int
     new: int
@@ -128,56 +132,56 @@ class BindingDeclaration(NamedTuple):
 
 
 class Commit(NamedTuple):
-    """Ends a transaction: all since the last one succeed, or none; the last of its list."""
+    """Ends a transaction, which succeeds or fails as a whole. It is the last declaration of its message."""
 
     commit_id: int
     """0 to 255."""
 
 
 class Result(NamedTuple):
-    """Answer to a commit."""
+    """Reply to a `Commit`."""
 
     commit_id: int
     status: int
     """A `ResultStatus`, 0 to 254."""
     rid: int | None = None
-    """The resource or selection that failed; with every status but OK."""
+    """The resource or selection that failed. Present unless the status is OK."""
 
 
 class ForgetResource(NamedTuple):
-    """As far as the sender is concerned the resource may go."""
+    """Withdraws the sender's declaration of a resource."""
 
     rid: int
 
 
 class ForgetPublisher(NamedTuple):
-    """The sender publishes this no more."""
+    """Withdraws a publisher."""
 
     rid: int
 
 
 class ForgetSubscriber(NamedTuple):
-    """The sender wants this no more."""
+    """Withdraws a subscription."""
 
     rid: int
 
 
 class ForgetSelection(NamedTuple):
-    """The sender uses this selection no more."""
+    """Withdraws a selection."""
 
     sid: int
 
 
 class TokenDeclaration(NamedTuple):
-    """A liveliness token: lives as long as the sender's session does. For our own nodes alone."""
+    """Declares a liveliness token, which lasts no longer than the sender's session. Forebay extension."""
 
     token: int
-    """The sender's own id of it."""
+    """ID chosen by the sender."""
     uri: str
 
 
 class ForgetToken(NamedTuple):
-    """The token lives no more. For our own nodes alone."""
+    """Withdraws a liveliness token. Forebay extension."""
 
     token: int
 
@@ -200,87 +204,87 @@ Declaration: TypeAlias = (
 
 
 class Scout(NamedTuple):
-    """Who is there? Sent to all."""
+    """Discovery request."""
 
     mask: int
-    """Of which roles, as bits of `Role`."""
+    """Roles sought, as `Role` bits."""
     properties: Properties = ()
 
 
 class Hello(NamedTuple):
-    """Answer to a SCOUT."""
+    """Reply to a SCOUT."""
 
     mask: int
     """The sender's roles, as bits of `Role`."""
     locators: tuple[str, ...] = ()
-    """Where it is reached beside its source address."""
+    """Addresses of the sender in addition to the datagram's source."""
     properties: Properties = ()
 
 
 class Open(NamedTuple):
-    """Asks for a session."""
+    """Request to open a session."""
 
     version: int
     peer_id: bytes
-    """Of the sender; 1 to 16 octets."""
+    """The sender's ID, 1 to 16 bytes."""
     lease: int
-    """How long it counts as alive after its last datagram, in 100 ms; 0 for ever."""
+    """Time that the sender counts as alive after its last datagram, in units of 100 ms; 0 never expires."""
     locators: tuple[str, ...] = ()
     properties: Properties = ()
 
 
 class Accept(NamedTuple):
-    """Answer to an OPEN: the session is established."""
+    """Reply to an OPEN that establishes the session."""
 
     opener: bytes
-    """Peer id of who sent the OPEN."""
+    """Peer ID of the node that sent the OPEN."""
     accepter: bytes
     """Peer id of the sender."""
     lease: int
-    """The sender's, in 100 ms; 0 for ever."""
+    """The sender's lease, in units of 100 ms; 0 never expires."""
     properties: Properties = ()
 
 
 class Close(NamedTuple):
-    """Ends a session, or refuses one."""
+    """Closes or refuses a session."""
 
     peer_id: bytes
-    """Of the sender."""
+    """The sender's ID."""
     reason: int
     """A `CloseReason` or a vendor's code."""
 
 
 class KeepAlive(NamedTuple):
-    """Renews the sender's lease when it had nothing else to say."""
+    """Renews the lease of a sender that is otherwise idle."""
 
     peer_id: bytes
 
 
 class Synch(NamedTuple):
-    """Where a channel of a conduit stands at its sender."""
+    """The sender's position on one channel of a conduit."""
 
     conduit: int
     reliable: bool
     s: bool
-    """Acknowledge at once."""
+    """Requests an immediate acknowledgement."""
     number: int
-    """Of the next sample to be sent."""
+    """Sequence number of the next sample to be sent."""
     unacked: int | None = None
-    """So many before it can be sent again; none when absent."""
+    """Number of preceding samples that can be retransmitted; None means none."""
 
 
 class AckNack(NamedTuple):
-    """What came over a reliable channel, and what is missed."""
+    """Cumulative acknowledgement of a reliable channel, with an optional retransmission request."""
 
     conduit: int
     number: int
-    """The first that was not received: all before it were."""
+    """First sequence number not received."""
     mask: int | None = None
-    """Absent: nothing is asked for. Else `number` is, and number + 1 + i for each bit i."""
+    """If present, requests `number`, and number + 1 + i for each set bit i."""
 
 
 class Data(NamedTuple):
-    """SDATA: one sample of a resource or selection that was declared."""
+    """SDATA: one sample of a declared resource or selection."""
 
     conduit: int
     reliable: bool
@@ -289,12 +293,12 @@ class Data(NamedTuple):
     rid: int
     """The resource or selection that matched."""
     prid: int | None
-    """The resource that was written, where it is another one; 0 ends the answer to a PULL."""
+    """The resource that was written, if it differs from `rid`; 0 ends the reply to a PULL."""
     payload: bytes
 
 
 class WriteData(NamedTuple):
-    """WDATA: one sample of a resource that is named by its URI."""
+    """WDATA: one sample of a resource identified by its URI."""
 
     conduit: int
     reliable: bool
@@ -305,36 +309,36 @@ class WriteData(NamedTuple):
 
 
 class Declare(NamedTuple):
-    """Declarations; always of the reliable channel."""
+    """A list of declarations, always sent on the reliable channel."""
 
     conduit: int
     s: bool
     committed: bool
-    """No transaction: the receiver closes the session if it can't take one of them."""
+    """Not part of a transaction: the receiver closes the session if it cannot accept a declaration."""
     number: int
     declarations: tuple[Declaration, ...]
 
     @property
     def reliable(self) -> bool:
-        """Always."""
+        """Always True: this message is only sent reliably."""
         return True
 
 
 class Ping(NamedTuple):
-    """Asks for a PONG, to measure the round trip."""
+    """Requests a PONG, to measure the round-trip time."""
 
     hash: int
     """Below 2^16."""
 
 
 class Pong(NamedTuple):
-    """Answer to a PING."""
+    """Reply to a PING."""
 
     hash: int
 
 
 class BatchData(NamedTuple):
-    """BDATA: samples of one resource or selection under one number."""
+    """BDATA: several samples of one resource or selection under one sequence number."""
 
     conduit: int
     reliable: bool
@@ -342,64 +346,64 @@ class BatchData(NamedTuple):
     number: int
     rid: int
     prids: tuple[int, ...] | None
-    """The resource of each sample, where they are others."""
+    """The resource of each sample, if they differ from `rid`."""
     payloads: tuple[bytes, ...]
 
 
 class Pull(NamedTuple):
-    """Asks for samples that are kept for a subscriber that pulls."""
+    """Requests the samples that are buffered for a pull subscriber."""
 
     conduit: int
     s: bool
     final: bool
-    """It will pull no more."""
+    """This is the subscriber's last pull."""
     number: int
     rid: int
     limit: int | None = None
-    """At most so many."""
+    """Maximum number of samples."""
 
     @property
     def reliable(self) -> bool:
-        """Always."""
+        """Always True: this message is only sent reliably."""
         return True
 
 
 class Query(NamedTuple):
-    """Asks whoever answers for matching resources; the protocol names it, and leaves its body open."""
+    """A query to the handlers of matching resources."""
 
     conduit: int
     s: bool
     number: int
     query: int
-    """The asker's own id of it."""
+    """ID chosen by the requester."""
     uri: str
     """A resource or a pattern."""
     payload: bytes
-    """For those who answer."""
+    """Opaque argument for the handlers."""
 
     @property
     def reliable(self) -> bool:
-        """Always."""
+        """Always True: this message is only sent reliably."""
         return True
 
 
 class Reply(NamedTuple):
-    """One answer to a query."""
+    """One reply to a query."""
 
     conduit: int
     s: bool
     final: bool
-    """The last one of this node; it holds no answer itself, its payload is empty or says why there is none."""
+    """Ends this node's replies. The payload of a final reply is empty or an error message."""
     number: int
     query: int
-    """The asker's id of it."""
+    """ID chosen by the requester."""
     uri: str
-    """The resource; empty in the final one."""
+    """The resource; empty in the final reply."""
     payload: bytes
 
     @property
     def reliable(self) -> bool:
-        """Always."""
+        """Always True: this message is only sent reliably."""
         return True
 
 
@@ -412,79 +416,79 @@ class ConduitClose(NamedTuple):
 
     @property
     def reliable(self) -> bool:
-        """Always."""
+        """Always True: this message is only sent reliably."""
         return True
 
 
 class Migrate(NamedTuple):
-    """What went over another conduit comes over this one from now on."""
+    """Moves traffic from another conduit to this one."""
 
     conduit: int
     number: int
     old: int
-    """The conduit that it comes from."""
+    """The previous conduit."""
     rid: int | None
-    """The resource or selection that moves; all of them when absent, and the old conduit is then closed."""
+    """The resource or selection that moves. If None, all of them move and the old conduit is closed."""
     reliable_next: int
-    """The number after the last one that went over the old conduit's reliable channel."""
+    """Next sequence number of the old conduit's reliable channel."""
     unreliable_next: int
-    """The same of its unreliable channel."""
+    """Next sequence number of the old conduit's unreliable channel."""
 
     @property
     def reliable(self) -> bool:
-        """Always."""
+        """Always True: this message is only sent reliably."""
         return True
 
     @property
     def s(self) -> bool:
-        """Never: its bit has another meaning here."""
+        """Always False: MIGRATE uses this bit for the I flag."""
         return False
 
 
 class Fragment(NamedTuple):
-    """A piece of a sample too large for one datagram; each piece is a message of its own number."""
+    """Part of a sample that is too large for one datagram. Each fragment has its own sequence number."""
 
     base: int
-    """Number of the first piece; the others follow it without a gap."""
+    """Sequence number of the first fragment. The others follow consecutively."""
     total: int
-    """In all, at least 2."""
+    """Number of fragments, at least 2."""
     chunk: Data | WriteData
-    """The sample, with this piece of its payload."""
+    """The sample's message, with this fragment's part of the payload."""
 
     @property
     def conduit(self) -> int:
-        """The conduit that carries it."""
+        """The conduit that carries the fragment."""
         return self.chunk.conduit
 
     @property
     def reliable(self) -> bool:
-        """Whether it goes over the reliable channel."""
+        """Whether the fragment is sent on the reliable channel."""
         return self.chunk.reliable
 
     @property
     def s(self) -> bool:
-        """Acknowledge at once."""
+        """Whether an immediate acknowledgement is requested."""
         return self.chunk.s
 
     @property
     def number(self) -> int:
-        """Its own."""
+        """The fragment's own sequence number."""
         return self.chunk.number
 
 
 ExtensionMessage: TypeAlias = BatchData | Pull | Query | Reply | ConduitClose | Migrate | Fragment
-"""For peers alone with whom the extras were agreed."""
+"""Messages that require negotiated extras."""
 SessionMessage: TypeAlias = Scout | Hello | Open | Accept | Close | KeepAlive | Ping | Pong
-"""Belongs to no conduit."""
+"""Messages that do not belong to a conduit."""
 NumberedMessage: TypeAlias = Data | WriteData | Declare | ExtensionMessage
-"""Has a number of a channel of a conduit; each has `conduit`, `reliable`, `s` and `number`."""
+"""Messages with a sequence number. Each has `conduit`, `reliable`, `s` and `number`."""
 Message: TypeAlias = SessionMessage | Synch | AckNack | NumberedMessage
 
 
 class Malformed(NamedTuple):
-    """Why the rest of a datagram could not be read."""
+    """A decoding error."""
 
     offset: int
-    """Where in the datagram the message begins that is at fault."""
+    """Offset in the datagram of the malformed message."""
     reason: str
-    """For people: what is wrong, with the value."""
+    """Description of the error, including the offending value."""

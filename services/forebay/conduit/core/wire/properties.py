@@ -1,4 +1,4 @@
-"""Properties: optional pairs of an id and octets, of sessions and declarations; the quality of service they tell."""
+"""Properties: optional ID and value pairs on sessions and declarations, including quality of service (QoS)."""
 
 from __future__ import annotations
 
@@ -12,30 +12,30 @@ if TYPE_CHECKING:
     from forebay.conduit.core.wire.messages import Properties
 
 ID_LIMIT = 1 << 32
-"""Ids from here on are nobody's: such properties are passed over."""
+"""Properties with this ID or a higher one are ignored."""
 
 
 class PropertyId(IntEnum):
-    """Properties of the protocol."""
+    """IDs of the standard properties."""
 
     VENDOR = 0
     """DDSI vendor code."""
     CONDUITS = 2
-    """How many conduits the sender knows; 1 by default."""
+    """Number of conduits that the sender supports; default 1."""
     NUMBER_BITS = 4
-    """Length of the numbers of samples; 14 by default."""
+    """Sequence number width; default 14."""
     RELIABILITY = 6
     """1, the default, or 0."""
     DURABILITY = 8
     """A `Durability`."""
     COMMIT_MODE = 10
-    """How many pending declarations the sender handles while it processes a commit."""
+    """Number of pending declarations that the sender handles while it processes a commit."""
     AUTHENTICATION = 12
     CLIENT_HASH = 14
 
 
 class Durability(IntEnum):
-    """How long samples are kept for those who come later."""
+    """Advertised durability. It is only compared between declarations and does not retain samples."""
 
     VOLATILE = 0
     TRANSIENT = 1
@@ -44,7 +44,7 @@ class Durability(IntEnum):
 
 DEFAULT_CONDUITS = 1
 DEFAULT_NUMBER_BITS = 14
-"""What holds when OPEN does not tell the property."""
+"""Applies if OPEN omits the property."""
 
 
 class Qos(NamedTuple):
@@ -55,12 +55,11 @@ class Qos(NamedTuple):
 
 
 DEFAULT_QOS = Qos()
-"""What holds where no property tells otherwise."""
 _DURABILITIES = frozenset(Durability)
 
 
 def read_properties(reader: Reader) -> Properties:
-    """Properties, in their order."""
+    """Read a list of properties, preserving their order."""
     found = []
     for _ in range(reader.count("the count of properties")):
         key = reader.low_bits("the id of a property", 64)
@@ -71,7 +70,7 @@ def read_properties(reader: Reader) -> Properties:
 
 
 def write_properties(out: bytearray, properties: Properties) -> None:
-    """Append properties, of which there is one at least."""
+    """Append a non-empty list of properties."""
     out += vle(len(properties))
     for key, value in properties:
         out += vle(key)
@@ -80,12 +79,12 @@ def write_properties(out: bytearray, properties: Properties) -> None:
 
 
 def property_value(properties: Properties, key: int) -> bytes | None:
-    """The first value with that id."""
+    """Return the first value with this ID, or None."""
     return next((value for found, value in properties if found == key), None)
 
 
 def property_number(properties: Properties, key: int, default: int) -> int | None:
-    """The number that a property's value begins with; None when it is no number."""
+    """Return the integer at the start of a property's value, `default` if it is absent, or None if it is invalid."""
     value = property_value(properties, key)
     if value is None:
         return default
@@ -96,12 +95,12 @@ def property_number(properties: Properties, key: int, default: int) -> int | Non
 
 
 def number_property(key: int, number: int) -> tuple[int, bytes]:
-    """A property whose value is a number."""
+    """Build a property with an integer value."""
     return key, vle(number)
 
 
 def read_qos(properties: Properties, default: Qos = DEFAULT_QOS) -> Qos | None:
-    """What the properties say about quality of service, the rest by default; None when a value is none of the known."""
+    """Return the QoS in the properties, filled in from `default`, or None if a value is invalid."""
     reliable = property_number(properties, PropertyId.RELIABILITY, int(default.reliable))
     durability = property_number(properties, PropertyId.DURABILITY, default.durability)
     if reliable not in (0, 1) or durability not in _DURABILITIES:
@@ -110,7 +109,7 @@ def read_qos(properties: Properties, default: Qos = DEFAULT_QOS) -> Qos | None:
 
 
 def qos_properties(quality: Qos) -> Properties:
-    """Properties that tell it, where it differs from the default."""
+    """Return the properties for the QoS values that differ from the default."""
     found = []
     if not quality.reliable:
         found.append(number_property(PropertyId.RELIABILITY, 0))

@@ -1,31 +1,31 @@
-"""Reading the fields of one datagram, one after the other."""
+"""Sequential reader for the fields of one datagram."""
 
 from __future__ import annotations
 
 from forebay.conduit.core.wire.vle import MORE, id_from_wire
 
 MAX_VLE = 1 << 64
-"""Numbers that nothing else limits are below this."""
+"""Exclusive upper bound for integers that have no other limit."""
 
 
 class UnreadableError(Exception):
-    """Kept inside of this package: what a field holds cannot be read, the decoder makes a `Malformed` of it."""
+    """A field cannot be decoded. Internal to this package: the decoder turns it into `Malformed`."""
 
 
 class Reader:
-    """A place in a datagram; each method reads a field there, and raises `UnreadableError` if it can't."""
+    """A cursor in a datagram. Each method reads one field, or raises `UnreadableError` with the field's `name`."""
 
     __slots__ = ("at", "data", "numbers")
 
     def __init__(self, data: bytes, numbers: int) -> None:
         self.data = data
         self.at = 0
-        """Where the next field begins."""
+        """Offset of the next field."""
         self.numbers = numbers
-        """Numbers of samples are below this."""
+        """Exclusive upper bound for sequence numbers."""
 
     def octet(self, name: str) -> int:
-        """One octet."""
+        """Read one octet."""
         at = self.at
         if at >= len(self.data):
             raise UnreadableError(f"the datagram ends before {name}")
@@ -33,7 +33,7 @@ class Reader:
         return self.data[at]
 
     def vle(self, name: str, limit: int = MAX_VLE) -> int:
-        """A number below the limit."""
+        """Read a variable-length integer that is less than `limit`."""
         octet = self.octet(name)
         if octet < MORE:
             number = octet
@@ -52,7 +52,7 @@ class Reader:
         return number
 
     def low_bits(self, name: str, bits: int) -> int:
-        """The lowest bits of a number of any length; higher ones are passed over."""
+        """Read a variable-length integer of any size and return its lowest `bits` bits."""
         start = self.at
         while self.octet(name) >= MORE:
             pass
@@ -63,15 +63,15 @@ class Reader:
         return number & (1 << bits) - 1
 
     def number(self) -> int:
-        """The number of a sample."""
+        """Read a sequence number."""
         return self.vle("the sequence number", self.numbers)
 
     def id(self, name: str) -> int:
-        """The id of a resource, or below 0 of a selection."""
+        """Read a resource ID, or a selection ID, which is negative."""
         return id_from_wire(self.vle(name))
 
     def octets(self, name: str) -> bytes:
-        """A vector of octets."""
+        """Read a length-prefixed byte string."""
         size = self.vle(name)
         start = self.at
         end = start + size
@@ -83,11 +83,11 @@ class Reader:
         return self.data[start:end]
 
     def text(self, name: str) -> str:
-        """A string, whatever its octets are: whether it is sound is for those to say who use it."""
+        """Read a string. Any bytes are accepted; the caller validates the content."""
         return self.octets(name).decode("latin-1")
 
     def count(self, name: str) -> int:
-        """How many items follow, of which each has one octet at least."""
+        """Read the length of a list whose items take at least one octet each."""
         found = self.vle(name)
         left = len(self.data) - self.at
         if found > left:

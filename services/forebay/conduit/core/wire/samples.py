@@ -1,6 +1,7 @@
-"""SDATA in bulk: nearly all that a conduit carries, so it is read and written in loops without a call a message.
+"""Fast path for encoding and decoding runs of SDATA messages.
 
-The general way of `decoder` takes some ten times as long for each.
+Almost all traffic is SDATA, so these loops avoid a function call per message. The general path in `decoder` is about
+ten times slower.
 """
 
 from __future__ import annotations
@@ -17,18 +18,18 @@ if TYPE_CHECKING:
     from forebay.conduit.core.wire.messages import Message
 
 _PLAIN = tuple(head & ID_MASK == SDATA and not head & A for head in range(256))
-"""Which first octets begin a message of the kind that is read here: without a second id."""
+"""For each first octet, whether it starts an SDATA without a second ID."""
 _RELIABLE = tuple(bool(head & R) for head in range(256))
 _SYNC = tuple(bool(head & S) for head in range(256))
 _OCTETS_2, _OCTETS_3, _OCTETS_4, _OCTETS_5 = (1 << 7 * octets for octets in range(1, 5))
-"""The first numbers that take so many octets; a sum of fewer reaches one when its last octet says that more follow."""
+"""The smallest integers of each encoded size. A partial sum reaches one if its last octet has the continuation bit."""
 
 
 def read_samples(data: bytes, at: int, conduit: int, numbers: int, messages: list[Message]) -> int:  # noqa: C901 (a loop without calls)
-    """Add the plain samples that begin at `at` to the messages; return where the first other message begins.
+    """Append the plain samples that start at `at` to `messages`, and return the offset of the first other message.
 
-    Numbers of samples are below `numbers`. Whatever is not quite plain ends the run, be it a payload of 16 KiB or
-    damage: the general way reads that one.
+    Sequence numbers must be less than `numbers`. Anything unusual, such as a payload of 16 KiB or more or a malformed
+    field, ends the run and is left to the general decoder.
     """
     plain, reliable, sync, make, append = _PLAIN, _RELIABLE, _SYNC, tuple.__new__, messages.append
     size = len(data)
@@ -67,17 +68,17 @@ def read_samples(data: bytes, at: int, conduit: int, numbers: int, messages: lis
             append(make(Data, (conduit, reliable[head], sync[head], number, rid, None, data[next:end])))
             at = end
     except IndexError:
-        pass  # the datagram ends within a message: the general way tells in which field
+        pass  # truncated message: the general decoder reports the field
     return at
 
 
 def encode_samples(
     numbers: Sequence[bytes], rid: int, payloads: Sequence[bytes], *, reliable: bool = True
 ) -> list[bytes]:
-    """Samples of one resource or selection, each as its SDATA message.
+    """Encode samples of one resource or selection, as one SDATA message each.
 
-    `numbers` are those of the samples, in their order, as they look on the wire. A message asks for an acknowledgement
-    once its first octet is or-ed with `header.S`.
+    `numbers` are their encoded sequence numbers. To request an acknowledgement, set `header.S` in a message's first
+    octet.
     """
     head, wire_id = bytes((SDATA | R * reliable,)), vle(id_to_wire(rid))
     middles = {length: wire_id + vle(length) for length in set(map(len, payloads))}

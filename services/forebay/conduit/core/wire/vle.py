@@ -1,15 +1,15 @@
-"""Numbers of variable length: base 128, the lowest seven bits first, the top bit of an octet meaning that more follow.
+"""Variable-length integers: base 128, least significant group first, with the top bit marking continuation.
 
-The last octet of a longer one is never zero. Ids of resources and selections are doubled on the wire, those of
-selections plus one; inside they are told apart by sign, so that an id is one plain number everywhere.
+The last octet of a multi-octet integer is never zero. On the wire, a resource ID is doubled, and a selection ID is
+doubled plus one. In memory they are distinguished by sign, so that an ID is always a plain integer.
 """
 
 MORE = 0x80
-"""The bit that says that more octets follow."""
+"""The continuation bit."""
 
 
 def vle(number: int) -> bytes:
-    """How a number, 0 or more, looks on the wire."""
+    """Encode a non-negative integer."""
     if number < MORE:
         return bytes((number,))
     octets = bytearray()
@@ -21,15 +21,15 @@ def vle(number: int) -> bytes:
 
 
 def vle_size(number: int) -> int:
-    """Octets that `vle` makes of it."""
+    """Return the encoded size of an integer in bytes."""
     return max(1, (number.bit_length() + 6) // 7)
 
 
 def id_to_wire(rid: int) -> int:
-    """The number that stands on the wire for the id of a resource, or for that of a selection, which is below 0."""
+    """Return the wire value of a resource ID or a (negative) selection ID."""
     return rid << 1 if rid >= 0 else ~rid << 1 | 1
 
 
 def id_from_wire(number: int) -> int:
-    """The id of the resource, or of the selection, that stands on the wire as this number."""
+    """Return the resource ID or (negative) selection ID for a wire value."""
     return ~(number >> 1) if number & 1 else number >> 1

@@ -26,10 +26,10 @@ if _version_not_supported:
 
 
 class ConduitServiceStub:
-    """A node of conduit: what is published goes to all peers that subscribe to it, and what peers publish comes from it.
+    """Publishes and subscribes through a conduit node, which exchanges samples with its peers.
 
-    What a client declares belongs to its attachment, and is forgotten when that ends, so a client that dies leaves
-    nothing behind but what it has published.
+    A client's declarations belong to its attachment and are withdrawn when the Attach stream ends. Samples that it has
+    already published are still delivered.
     """
 
     def __init__(self, channel):
@@ -121,121 +121,122 @@ class ConduitServiceStub:
 
 
 class ConduitServiceServicer:
-    """A node of conduit: what is published goes to all peers that subscribe to it, and what peers publish comes from it.
+    """Publishes and subscribes through a conduit node, which exchanges samples with its peers.
 
-    What a client declares belongs to its attachment, and is forgotten when that ends, so a client that dies leaves
-    nothing behind but what it has published.
+    A client's declarations belong to its attachment and are withdrawn when the Attach stream ends. Samples that it has
+    already published are still delivered.
     """
 
     def Attach(self, request, context):
-        """Attaches a client, until the stream ends. The first response tells `client`, which declarations name.
+        """Attaches a client for the life of the stream. The first response has the `client` token that other calls need.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def DeclareResource(self, request, context):
-        """Defines a resource. It answers once all peers have; ALREADY_EXISTS when one of them knows it otherwise.
+        """Defines a resource and returns once all peers have replied. Fails with ALREADY_EXISTS if a peer refuses it.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def DeclareSelection(self, request, context):
-        """Binds a number to a pattern of URIs.
+        """Binds an ID to a URI pattern.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def DeclarePublisher(self, request, context):
-        """Declares a publisher, which `Publish` writes to.
+        """Declares a publisher for use with `Publish`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def DeclareSubscriber(self, request, context):
-        """Declares a subscriber, which `Subscribe` reads. What comes from now on waits for it.
+        """Declares a subscriber for use with `Subscribe`. Samples are queued for it from now on.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def DeclareToken(self, request, context):
-        """Declares that something is alive until it is undeclared, or the client's attachment ends.
+        """Declares a liveliness token, which lasts until it is undeclared or the attachment ends.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Undeclare(self, request, context):
-        """Forgets something that was declared. NOT_FOUND when the client has nothing of that number.
+        """Withdraws a declaration. Fails with NOT_FOUND if the client has none with that number.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Publish(self, request_iterator, context):
-        """Publishes batches of samples, and tells what became of each. The first request names the publisher. While samples
-        wait for room, no more requests are read.
+        """Publishes batches of samples and returns the outcome of each. The first request names the publisher. No further
+        requests are read while samples wait for window space.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Subscribe(self, request, context):
-        """Reads what a subscriber gets. One stream reads a subscriber at a time; another one may go on where it ended.
+        """Streams a subscriber's samples. Only one stream may read a subscriber at a time; a later one continues where the
+        previous one ended.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Pull(self, request, context):
-        """Asks peers for what they keep for a subscriber that pulls.
+        """Requests the samples that peers have buffered for a pull subscriber.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Query(self, request, context):
-        """Asks all peers; the last response has `end`.
+        """Sends a query to all peers and streams their replies. The last response has `end` set.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Answer(self, request_iterator, context):
-        """Answers queries of peers, for as long as the stream lasts. The first request tells which; the first response, which
-        is empty, tells that peers are answered from now on. What was not answered when the stream ends is so with nothing.
+        """Answers the queries of peers for the life of the stream. The first request names the URI or pattern, and an empty
+        first response confirms it. Queries that are still open when the stream ends get an empty reply.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def WatchPeers(self, request, context):
-        """Tells of peers: first those that there are sessions with, then every change.
+        """Streams the connected peers, followed by each session change.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ListDeclarations(self, request, context):
-        """Lists what the node and its peers have declared.
+        """Lists the declarations of the node and its peers.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def CloseSession(self, request, context):
-        """Ends a session. NOT_FOUND when there is none with that peer. A peer that seeks the node has another one soon.
+        """Closes the session with a peer, or fails with NOT_FOUND. A peer that is still scouting reconnects soon afterwards.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def GetNode(self, request, context):
-        """Tells how this node is, and whom it has sessions with.
+        """Returns the node's status and its connected peers.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -333,10 +334,10 @@ def add_ConduitServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class ConduitService:
-    """A node of conduit: what is published goes to all peers that subscribe to it, and what peers publish comes from it.
+    """Publishes and subscribes through a conduit node, which exchanges samples with its peers.
 
-    What a client declares belongs to its attachment, and is forgotten when that ends, so a client that dies leaves
-    nothing behind but what it has published.
+    A client's declarations belong to its attachment and are withdrawn when the Attach stream ends. Samples that it has
+    already published are still delivered.
     """
 
     @staticmethod
