@@ -3,7 +3,7 @@
 from forebay.api.errors import ApiError, ManifestError, SecretError, UidsError
 from forebay.api.inheritance import complete
 from forebay.api.manifests import Manifests, Reading, read_files, read_objects
-from forebay.api.references import references
+from forebay.api.secrets import references
 from forebay.api.uids import with_uids
 from forebay.api.violations import Violation
 

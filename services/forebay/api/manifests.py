@@ -14,8 +14,7 @@ from pydantic import ValidationError
 from forebay.api.document import Document, documents
 from forebay.api.errors import ManifestError, SecretError
 from forebay.api.inheritance import complete
-from forebay.api.references import references
-from forebay.api.secrets import Secrets, add_secret, is_secret, secret_value
+from forebay.api.secrets import Secrets, add_secret, is_secret, references, secret_value
 from forebay.api.v1alpha1 import API_VERSION, KINDS, Outfeed, Peerfeed, Resource, SecretReference
 from forebay.api.violations import Path as FieldPath
 from forebay.api.violations import Violation, suggestion, unknown_fields, violations

@@ -1,15 +1,31 @@
 """Kubernetes Secrets given among the manifests, for running without a cluster. No message quotes a value of theirs."""
 
 from base64 import b64decode
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
+from pydantic import BaseModel
+
 from forebay.api.errors import SecretError
+from forebay.api.v1alpha1 import SecretReference
+from forebay.api.violations import Path
 
 Secrets = Mapping[str, Mapping[str, str]]
 """Values by `namespace/name` of a Secret, then by key."""
 
 FIELDS = {"apiVersion", "kind", "metadata", "type", "data", "stringData", "immutable"}
+
+
+def references(value: object, path: Path = ()) -> Iterator[tuple[Path, SecretReference]]:
+    """The references within a resource, or within a part of one that lies at a path; each with its own path."""
+    if isinstance(value, SecretReference):
+        yield path, value
+    elif isinstance(value, BaseModel):
+        for name, field in type(value).model_fields.items():
+            yield from references(getattr(value, name), (*path, field.alias or name))
+    elif isinstance(value, tuple):
+        for position, item in enumerate(value):
+            yield from references(item, (*path, position))
 
 
 def is_secret(value: object) -> bool:

@@ -11,15 +11,10 @@ from forebay.cli.backup import commands as backup
 from forebay.cli.channel.command import channel
 from forebay.cli.conduit import commands as conduit
 from forebay.cli.detached import commands as detached
-from forebay.cli.errors import INTERRUPTED
-from forebay.cli.failures import report
+from forebay.cli.errors import INTERRUPTED, report
 from forebay.cli.grpctuning import tune_grpc
-from forebay.cli.hosting.serve_command import serve
-from forebay.cli.hosting.up_command import up
-from forebay.cli.manifests.apply_command import apply
-from forebay.cli.manifests.import_command import import_
-from forebay.cli.manifests.init_command import init
-from forebay.cli.manifests.validate_command import validate
+from forebay.cli.hosting.commands import serve, up
+from forebay.cli.manifests.commands import apply, import_, init, validate
 from forebay.cli.outfeed import commands as outfeed
 from forebay.cli.router import commands as router
 from forebay.cli.spark import commands as spark

@@ -14,7 +14,7 @@ COUNT = len(list(ARTICLES.glob("*.article")))
 # Starts the deadline once east has every article, however long the services take to get there.
 LATE_DEADLINE = f"""
 import asyncio, types
-from forebay.cli import running
+from forebay.cli.hosting import run as running
 
 feed = running.feed
 

@@ -1,9 +1,8 @@
-"""The CustomResourceDefinition of a kind."""
+"""What `kubectl get` prints of a resource: whether it is ready and why not, two figures, its age; and more if asked."""
 
 from typing import Any, NamedTuple
 
 from forebay.api.crds import cel
-from forebay.api.crds.columns import Column, columns, figure, wide
 from forebay.api.crds.fields import held_at
 from forebay.api.crds.structural import Schema, object_schema, validated
 from forebay.api.crds.validations import Validation
@@ -38,6 +37,31 @@ from forebay.api.v1alpha1.status import (
     StoreStatus,
 )
 from forebay.api.values import Text
+
+Column = dict[str, Any]
+
+AGE: Column = {"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"}
+
+
+def columns(*figures: Column) -> list[Column]:
+    """All columns of a kind, its figures among them."""
+    return [of_ready("Ready", "status"), of_ready("Reason", "reason"), *figures, AGE]
+
+
+def of_ready(name: str, field: str) -> Column:
+    """A column with a field of the condition Ready."""
+    return {"name": name, "type": "string", "jsonPath": f'.status.conditions[?(@.type=="Ready")].{field}'}
+
+
+def figure(name: str, field: str, meaning: str, kind: str = "integer") -> Column:
+    """A column with a field of the status."""
+    return {"name": name, "type": kind, "description": meaning, "jsonPath": f".status.{field}"}
+
+
+def wide(column: Column) -> Column:
+    """The column, printed by `-o wide` alone."""
+    return column | {"priority": 1}
+
 
 GROUP, _, VERSION = API_VERSION.partition("/")
 

@@ -78,25 +78,34 @@ from forebay.api.v1alpha1.outfeed import (
     OutfeedSpec,
     OutfeedStorage,
 )
-from forebay.api.v1alpha1.peerfeed import Peerfeed, PeerfeedSpec
-from forebay.api.v1alpha1.peersending import (
+from forebay.api.v1alpha1.peer_settings import (
     Auth,
     AuthoritiesSource,
     Connections,
+    DeadLetter,
+    Deferral,
     Family,
+    FeedHours,
+    FeedWindow,
     Growth,
+    HashMethod,
+    HashRange,
+    HashShare,
     Network,
     NoCheck,
+    Originators,
     PasswordSource,
+    PeerBacklog,
+    PeerDefaults,
     PeerTls,
+    PeerTraits,
+    Queue,
     Reconnect,
     Timeouts,
     TlsMode,
+    Weekday,
 )
-from forebay.api.v1alpha1.peertimes import FeedHours, FeedWindow, Weekday
-from forebay.api.v1alpha1.peertraits import PeerDefaults, PeerTraits
-from forebay.api.v1alpha1.peerwaiting import DeadLetter, Deferral, PeerBacklog, Queue
-from forebay.api.v1alpha1.peerwants import HashMethod, HashRange, HashShare, Originators
+from forebay.api.v1alpha1.peerfeed import Peerfeed, PeerfeedSpec
 from forebay.api.v1alpha1.router import (
     DomainAccess,
     Heartbeat,

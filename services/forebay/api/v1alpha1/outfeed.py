@@ -8,8 +8,7 @@ from pydantic import Field
 from forebay.api.model import Items, Model
 from forebay.api.rules import Differ, Distinct, Immutable, NotAbove, NotWith, Rule, Transition
 from forebay.api.v1alpha1.metadata import Reference, Resource, ServiceMetadata
-from forebay.api.v1alpha1.peertraits import PeerDefaults
-from forebay.api.v1alpha1.peerwants import Pattern
+from forebay.api.v1alpha1.peer_settings import Pattern, PeerDefaults
 from forebay.api.v1alpha1.service import (
     Access,
     BindAddress,

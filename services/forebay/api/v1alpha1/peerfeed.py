@@ -5,9 +5,7 @@ from typing import Any, ClassVar, Literal
 from forebay.api.model import Items, Model
 from forebay.api.rules import Differ, Distinct, ExactlyOne, Immutable, Rule, Transition
 from forebay.api.v1alpha1.metadata import Reference, Resource
-from forebay.api.v1alpha1.peersending import Host
-from forebay.api.v1alpha1.peertraits import TRAIT_RULES, PeerTraits
-from forebay.api.v1alpha1.peerwants import HashRange, PathIdentity
+from forebay.api.v1alpha1.peer_settings import TRAIT_RULES, HashRange, Host, PathIdentity, PeerTraits
 from forebay.api.values import Flag
 
 

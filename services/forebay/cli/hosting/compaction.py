@@ -7,8 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from forebay.api import ApiError
-from forebay.cli.errors import CliError
-from forebay.cli.failures import failure_of
+from forebay.cli.errors import CliError, failure_of
 from forebay.cli.output import print_table
 from forebay.cli.spark.launcher import Outcome, outcome_of
 from forebay.cli.spill.location import Arguments

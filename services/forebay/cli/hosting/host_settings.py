@@ -4,8 +4,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from forebay.api.v1alpha1 import Service as ServiceResource
-from forebay.cli.hosting.servicekind import kind_of
-from forebay.cli.hosting.targets import joined
+from forebay.cli.hosting.addresses import joined
+from forebay.cli.hosting.service_kind import kind_of
 from forebay.runtime import DrainSettings, GrpcSettings, HostSettings
 from forebay.runtime.dualstack import EVERYWHERE
 

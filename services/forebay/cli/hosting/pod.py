@@ -12,10 +12,10 @@ import uvloop
 from forebay.api import Reading, read_objects
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.cli.errors import ConfigurationError, InputError
-from forebay.cli.hosting.datadirectories import adopt_volume, warn_of_unused
+from forebay.cli.hosting.data_directories import adopt_volume, warn_of_unused
 from forebay.cli.hosting.host_settings import Hosting
 from forebay.cli.hosting.run import to_the_end
-from forebay.cli.hosting.servicekind import ServiceKind, kind_of, make_pod
+from forebay.cli.hosting.service_kind import ServiceKind, kind_of, make_pod
 from forebay.msgstore import RealDisk, replace
 from forebay.outfeed import Surroundings
 from forebay.runtime import (

@@ -13,13 +13,12 @@ import uvloop
 from forebay.api import Manifests
 from forebay.api.v1alpha1 import Outfeed
 from forebay.api.v1alpha1 import Service as ServiceResource
-from forebay.cli.errors import InputError, UndoneError
-from forebay.cli.failures import report
+from forebay.cli.errors import InputError, UndoneError, report
+from forebay.cli.hosting.addresses import grpc_address
 from forebay.cli.hosting.compaction import Compacting
 from forebay.cli.hosting.selection import all_of, check_names, fed_one, one_of, title
 from forebay.cli.hosting.service_group import Ensemble, Gathering, gathered
-from forebay.cli.hosting.servicekind import ServiceKind
-from forebay.cli.hosting.targets import grpc_address
+from forebay.cli.hosting.service_kind import ServiceKind
 from forebay.cli.options import Output
 from forebay.cli.outfeed.articlefiles import article_files
 from forebay.cli.outfeed.local_feed import Feeding

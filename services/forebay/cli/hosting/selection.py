@@ -8,7 +8,7 @@ from forebay.api import Manifests
 from forebay.api.v1alpha1 import Outfeed, Peerfeed
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.cli.errors import InputError
-from forebay.cli.hosting.servicekind import KINDS, services_of
+from forebay.cli.hosting.service_kind import KINDS, services_of
 
 R = TypeVar("R", bound=ServiceResource)
 

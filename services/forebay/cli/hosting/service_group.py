@@ -13,14 +13,13 @@ from forebay.api import ApiError, Manifests, read_files, with_uids
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.api.v1alpha1 import Spill, Store
 from forebay.cli.errors import InputError
-from forebay.cli.hosting.datadirectories import warn_of_unused
+from forebay.cli.hosting.addresses import nntp_host, service_aliases
+from forebay.cli.hosting.data_directories import warn_of_unused
 from forebay.cli.hosting.embedded_valkey import Valkeys
 from forebay.cli.hosting.host_settings import Hosting
-from forebay.cli.hosting.servicekind import kind_of, services_of
+from forebay.cli.hosting.service_kind import kind_of, services_of
 from forebay.cli.hosting.summary import print_summary
-from forebay.cli.hosting.targets import nntp_host, service_aliases
-from forebay.cli.manifests.documents import document_of
-from forebay.cli.manifests.revision import next_revision
+from forebay.cli.manifests.documents import document_of, next_revision
 from forebay.cli.options import Output
 from forebay.outfeed import Surroundings
 from forebay.runtime import ConfigDocument, FileLease, Host, HostSettings, Service, serve

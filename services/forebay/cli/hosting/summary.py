@@ -4,9 +4,9 @@ import sys
 from collections.abc import Collection, Iterable
 
 from forebay.api.v1alpha1 import Service
+from forebay.cli.hosting.addresses import joined
 from forebay.cli.hosting.host_settings import Hosting
 from forebay.cli.hosting.selection import title
-from forebay.cli.hosting.targets import joined
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from forebay.api import ManifestError, Manifests, Violation, read_files
-from forebay.cli.hosting.servicekind import kind_of, services_of
-from forebay.cli.hosting.targets import nntp_host
+from forebay.cli.hosting.addresses import nntp_host
+from forebay.cli.hosting.service_kind import kind_of, services_of
 from forebay.cli.manifests.documents import document_of
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table

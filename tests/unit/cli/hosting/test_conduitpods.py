@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.api.v1alpha1 import ConduitNode
-from forebay.cli.hosting.conduitpods import POD, ConduitPods, ordinal_of
+from forebay.cli.hosting.storecluster import POD, ConduitPods, ordinal_of
 from forebay.runtime.errors import SettingsError
 
 

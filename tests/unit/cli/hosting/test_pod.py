@@ -6,7 +6,7 @@ import pytest
 
 from forebay.cli.errors import ConfigurationError, InputError
 from forebay.cli.hosting.pod import PodHost, noted, read_document, resource_of, service_host
-from forebay.cli.hosting.servicekind import OUTFEED, STORE
+from forebay.cli.hosting.service_kind import OUTFEED, STORE
 from forebay.runtime import HostSettings
 from forebay.runtime.document import ConfigDocument, encode
 from forebay.runtime.secret import Secret

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from forebay.api.manifests import read_object
 from forebay.cli.hosting.host_settings import Hosting
-from forebay.cli.hosting.routerdomain import domain_of
+from forebay.cli.hosting.storecluster import domain_of
 
 
 def router(**spec):

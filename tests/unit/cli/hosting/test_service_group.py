@@ -1,9 +1,9 @@
 import pytest
 
 from forebay.api.v1alpha1 import API_VERSION, Outfeed, Store
+from forebay.cli.hosting.addresses import grpc_address, nntp_host
 from forebay.cli.hosting.host_settings import Hosting
 from forebay.cli.hosting.service_group import unapplied
-from forebay.cli.hosting.targets import grpc_address, nntp_host
 
 
 def outfeed(name="hub", **listeners):

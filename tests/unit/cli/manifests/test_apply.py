@@ -1,7 +1,6 @@
 from forebay.api.manifests import Manifests
 from forebay.api.v1alpha1 import API_VERSION, Spill
-from forebay.cli.manifests.apply import ApplyMode, prepare
-from forebay.cli.manifests.applyreport import Answer, result_rows
+from forebay.cli.manifests.apply import Answer, ApplyMode, prepare, result_rows
 from forebay.pb.config.v1 import config_pb2 as pb
 
 

@@ -9,11 +9,11 @@ from typer.testing import CliRunner
 from forebay.api import read_files
 from forebay.cli.errors import InputError
 from forebay.cli.hosting.host_settings import Hosting
-from forebay.cli.hosting.servicekind import services_of
+from forebay.cli.hosting.service_kind import services_of
 from forebay.cli.hosting.summary import print_summary
 from forebay.cli.kubectl.main import app as plugin
 from forebay.cli.main import app
-from forebay.cli.manifests.init_command import init
+from forebay.cli.manifests.commands import init
 from forebay.cli.options import Output
 from forebay_operator.main import app as operator
 

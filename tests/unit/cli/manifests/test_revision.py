@@ -1,6 +1,6 @@
 import pytest
 
-from forebay.cli.manifests.revision import next_revision
+from forebay.cli.manifests.documents import next_revision
 
 
 def test_revisions_begin_at_one_and_rise(tmp_path):

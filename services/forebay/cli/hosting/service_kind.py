@@ -4,18 +4,16 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from forebay.announcer.configuration import Surroundings as AnnouncerSurroundings
+from forebay.announcer import configuration as announcer_configuration
 from forebay.announcer.service import AnnouncerService
 from forebay.api import Manifests
 from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router, Store
 from forebay.api.v1alpha1 import Service as ServiceResource
-from forebay.cli.hosting.conduitpods import conduit_pod
-from forebay.cli.hosting.routerdomain import domain_of
-from forebay.cli.hosting.storecluster import cluster_of
-from forebay.conduit.configuration import Surroundings as ConduitSurroundings
+from forebay.cli.hosting.storecluster import cluster_of, conduit_pod, domain_of
+from forebay.conduit import configuration as conduit_configuration
 from forebay.conduit.service import ConduitNodeService
 from forebay.outfeed import OutfeedService, Surroundings
-from forebay.router.configuration import Surroundings as RouterSurroundings
+from forebay.router import configuration as router_configuration
 from forebay.router.service import RouterService
 from forebay.runtime.grpcserver import LARGE_MESSAGE_LIMIT, MESSAGE_LIMIT
 from forebay.runtime.service import ResourceService
@@ -59,7 +57,7 @@ def make_router(
     identity: tuple[str, str], folder: Path, surroundings: Surroundings, tls: Path | None
 ) -> ResourceService:
     """A Router; it listens over UDP where an Outfeed takes NNTP, and shows other routers its certificate."""
-    around = RouterSurroundings(
+    around = router_configuration.Surroundings(
         surroundings.managed_url, surroundings.nntp_address, tls=tls, aliases=surroundings.aliases
     )
     return RouterService(identity, folder, around)
@@ -69,7 +67,7 @@ def make_announcer(
     identity: tuple[str, str], folder: Path, surroundings: Surroundings, _: Path | None
 ) -> ResourceService:
     """An Announcer; clients reach it where NNTP peers reach an Outfeed."""
-    around = AnnouncerSurroundings(surroundings.managed_url, surroundings.nntp_address)
+    around = announcer_configuration.Surroundings(surroundings.managed_url, surroundings.nntp_address)
     return AnnouncerService(identity, folder, around)
 
 
@@ -77,7 +75,9 @@ def make_conduitnode(
     identity: tuple[str, str], folder: Path, surroundings: Surroundings, _: Path | None
 ) -> ResourceService:
     """A ConduitNode; peers reach it where NNTP peers reach an Outfeed."""
-    around = ConduitSurroundings(surroundings.managed_url, surroundings.nntp_address, aliases=surroundings.aliases)
+    around = conduit_configuration.Surroundings(
+        surroundings.managed_url, surroundings.nntp_address, aliases=surroundings.aliases
+    )
     return ConduitNodeService(identity, folder, around)
 
 

@@ -1,8 +1,7 @@
 import pytest
 
 from forebay.api import ManifestError
-from forebay.cli.errors import InputError, UndoneError
-from forebay.cli.failures import failure_of, report
+from forebay.cli.errors import InputError, UndoneError, failure_of, report
 from forebay.runtime import (
     FieldViolation,
     InvalidArgumentError,
