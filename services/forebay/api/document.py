@@ -1,4 +1,8 @@
-"""YAML documents, read strictly: plain data, no repeated keys, no aliases, bounded; each value knows its line."""
+"""Strict YAML parser that records the line number of each value.
+
+It builds plain data from PyYAML's node tree because `safe_load` discards line numbers, accepts duplicate keys and
+expands aliases without limit.
+"""
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
@@ -10,18 +14,18 @@ from yaml.constructor import SafeConstructor
 from forebay.api.errors import ManifestError
 from forebay.api.violations import Path, Violation
 
-# The C parser is ten times as fast; a PyYAML built without libyaml has the other one alone.
+# The C parser is ten times faster, but PyYAML only has it if it was built with libyaml.
 Loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
-LONGEST = 4 * 1024**2
-DEEPEST = 50
+MAX_FILE_LENGTH = 4 * 1024**2
+MAX_DEPTH = 50
 YAML_REMEDY = "indent with spaces and quote strings that contain special characters"
 
 _TAG = "tag:yaml.org,2002:"
 _CONSTRUCTOR = SafeConstructor()
 _SCALARS: dict[str, Callable[[yaml.ScalarNode], Any]] = {
     f"{_TAG}str": lambda node: node.value,
-    # A date is text to us, as it is to kubectl.
+    # Like kubectl, treat dates as strings.
     f"{_TAG}timestamp": lambda node: node.value,
     f"{_TAG}null": lambda node: None,
     f"{_TAG}bool": _CONSTRUCTOR.construct_yaml_bool,
@@ -35,61 +39,59 @@ class Document:
     """One YAML document of a file."""
 
     file: str
-    """Name of the file."""
     lines: dict[Path, int] = field(default_factory=dict)
-    """Line of each value in the file, from 1; () is the whole document."""
+    """Line number of each value, counted from 1, by path. The empty path is the whole document."""
     value: Any = None
-    """Mappings, lists, text, numbers, truth values and None."""
+    """The parsed content: dicts, lists, strings, numbers, booleans and None."""
 
     def line(self, path: Path = ()) -> int:
-        """Line of a value; of what surrounds it where the value itself is missing."""
+        """Return the line number of a value, or of its nearest ancestor if the value is missing."""
         while path not in self.lines and path:
             path = path[:-1]
         return self.lines[path]
 
-    def place(self, path: Path = ()) -> str:
-        """`file:line` of a value."""
+    def location(self, path: Path = ()) -> str:
+        """Return `file:line` of a value."""
         return f"{self.file}:{self.line(path)}"
 
 
-def documents(file: str, text: str) -> Iterator[Document]:
-    """The documents of a file, without the empty ones.
-
-    Raises `ManifestError` where the text is not the YAML that resources are made of.
-    """
-    if len(text) > LONGEST:
-        raise ManifestError([f"{file}: has {len(text):,} characters; split it into files of at most {LONGEST:,}"])
+def parse_documents(file: str, text: str) -> Iterator[Document]:
+    """Yield the non-empty documents of a file. Raises `ManifestError` if the YAML is invalid or unsupported."""
+    if len(text) > MAX_FILE_LENGTH:
+        raise ManifestError(
+            [f"{file}: has {len(text):,} characters; split it into files of at most {MAX_FILE_LENGTH:,}"]
+        )
     try:
         for node in yaml.compose_all(text, Loader=Loader):
             document = Document(file)
             document.value = _Reader(document).read(node, ())
             if document.value is not None:
                 yield document
-    # Causes are left out: they quote the text, which may hold secrets.
+    # The causes are not chained because they quote the input, which may contain secrets.
     except yaml.MarkedYAMLError as error:
         line = f":{error.problem_mark.line + 1}" if error.problem_mark else ""
         raise ManifestError([f"{file}{line}: invalid YAML: {error.problem}; {YAML_REMEDY}"]) from None
     except yaml.YAMLError as error:
         raise ManifestError([f"{file}: invalid YAML: {str(error).splitlines()[0]}; {YAML_REMEDY}"]) from None
     except RecursionError:
-        raise ManifestError([f"{file}: is nested too deeply; use at most {DEEPEST} levels"]) from None
+        raise ManifestError([f"{file}: is nested too deeply; use at most {MAX_DEPTH} levels"]) from None
 
 
 class _Reader:
-    """Turns the nodes of one document into plain data and notes their lines."""
+    """Converts the nodes of one document to plain data and records their line numbers."""
 
     def __init__(self, document: Document) -> None:
         self._document = document
         self._seen: set[int] = set()
 
     def read(self, node: yaml.Node, path: Path) -> Any:
-        # An alias shows as the same node again. Aliases of aliases make a page of text into gigabytes.
+        # An alias appears as a repeated node. Nested aliases can expand a small file to gigabytes.
         if id(node) in self._seen:
             raise self._error(path, "YAML aliases are not supported; repeat the value instead")
         self._seen.add(id(node))
         self._document.lines[path] = node.start_mark.line + 1
-        if len(path) > DEEPEST:
-            raise self._error(path, f"is nested too deeply; use at most {DEEPEST} levels")
+        if len(path) > MAX_DEPTH:
+            raise self._error(path, f"is nested too deeply; use at most {MAX_DEPTH} levels")
         if isinstance(node, yaml.MappingNode) and node.tag == f"{_TAG}map":
             return self._mapping(node, path)
         if isinstance(node, yaml.SequenceNode) and node.tag == f"{_TAG}seq":
@@ -120,4 +122,4 @@ class _Reader:
             raise self._error(path, "is not valid for its YAML tag; use a string, a number, true or false") from None
 
     def _error(self, path: Path, problem: str) -> ManifestError:
-        return ManifestError([f"{self._document.place(path)}: {Violation(path, problem)}"])
+        return ManifestError([f"{self._document.location(path)}: {Violation(path, problem)}"])

@@ -1,10 +1,4 @@
-"""What can go wrong with resources.
-
-ApiError
-├── ManifestError   files or resources that can't be used; lists everything wrong with them
-├── SecretError     a Secret, or a key of one, that a resource refers to is not there
-└── UidsError       the file of identities can't be read
-"""
+"""Errors raised while reading manifests."""
 
 from collections.abc import Sequence
 
@@ -14,17 +8,17 @@ class ApiError(Exception):
 
 
 class ManifestError(ApiError):
-    """Files or resources that can't be used."""
+    """One or more manifests are invalid."""
 
     def __init__(self, problems: Sequence[str]) -> None:
         super().__init__("\n".join(problems))
         self.problems = tuple(problems)
-        """One line each: where it is, what is wrong, what to do."""
+        """One line per error, with its location, cause and remedy."""
 
 
 class SecretError(ApiError):
-    """A Secret, or a key of one, that a resource refers to is not there."""
+    """A Secret is malformed, or a referenced Secret or key does not exist."""
 
 
 class UidsError(ApiError):
-    """The file of identities can't be read."""
+    """The UID file is corrupt."""

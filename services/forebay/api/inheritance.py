@@ -1,4 +1,4 @@
-"""Inheritance: a Peerfeed with what its Outfeed says for all its peers."""
+"""Applies an Outfeed's `defaults` and named patterns to its Peerfeeds."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -7,80 +7,84 @@ from typing import Any
 from pydantic import ValidationError
 
 from forebay.api.model import Model
-from forebay.api.rules import broken
+from forebay.api.rules import find_problems
 from forebay.api.v1alpha1 import Outfeed, Peerfeed, PeerfeedSpec
 from forebay.api.violations import Violation, suggestion, violations
 
-_NAMED = re.compile(r"([!@]?)\$([A-Za-z][A-Za-z0-9_]*)")
-_SIGNS = ("!", "@")
+_PATTERN_REFERENCE = re.compile(r"([!@]?)\$([A-Za-z][A-Za-z0-9_]*)")
+_PREFIXES = ("!", "@")
 
 
-def complete(peerfeed: Peerfeed, outfeed: Outfeed) -> tuple[Peerfeed, list[Violation]]:
-    """The resource with the Outfeed's defaults and named patterns filled in, and what is wrong then.
+def apply_defaults(peerfeed: Peerfeed, outfeed: Outfeed) -> tuple[Peerfeed, list[Violation]]:
+    """Return the Peerfeed with the Outfeed's defaults and named patterns filled in, and any violations.
 
-    Where something is, the resource is as it was.
+    If there are violations, the Peerfeed is returned unchanged.
     """
     spec = peerfeed.spec
     if outfeed.spec.defaults:
         try:
-            spec = PeerfeedSpec.model_validate(merged(outfeed.spec.defaults.given(), spec.given()), by_name=False)
+            spec = PeerfeedSpec.model_validate(
+                merge_defaults(outfeed.spec.defaults.given(), spec.given()), by_name=False
+            )
         except ValidationError as error:
             return peerfeed, [Violation(("spec", *path), text) for path, text in violations(error, PeerfeedSpec)]
     patterns = {named.name: named.groups for named in outfeed.spec.patterns}
     fields = {"groups": "groups", "requiredGroups": "required_groups"}
-    faults: list[Violation] = []
+    problems: list[Violation] = []
     expanded: dict[str, Any] = {}
     for field, attribute in fields.items():
-        listed: Sequence[str] = getattr(spec, attribute)
-        faults += unknown_names(field, listed, patterns)
-        expanded[attribute] = tuple(with_named(listed, patterns))
-    faults += broken_rules(spec)
-    if faults:
-        return peerfeed, faults
+        items: Sequence[str] = getattr(spec, attribute)
+        problems += check_pattern_names(field, items, patterns)
+        expanded[attribute] = tuple(expand_patterns(items, patterns))
+    problems += rule_violations(spec)
+    if problems:
+        return peerfeed, problems
     return peerfeed.model_copy(update={"spec": spec.model_copy(update=expanded)}), []
 
 
-def broken_rules(value: Model, path: tuple[str, ...] = ("spec",)) -> Iterator[Violation]:
-    """What breaks the rules of an object and of those within, now that nothing is left out any more."""
-    for field, problem in broken(value.rules, value):
+def rule_violations(value: Model, path: tuple[str, ...] = ("spec",)) -> Iterator[Violation]:
+    """Yield the rule violations of an object and its nested objects, taking default values into account."""
+    for field, problem in find_problems(value.rules, value):
         yield Violation((*path, *field.split(".")), problem)
     for name, field_info in type(value).model_fields.items():
         inner = getattr(value, name)
         if isinstance(inner, Model):
-            yield from broken_rules(inner, (*path, field_info.alias or name))
+            yield from rule_violations(inner, (*path, field_info.alias or name))
 
 
-def merged(defaults: Mapping[str, Any], given: Mapping[str, Any]) -> dict[str, Any]:
-    """What was given over the defaults, object by object; lists are taken whole."""
+def merge_defaults(defaults: Mapping[str, Any], given: Mapping[str, Any]) -> dict[str, Any]:
+    """Return `given` merged recursively over `defaults`. Lists are replaced as a whole."""
     result = dict(defaults)
     for name, value in given.items():
-        below = result.get(name)
-        result[name] = merged(below, value) if isinstance(below, Mapping) and isinstance(value, Mapping) else value
+        default = result.get(name)
+        result[name] = (
+            merge_defaults(default, value) if isinstance(default, Mapping) and isinstance(value, Mapping) else value
+        )
     return result
 
 
-def unknown_names(field: str, listed: Sequence[str], patterns: Mapping[str, Sequence[str]]) -> Iterator[Violation]:
-    """Items that name patterns which there are not, or which cannot be taken out."""
-    for position, item in enumerate(listed):
-        found = _NAMED.fullmatch(item)
-        if found is None:
+def check_pattern_names(field: str, items: Sequence[str], patterns: Mapping[str, Sequence[str]]) -> Iterator[Violation]:
+    """Yield a violation for each `$NAME` that is undefined, or that negates a list which has negations itself."""
+    for position, item in enumerate(items):
+        match = _PATTERN_REFERENCE.fullmatch(item)
+        if match is None:
             continue
-        sign, name = found.groups()
+        prefix, name = match.groups()
         path = "spec", field, position
         if name not in patterns:
             remedy = suggestion(name, list(patterns)) if patterns else "add it to spec.patterns of the Outfeed"
             yield Violation(path, f"the Outfeed has no pattern list named {name}; {remedy}")
-        elif sign and any(pattern.startswith(_SIGNS) for pattern in patterns[name]):
+        elif prefix and any(pattern.startswith(_PREFIXES) for pattern in patterns[name]):
             yield Violation(
                 path, f"pattern list {name} already contains ! or @ patterns; remove the prefix from ${name}"
             )
 
 
-def with_named(listed: Sequence[str], patterns: Mapping[str, Sequence[str]]) -> Iterator[str]:
-    """The items, those that name patterns replaced by these; a sign before a name goes before each of them."""
-    for item in listed:
-        found = _NAMED.fullmatch(item)
-        if found is None or found[2] not in patterns:
+def expand_patterns(items: Sequence[str], patterns: Mapping[str, Sequence[str]]) -> Iterator[str]:
+    """Yield the items with each `$NAME` replaced by its patterns. A prefix on the name is applied to each."""
+    for item in items:
+        match = _PATTERN_REFERENCE.fullmatch(item)
+        if match is None or match[2] not in patterns:
             yield item
         else:
-            yield from (found[1] + pattern for pattern in patterns[found[2]])
+            yield from (match[1] + pattern for pattern in patterns[match[2]])

@@ -1,7 +1,7 @@
-"""Manifests: resources as they are written, read from files or from a document that a service is sent.
+"""Parses and validates manifests, from files or from a configuration document sent to a service.
 
-From files every fault is an error. From a document, which a newer operator may have written, an unknown field is a
-warning, and a fault of one resource leaves the others alone.
+In files, every violation is an error. A configuration document may come from a newer operator, so there an unknown
+field is only a warning, and one invalid resource does not affect the others.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -11,9 +11,9 @@ from typing import Any, TypeVar
 
 from pydantic import ValidationError
 
-from forebay.api.document import Document, documents
+from forebay.api.document import Document, parse_documents
 from forebay.api.errors import ManifestError, SecretError
-from forebay.api.inheritance import complete
+from forebay.api.inheritance import apply_defaults
 from forebay.api.secrets import Secrets, add_secret, is_secret, references, secret_value
 from forebay.api.v1alpha1 import API_VERSION, KINDS, Outfeed, Peerfeed, Resource, SecretReference
 from forebay.api.violations import Path as FieldPath
@@ -25,28 +25,25 @@ SUFFIXES = (".yaml", ".yml")
 
 @dataclass(frozen=True)
 class Manifests:
-    """Resources without a fault, and the Secrets given with them."""
+    """A set of valid resources and the Secrets supplied with them."""
 
     resources: tuple[Resource, ...]
-    """In the order in which they were given."""
+    """The resources, in input order."""
     secrets: Secrets = field(default_factory=dict, repr=False)
-    """Values by `namespace/name` of a Secret, then by key."""
+    """Secret values by `namespace/name`, then by key."""
 
     def of(self, kind: type[R]) -> tuple[R, ...]:
-        """All resources of a kind."""
+        """Return all resources of a kind."""
         return tuple(resource for resource in self.resources if isinstance(resource, kind))
 
     def secret(self, namespace: str, reference: SecretReference) -> str:
-        """The value that a reference points to.
-
-        Raises `SecretError` when there is none.
-        """
+        """Return the value of a Secret key. Raises `SecretError` if it does not exist."""
         return secret_value(self.secrets, f"{namespace}/{reference.name}", reference.key)
 
 
 @dataclass
-class Reading:
-    """What was made of one manifest."""
+class ParsedManifest:
+    """The result of parsing one manifest."""
 
     kind: str = ""
     namespace: str = ""
@@ -54,12 +51,12 @@ class Reading:
     uid: str = ""
     generation: int = 0
     resource: Resource | None = None
-    """None when it is not well formed by itself. Violations beside one tell what it lacks around it."""
+    """None if the manifest is invalid on its own. If set, any violations concern other resources or Secrets."""
     violations: list[Violation] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
-    """One line for each field that was left aside."""
+    """One line for each unknown field that was ignored."""
     parents: dict[str, tuple[str, str]] = field(default_factory=dict)
-    """Kinds and names of the resources that it needs, by the field of its spec that names them."""
+    """Kind and name of each resource that this one depends on, by the spec field that refers to it."""
 
     @property
     def identity(self) -> tuple[str, str, str]:
@@ -68,7 +65,7 @@ class Reading:
 
     @property
     def title(self) -> str:
-        """`Kind/name`, as far as known."""
+        """`Kind/name`, omitting any part that is unknown."""
         return "/".join(filter(None, (self.kind, self.name))) or "manifest"
 
 
@@ -77,14 +74,14 @@ Check = Callable[[Manifests], Mapping[tuple[str, str, str], Iterable[Violation]]
 
 
 def read_files(paths: Iterable[Path], *, partial: bool = False, check: Check | None = None) -> Manifests:
-    """Read files, and the `*.yaml` and `*.yml` files right in folders.
+    """Read and validate manifest files, and the `*.yaml` and `*.yml` files directly inside directories.
 
-    `partial` allows references to resources and Secrets that are not in the files.
-    Raises `ManifestError` with everything wrong in any of them.
+    `partial` allows references to resources and Secrets that are not in the files. Raises `ManifestError` with all
+    errors of all files.
     """
     problems: list[str] = []
     secrets: dict[str, dict[str, str]] = {}
-    read: list[tuple[Document, Reading]] = []
+    read: list[tuple[Document, ParsedManifest]] = []
     for document in _all_documents(paths, problems):
         try:
             if is_secret(document.value):
@@ -92,81 +89,81 @@ def read_files(paths: Iterable[Path], *, partial: bool = False, check: Check | N
             else:
                 read.append((document, read_object(document.value)))
         except SecretError as error:
-            problems.append(f"{document.place()}: {error}")
-    manifests = Manifests(tuple(reading.resource for _, reading in read if reading.resource), secrets)
-    _check_all([reading for _, reading in read], manifests, None if problems else check, partial=partial)
-    for document, reading in read:
-        found = sorted(reading.violations, key=lambda violation: document.line(violation.path))
-        problems += [f"{document.place(each.path)}: {reading.title}: {each}" for each in found]
+            problems.append(f"{document.location()}: {error}")
+    manifests = Manifests(tuple(parsed.resource for _, parsed in read if parsed.resource), secrets)
+    _check_all([parsed for _, parsed in read], manifests, None if problems else check, partial=partial)
+    for document, parsed in read:
+        found = sorted(parsed.violations, key=lambda violation: document.line(violation.path))
+        problems += [f"{document.location(each.path)}: {parsed.title}: {each}" for each in found]
     if problems:
         raise ManifestError(problems)
     return manifests
 
 
-def _check_all(readings: Sequence[Reading], manifests: Manifests, check: Check | None, *, partial: bool) -> None:
-    check_together(readings, partial=partial)
-    for reading in () if partial else readings:
-        reading.violations += _missing_secrets(reading, manifests.secrets)
-    if check and not any(reading.violations for reading in readings):
+def _check_all(results: Sequence[ParsedManifest], manifests: Manifests, check: Check | None, *, partial: bool) -> None:
+    check_together(results, partial=partial)
+    for parsed in () if partial else results:
+        parsed.violations += _missing_secrets(parsed, manifests.secrets)
+    if check and not any(parsed.violations for parsed in results):
         found = check(manifests)
-        for reading in readings:
-            reading.violations += found.get(reading.identity, ())
+        for parsed in results:
+            parsed.violations += found.get(parsed.identity, ())
 
 
-def read_objects(values: Sequence[object]) -> list[Reading]:
-    """Read the manifests of a document that a service was sent: one reading each, in their order."""
-    readings = [read_object(value, lenient=True) for value in values]
-    check_together(readings)
-    return readings
+def read_objects(values: Sequence[object]) -> list[ParsedManifest]:
+    """Parse the manifests of a configuration document, and return one result for each, in order."""
+    results = [read_object(value, lenient=True) for value in values]
+    check_together(results)
+    return results
 
 
-def read_object(value: object, *, lenient: bool = False) -> Reading:
-    """Read one manifest by itself; `lenient` turns unknown fields into warnings."""
+def read_object(value: object, *, lenient: bool = False) -> ParsedManifest:
+    """Parse one manifest without checking its references. `lenient` turns unknown fields into warnings."""
     if not isinstance(value, dict):
-        return Reading(
+        return ParsedManifest(
             violations=[Violation((), "is not a mapping; a manifest needs apiVersion, kind, metadata and spec")]
         )
-    reading = identify(value)
-    if fault := _unknown_type(value):
-        reading.violations.append(fault)
-        return reading
-    model = KINDS[reading.kind]
-    reading.parents = _named_parents(value, model)
+    parsed = identify(value)
+    if violation := _unknown_type(value):
+        parsed.violations.append(violation)
+        return parsed
+    model = KINDS[parsed.kind]
+    parsed.parents = _named_parents(value, model)
     try:
-        reading.resource = model.model_validate(value, by_name=False)
+        parsed.resource = model.model_validate(value, by_name=False)
     except ValidationError as error:
         unknown = unknown_fields(error) if lenient else []
         if unknown:
             return _read_without(unknown, value)
-        reading.violations += violations(error, model)
-    return reading
+        parsed.violations += violations(error, model)
+    return parsed
 
 
-def check_together(readings: Sequence[Reading], *, partial: bool = False) -> None:
-    """Add to the readings what is wrong among them: resources given twice, and parents that are missing."""
+def check_together(results: Sequence[ParsedManifest], *, partial: bool = False) -> None:
+    """Add the violations that involve several resources: duplicates, missing parents and inheritance."""
     seen: set[tuple[str, str, str]] = set()
-    for reading in readings:
-        if reading.name and reading.identity in seen:
-            reading.violations.append(Violation(("metadata", "name"), "is a duplicate; remove or rename one resource"))
-        seen.add(reading.identity)
-    for reading in () if partial else readings:
-        reading.violations += _dangling(reading, seen)
-    _check_inheritance(readings)
+    for parsed in results:
+        if parsed.name and parsed.identity in seen:
+            parsed.violations.append(Violation(("metadata", "name"), "is a duplicate; remove or rename one resource"))
+        seen.add(parsed.identity)
+    for parsed in () if partial else results:
+        parsed.violations += _missing_parents(parsed, seen)
+    _check_inheritance(results)
 
 
-def _check_inheritance(readings: Sequence[Reading]) -> None:
-    """Add to sound Peerfeeds what is wrong once their Outfeed's defaults and patterns are filled in."""
-    outfeeds = {each.identity: each for reading in readings if isinstance(each := reading.resource, Outfeed)}
-    for reading in readings:
-        peerfeed = reading.resource
-        if isinstance(peerfeed, Peerfeed) and not reading.violations:
-            outfeed = outfeeds.get(("Outfeed", reading.namespace, peerfeed.spec.outfeed_ref.name))
-            reading.violations += complete(peerfeed, outfeed)[1] if outfeed else ()
+def _check_inheritance(results: Sequence[ParsedManifest]) -> None:
+    """Add the violations that valid Peerfeeds have once their Outfeed's defaults and patterns are applied."""
+    outfeeds = {each.identity: each for parsed in results if isinstance(each := parsed.resource, Outfeed)}
+    for parsed in results:
+        peerfeed = parsed.resource
+        if isinstance(peerfeed, Peerfeed) and not parsed.violations:
+            outfeed = outfeeds.get(("Outfeed", parsed.namespace, peerfeed.spec.outfeed_ref.name))
+            parsed.violations += apply_defaults(peerfeed, outfeed)[1] if outfeed else ()
 
 
-def _dangling(reading: Reading, known: set[tuple[str, str, str]]) -> Iterator[Violation]:
-    for parent_field, (kind, name) in reading.parents.items():
-        wanted = kind, reading.namespace
+def _missing_parents(parsed: ParsedManifest, known: set[tuple[str, str, str]]) -> Iterator[Violation]:
+    for parent_field, (kind, name) in parsed.parents.items():
+        wanted = kind, parsed.namespace
         if (*wanted, name) not in known:
             names = sorted(other for kind, namespace, other in known if (kind, namespace) == wanted)
             remedy = suggestion(name, names) if names else "add it to the manifests"
@@ -174,46 +171,46 @@ def _dangling(reading: Reading, known: set[tuple[str, str, str]]) -> Iterator[Vi
             yield Violation(("spec", parent_field, "name"), problem)
 
 
-def _missing_secrets(reading: Reading, secrets: Secrets) -> Iterator[Violation]:
-    for path, reference in references(reading.resource):
+def _missing_secrets(parsed: ParsedManifest, secrets: Secrets) -> Iterator[Violation]:
+    for path, reference in references(parsed.resource):
         try:
-            secret_value(secrets, f"{reading.namespace}/{reference.name}", reference.key)
+            secret_value(secrets, f"{parsed.namespace}/{reference.name}", reference.key)
         except SecretError as error:
             yield Violation(path, str(error))
 
 
 def _named_parents(value: Mapping[str, Any], model: type[Resource]) -> dict[str, tuple[str, str]]:
-    """Parents that a manifest names, whether or not the rest of it is well formed."""
-    spec = _object(value.get("spec"))
-    references = {parent: _object(spec.get(parent)) for parent in model.parents}
+    """Return the parents that a manifest refers to, even if the rest of it is invalid."""
+    spec = _as_dict(value.get("spec"))
+    references = {parent: _as_dict(spec.get(parent)) for parent in model.parents}
     named = {
-        parent: (model.parents[parent] or _word(reference.get("kind")), _word(reference.get("name")))
+        parent: (model.parents[parent] or _as_str(reference.get("kind")), _as_str(reference.get("name")))
         for parent, reference in references.items()
     }
     return {parent: (kind, name) for parent, (kind, name) in named.items() if kind in KINDS and name}
 
 
-def identify(value: Mapping[str, Any]) -> Reading:
-    """Return a reading with only the kind and metadata of a manifest, which need not be valid."""
-    metadata = _object(value.get("metadata"))
-    return Reading(
-        kind=_word(value.get("kind")),
-        namespace=_word(metadata.get("namespace", "default")),
-        name=_word(metadata.get("name")),
-        uid=_word(metadata.get("uid")),
-        generation=_number(metadata.get("generation")),
+def identify(value: Mapping[str, Any]) -> ParsedManifest:
+    """Return a result with only the kind and metadata of a manifest, which need not be valid."""
+    metadata = _as_dict(value.get("metadata"))
+    return ParsedManifest(
+        kind=_as_str(value.get("kind")),
+        namespace=_as_str(metadata.get("namespace", "default")),
+        name=_as_str(metadata.get("name")),
+        uid=_as_str(metadata.get("uid")),
+        generation=_as_int(metadata.get("generation")),
     )
 
 
-def _object(value: object) -> dict[str, Any]:
+def _as_dict(value: object) -> dict[str, Any]:
     return value if isinstance(value, dict) else {}
 
 
-def _word(value: object) -> str:
+def _as_str(value: object) -> str:
     return value if isinstance(value, str) else ""
 
 
-def _number(value: object) -> int:
+def _as_int(value: object) -> int:
     return value if isinstance(value, int) and 0 <= value < 2**63 else 0
 
 
@@ -226,31 +223,31 @@ def _unknown_type(value: Mapping[str, Any]) -> Violation | None:
     return None
 
 
-def _read_without(unknown: Iterable[FieldPath], value: dict[str, Any]) -> Reading:
+def _read_without(unknown: Iterable[FieldPath], value: dict[str, Any]) -> ParsedManifest:
     for path in unknown:
-        value = _pruned(value, path)
-    again = read_object(value, lenient=True)
-    again.warnings += [f"{Violation(path, 'is unknown to this version and was ignored')}" for path in unknown]
-    return again
+        value = _without_path(value, path)
+    parsed = read_object(value, lenient=True)
+    parsed.warnings += [f"{Violation(path, 'is unknown to this version and was ignored')}" for path in unknown]
+    return parsed
 
 
-def _pruned(value: Any, path: FieldPath) -> Any:
-    """A copy of nested data without what is at the path."""
+def _without_path(value: Any, path: FieldPath) -> Any:
+    """Return a copy of nested data without the value at `path`."""
     first, *rest = path
     copy = value.copy()
     if rest:
-        copy[first] = _pruned(value[first], tuple(rest))
+        copy[first] = _without_path(value[first], tuple(rest))
     else:
         del copy[first]
     return copy
 
 
 def _all_documents(paths: Iterable[Path], problems: list[str]) -> Iterator[Document]:
-    """The documents of all files; what can't be read is added to the problems."""
+    """Yield the documents of all files, and append read errors to `problems`."""
     for path in paths:
         for file in _files(path, problems):
             try:
-                yield from documents(str(file), file.read_text(encoding="utf-8"))
+                yield from parse_documents(str(file), file.read_text(encoding="utf-8"))
             except ManifestError as error:
                 problems += error.problems
             except UnicodeDecodeError as error:
@@ -260,7 +257,7 @@ def _all_documents(paths: Iterable[Path], problems: list[str]) -> Iterator[Docum
 
 
 def _files(path: Path, problems: list[str]) -> list[Path]:
-    """The file, or those in the folder, by name."""
+    """Return the path itself or, for a directory, its manifest files sorted by name."""
     if not path.is_dir():
         return [path]
     files = sorted(file for file in path.iterdir() if file.suffix in SUFFIXES and file.is_file())

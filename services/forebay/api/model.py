@@ -1,4 +1,4 @@
-"""The base of all objects in resources: frozen, strict about unknown fields, camelCase outside, snake_case inside."""
+"""Base class of the objects in resources: immutable, strict about unknown fields, and camelCase in manifests."""
 
 from typing import Annotated, Any, ClassVar, Self, TypeVar
 
@@ -6,18 +6,18 @@ from pydantic import BaseModel, ConfigDict, Field, model_validator
 from pydantic.alias_generators import to_camel
 from pydantic_core import PydanticCustomError
 
-from forebay.api.rules import Rule, Transition, as_context, broken
+from forebay.api.rules import Rule, Transition, error_context, find_problems
 
 T = TypeVar("T")
-LONGEST_LIST = 1000
-Items = Annotated[tuple[T, ...], Field(max_length=LONGEST_LIST)]
-"""A list."""
+MAX_LIST_LENGTH = 1000
+Items = Annotated[tuple[T, ...], Field(max_length=MAX_LIST_LENGTH)]
+"""An immutable list with a default length limit."""
 
 
 class Model(BaseModel):
-    """An object whose fields have a unit, a default and bounds, and whose rules hold.
+    """An object with validated fields and cross-field rules.
 
-    In Python it is built by the names of its attributes; manifests are read by the camelCase names alone.
+    Python code constructs it with snake_case attribute names. Manifests may only use the camelCase names.
     """
 
     model_config = ConfigDict(
@@ -30,26 +30,26 @@ class Model(BaseModel):
         hide_input_in_errors=True,
     )
     inherits: ClassVar[bool] = False
-    """What is left out is looked for elsewhere, so that nothing may fill it in; rules are about what was given."""
+    """Whether unset fields are inherited. If so, the CRD has no defaults for them, and rules ignore them."""
     rules: ClassVar[tuple[Rule, ...]] = ()
-    """What holds between its fields."""
+    """Constraints between fields."""
     transitions: ClassVar[tuple[Transition, ...]] = ()
-    """How it may change; checked by Kubernetes."""
+    """Constraints on updates, which only Kubernetes enforces."""
 
     def given(self) -> dict[str, Any]:
-        """What it was given, as JSON has it; no default is filled in."""
+        """Return the explicitly set fields as JSON-compatible data, without defaults."""
         return self.model_dump(mode="json", by_alias=True, exclude_none=True, exclude_unset=True)
 
     @model_validator(mode="after")
     def check_rules(self) -> Self:
-        """Raise what breaks the rules between the fields."""
-        if problems := broken(self.rules, Given(self) if self.inherits else self):
-            raise PydanticCustomError("rules", "{text}", as_context(problems))
+        """Raise a validation error if a cross-field rule is violated."""
+        if problems := find_problems(self.rules, ExplicitFields(self) if self.inherits else self):
+            raise PydanticCustomError("rules", "{text}", error_context(problems))
         return self
 
 
-class Given:
-    """An object as far as it was given: what was left out, and may be inherited, is None."""
+class ExplicitFields:
+    """A view of a model in which fields that were not explicitly set are None."""
 
     def __init__(self, model: Model) -> None:
         self._model = model

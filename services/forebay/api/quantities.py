@@ -1,4 +1,4 @@
-"""Durations and sizes as they are written in resources, such as `5m` and `10MB`."""
+"""Parses and formats durations and sizes, such as `5m` and `10MB`."""
 
 import re
 from datetime import timedelta
@@ -19,9 +19,9 @@ _SIZE_UNITS: dict[str, int] = {"B": 1} | {
 
 
 def parse_duration(text: str) -> timedelta:
-    """Read a duration: whole numbers with the units d, h, m, s and ms, the largest first, as `30s` or `1h30m`.
+    """Parse a duration such as `30s` or `1h30m`: integers with the units d, h, m, s and ms, largest first.
 
-    Raises `ValueError` when the text is none; its message tells what to give instead.
+    Raises `ValueError`, with a remedy in its message.
     """
     match = _DURATION.fullmatch(text)
     if not match or not text:
@@ -36,7 +36,7 @@ def parse_duration(text: str) -> timedelta:
 
 
 def format_duration(value: timedelta) -> str:
-    """The shortest text of a duration that is not negative; parts of a millisecond are left out."""
+    """Format a non-negative duration in its shortest form, truncated to milliseconds."""
     rest = value // _MILLISECOND
     parts = []
     for unit, milliseconds in _DURATION_UNITS.items():
@@ -47,10 +47,10 @@ def format_duration(value: timedelta) -> str:
 
 
 def parse_size(text: str) -> int:
-    """Read a size in octets: a whole number with its unit.
+    """Parse an integer with a unit, and return the number of bytes.
 
-    Units are B, KB, MB, GB, TB (powers of 1000) and KiB, MiB, GiB, TiB (powers of 1024).
-    Raises `ValueError` when the text is none; its message tells what to give instead.
+    Units are B, KB, MB, GB, TB (powers of 1000) and KiB, MiB, GiB, TiB (powers of 1024). Raises `ValueError`, with a
+    remedy in its message.
     """
     match = _SIZE.fullmatch(text)
     if not match:
@@ -58,10 +58,10 @@ def parse_size(text: str) -> int:
     return int(match[1]) * _SIZE_UNITS[match[2]]
 
 
-def format_size(octets: int) -> str:
-    """The shortest text of a size that is exact."""
-    unit = max((unit for unit, factor in _SIZE_UNITS.items() if octets % factor == 0), key=_SIZE_UNITS.__getitem__)
-    return f"{octets // _SIZE_UNITS[unit]}{unit}" if octets else "0B"
+def format_size(size: int) -> str:
+    """Format a number of bytes with the largest unit that divides it exactly."""
+    unit = max((unit for unit, factor in _SIZE_UNITS.items() if size % factor == 0), key=_SIZE_UNITS.__getitem__)
+    return f"{size // _SIZE_UNITS[unit]}{unit}" if size else "0B"
 
 
 def _size_remedy(text: str) -> str:

@@ -1,7 +1,7 @@
-"""Rules between fields of one object, as data: checked here, and written as CEL for Kubernetes.
+"""Declarative cross-field validation rules. They are evaluated here and translated to CEL in `crds.validations`.
 
-Names of fields are those of the manifests, relative to the object; `a.b` reaches into a field's object.
-A transition is a rule about a change. Kubernetes alone holds the object as it was, so it alone checks transitions.
+Fields are named as in manifests, relative to the object; `a.b` refers to a nested field. A transition rule restricts
+updates. Only Kubernetes has the previous object, so only Kubernetes enforces transition rules.
 """
 
 from collections import Counter
@@ -12,182 +12,182 @@ from typing import Any, Protocol
 from pydantic.alias_generators import to_snake
 
 Problem = tuple[str, str]
-"""The field, and what is wrong with it and what to do."""
+"""A field name and an error message that includes the remedy."""
 
 
 class Rule(Protocol):
-    """One rule of a kind of object."""
+    """A constraint between the fields of an object."""
 
     def problems(self, value: Any) -> Iterable[Problem]:
-        """What breaks the rule; nothing where it holds."""
+        """Yield the violations of the rule."""
 
     @property
     def text(self) -> str:
-        """The rule in words, for the reference page."""
+        """Description for the reference page."""
 
 
 class Transition(Protocol):
-    """One rule about the change of an object."""
+    """A constraint on updates of an object."""
 
     @property
     def text(self) -> str:
-        """The rule in words, for the reference page."""
+        """Description for the reference page."""
 
     @property
-    def fault(self) -> Problem:
-        """What to say of a change that breaks it."""
+    def problem(self) -> Problem:
+        """The error for a forbidden update."""
 
 
 @dataclass(frozen=True)
 class ExactlyOne:
-    """Of some fields one is given, and no other."""
+    """Exactly one of several fields must be set."""
 
     fields: tuple[str, ...]
 
     @property
     def text(self) -> str:
-        """The rule in words."""
-        return f"Exactly one of {listed(self.fields, 'and')} must be set."
+        """Description for the reference page."""
+        return f"Exactly one of {join_names(self.fields, 'and')} must be set."
 
     def problems(self, value: Any) -> Iterator[Problem]:
-        """None of them, or too many."""
-        given = [field for field in self.fields if get(value, field) not in (None, (), "")]
-        if not given:
+        """Yield an error if no field is set, and one for each extra field."""
+        present = [field for field in self.fields if get_field(value, field) not in (None, (), "")]
+        if not present:
             yield self.missing
-        for extra in given[1:]:
-            yield self.excess(extra, given[0])
+        for extra in present[1:]:
+            yield self.excess(extra, present[0])
 
     @property
     def missing(self) -> Problem:
-        """What to say when none is given."""
-        return self.fields[0], f"is required; set one of {listed(self.fields, 'or')}"
+        """The error for when no field is set."""
+        return self.fields[0], f"is required; set one of {join_names(self.fields, 'or')}"
 
     def excess(self, extra: str, first: str) -> Problem:
-        """What to say of a field that is given beside another."""
+        """Return the error for a field that is set in addition to `first`."""
         return extra, f"cannot be set together with {first}; remove one of them"
 
 
 @dataclass(frozen=True)
 class NotAbove:
-    """A field that is given is at most another that is given."""
+    """If both fields are set, `low` must not exceed `high`."""
 
     low: str
     high: str
 
     @property
     def text(self) -> str:
-        """The rule in words."""
-        return f"{listed((self.low,))} must not exceed {listed((self.high,))}."
+        """Description for the reference page."""
+        return f"`{self.low}` must not exceed `{self.high}`."
 
     def problems(self, value: Any) -> Iterator[Problem]:
-        """The lower is above the higher."""
-        low, high = get(value, self.low), get(value, self.high)
+        """Yield an error if `low` exceeds `high`."""
+        low, high = get_field(value, self.low), get_field(value, self.high)
         if low is not None and high is not None and low > high:
-            yield self.fault
+            yield self.problem
 
     @property
-    def fault(self) -> Problem:
-        """What to say when the lower is above the higher."""
+    def problem(self) -> Problem:
+        """The error for a violation."""
         return self.low, f"must not exceed {self.high}; lower it or raise {self.high}"
 
 
 @dataclass(frozen=True)
-class Differ:
-    """Two fields, if both are given, name different things."""
+class NotEqual:
+    """If both fields are set, their values must differ."""
 
     field: str
     other: str
 
     @property
     def text(self) -> str:
-        """The rule in words."""
-        return f"{listed((self.field,))} must differ from {listed((self.other,))}."
+        """Description for the reference page."""
+        return f"`{self.field}` must differ from `{self.other}`."
 
     def problems(self, value: Any) -> Iterator[Problem]:
-        """They name the same."""
-        named = get(value, self.field)
-        if named is not None and named == get(value, self.other):
-            yield self.fault
+        """Yield an error if the values are equal."""
+        named = get_field(value, self.field)
+        if named is not None and named == get_field(value, self.other):
+            yield self.problem
 
     @property
-    def fault(self) -> Problem:
-        """What to say when they name the same."""
+    def problem(self) -> Problem:
+        """The error for a violation."""
         return self.field, f"must differ from {self.other}; change one of them"
 
 
 @dataclass(frozen=True)
-class SomePositive:
-    """A list of patterns, if any are given, has one that includes."""
+class HasPositivePattern:
+    """A non-empty list of patterns must contain one that is not an exclusion."""
 
     field: str
 
     @property
     def text(self) -> str:
-        """The rule in words."""
-        return f"{listed((self.field,))} must contain at least one pattern without a `!` or `@` prefix."
+        """Description for the reference page."""
+        return f"`{self.field}` must contain at least one pattern without a `!` or `@` prefix."
 
     def problems(self, value: Any) -> Iterator[Problem]:
-        """All patterns exclude."""
-        patterns = get(value, self.field)
+        """Yield an error if all patterns are exclusions."""
+        patterns = get_field(value, self.field)
         if patterns and all(pattern.startswith(("!", "@")) for pattern in patterns):
-            yield self.fault
+            yield self.problem
 
     @property
-    def fault(self) -> Problem:
-        """What to say when all patterns exclude."""
+    def problem(self) -> Problem:
+        """The error for a violation."""
         return self.field, "has only exclusions and matches nothing; start with '*' or another positive pattern"
 
 
 @dataclass(frozen=True)
 class Distinct:
-    """No item of a list is there twice, or no two items have the same value in the field `key`."""
+    """The items of a list must be unique, compared by their field `key` if one is specified."""
 
     field: str
     key: str = ""
 
     @property
     def text(self) -> str:
-        """The rule in words."""
+        """Description for the reference page."""
         items = f"two items with the same `{self.key}`" if self.key else "duplicates"
-        return f"{listed((self.field,))} must not contain {items}."
+        return f"`{self.field}` must not contain {items}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
-        """Items that are there again."""
-        items = get(value, self.field) or ()
-        counts = Counter(get(item, self.key) if self.key else item for item in items)
+        """Yield an error for each duplicated value."""
+        items = get_field(value, self.field) or ()
+        counts = Counter(get_field(item, self.key) if self.key else item for item in items)
         for named in (name for name, count in counts.items() if count > 1):
             yield self.field, f"contains {named!r} more than once; remove the duplicate"
 
 
 @dataclass(frozen=True)
-class Paired:
-    """What a field may be is decided by another, which has one of the values listed."""
+class DeterminedBy:
+    """Certain values of `other` require a specific value of `field`."""
 
     field: str
     other: str
     pairs: tuple[tuple[str, str], ...]
-    """The other's values, each with what the field is then."""
+    """Pairs of a value of `other` and the value that it requires."""
 
     @property
     def text(self) -> str:
-        """The rule in words."""
-        cases = ", ".join(f"`{wanted}` for `{value}`" for value, wanted in self.pairs)
-        return f"{listed((self.field,))} is determined by {listed((self.other,))}: {cases}."
+        """Description for the reference page."""
+        cases = ", ".join(f"`{required}` for `{value}`" for value, required in self.pairs)
+        return f"`{self.field}` is determined by `{self.other}`: {cases}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
-        """It is something else."""
-        wanted = dict(self.pairs).get(get(value, self.other))
-        if wanted is not None and get(value, self.field) != wanted:
-            yield self.fault(get(value, self.other), wanted)
+        """Yield an error if the field does not have the required value."""
+        required = dict(self.pairs).get(get_field(value, self.other))
+        if required is not None and get_field(value, self.field) != required:
+            yield self.problem(get_field(value, self.other), required)
 
-    def fault(self, value: str, wanted: str) -> Problem:
-        """What to say where the field is not what is wanted by the other's value."""
-        return self.field, f"must be {wanted} when {self.other} is {value}; change one of them"
+    def problem(self, value: str, required: str) -> Problem:
+        """Return the error for when `other` is `value` and the field is not `required`."""
+        return self.field, f"must be {required} when {self.other} is {value}; change one of them"
 
 
 @dataclass(frozen=True)
-class OnlyFor:
-    """A field is given only where another has one of some values."""
+class AllowedWhen:
+    """A field may only be set when `other` has one of `values`."""
 
     field: str
     other: str
@@ -195,53 +195,53 @@ class OnlyFor:
 
     @property
     def text(self) -> str:
-        """The rule in words."""
-        return f"{listed((self.field,))} is only allowed when {listed((self.other,))} is {listed(self.values, 'or')}."
+        """Description for the reference page."""
+        return f"`{self.field}` is only allowed when `{self.other}` is {join_names(self.values, 'or')}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
-        """It is given where it means nothing."""
-        if get(value, self.field) is not None and get(value, self.other) not in self.values:
-            yield self.fault
+        """Yield an error if the field is set when it is not allowed."""
+        if get_field(value, self.field) is not None and get_field(value, self.other) not in self.values:
+            yield self.problem
 
     @property
-    def fault(self) -> Problem:
-        """What to say where it means nothing."""
-        return self.field, f"is only allowed when {self.other} is {listed(self.values, 'or')}; remove it"
+    def problem(self) -> Problem:
+        """The error for a violation."""
+        return self.field, f"is only allowed when {self.other} is {join_names(self.values, 'or')}; remove it"
 
 
 @dataclass(frozen=True)
-class NotWith:
+class ConflictsWith:
     """A field cannot have certain values while another field is set."""
 
     field: str
     values: tuple[str, ...]
     other: str
     reason: str
-    """Why, after a `because`."""
+    """Explanation that follows "because" in the message."""
 
     @property
     def text(self) -> str:
-        """The rule in words."""
-        return f"{listed((self.field,))} {self._restriction}."
+        """Description for the reference page."""
+        return f"`{self.field}` {self._restriction}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
         """Yield the conflict, if there is one."""
-        if get(value, self.field) in self.values and get(value, self.other) is not None:
-            yield self.fault
+        if get_field(value, self.field) in self.values and get_field(value, self.other) is not None:
+            yield self.problem
 
     @property
-    def fault(self) -> Problem:
-        """The message about a conflict."""
+    def problem(self) -> Problem:
+        """The error for a violation."""
         return self.field, f"{self._restriction}; remove one of them"
 
     @property
     def _restriction(self) -> str:
-        return f"cannot be {listed(self.values, 'or')} while {self.other} is set, because {self.reason}"
+        return f"cannot be {join_names(self.values, 'or')} while {self.other} is set, because {self.reason}"
 
 
 @dataclass(frozen=True)
-class GivenFor:
-    """A field is given where another has one of some values."""
+class RequiredWhen:
+    """A field must be set when `other` has one of `values`."""
 
     field: str
     other: str
@@ -249,120 +249,120 @@ class GivenFor:
 
     @property
     def text(self) -> str:
-        """The rule in words."""
-        return f"{listed((self.field,))} is required when {listed((self.other,))} is {listed(self.values, 'or')}."
+        """Description for the reference page."""
+        return f"`{self.field}` is required when `{self.other}` is {join_names(self.values, 'or')}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
-        """It is missing where it is needed."""
-        if get(value, self.field) is None and get(value, self.other) in self.values:
-            yield self.fault
+        """Yield an error if the field is missing when it is required."""
+        if get_field(value, self.field) is None and get_field(value, self.other) in self.values:
+            yield self.problem
 
     @property
-    def fault(self) -> Problem:
-        """What to say where it is missing."""
+    def problem(self) -> Problem:
+        """The error for a violation."""
         return (
             self.field,
-            f"is required when {self.other} is {listed(self.values, 'or')}; set it or change {self.other}",
+            f"is required when {self.other} is {join_names(self.values, 'or')}; set it or change {self.other}",
         )
 
 
 @dataclass(frozen=True)
 class Immutable:
-    """A field stays as it was created."""
+    """A field cannot be changed after creation."""
 
     field: str
     reason: str
-    """Why, after a `since`."""
+    """Explanation that follows "because" in the message."""
 
     @property
     def text(self) -> str:
-        """The rule in words."""
-        return f"{listed((self.field,))} is immutable because {self.reason}."
+        """Description for the reference page."""
+        return f"`{self.field}` is immutable because {self.reason}."
 
     @property
-    def fault(self) -> Problem:
-        """What to say of a change."""
+    def problem(self) -> Problem:
+        """The error for a forbidden update."""
         return self.field, f"is immutable because {self.reason}; revert it or create a new resource"
 
 
 @dataclass(frozen=True)
-class Kept:
-    """A field may be added to a resource that was created without it; once it is given, it stays as it is."""
+class SetOnce:
+    """A field can be added after creation, but cannot be changed or removed once set."""
 
     field: str
     reason: str
-    """Why, after a `since`."""
+    """Explanation that follows "because" in the message."""
 
     @property
     def text(self) -> str:
-        """The rule in words."""
-        return f"{listed((self.field,))} can be added later, but not changed or removed, because {self.reason}."
+        """Description for the reference page."""
+        return f"`{self.field}` can be added later, but not changed or removed, because {self.reason}."
 
     @property
-    def fault(self) -> Problem:
-        """What to say of a change."""
+    def problem(self) -> Problem:
+        """The error for a forbidden update."""
         problem = f"cannot be changed or removed once set, because {self.reason}"
         return self.field, f"{problem}; revert it or create a new resource"
 
 
 @dataclass(frozen=True)
-class Settled:
-    """A field that was left out stays so, and one that was given stays given; what it holds may change."""
+class FixedPresence:
+    """A field cannot be added or removed after creation, although its content can change."""
 
     field: str
     reason: str
-    """Why, after a `since`."""
+    """Explanation that follows "because" in the message."""
 
     @property
     def text(self) -> str:
-        """The rule in words."""
-        return f"{listed((self.field,))} cannot be added or removed because {self.reason}."
+        """Description for the reference page."""
+        return f"`{self.field}` cannot be added or removed because {self.reason}."
 
     @property
-    def fault(self) -> Problem:
-        """What to say of a change."""
+    def problem(self) -> Problem:
+        """The error for a forbidden update."""
         problem = f"cannot be added or removed because {self.reason}; revert it or create a new resource"
         return self.field, problem
 
 
 @dataclass(frozen=True)
 class StaysPositive:
-    """A number that is above 0 never goes back to it."""
+    """A positive number cannot be reduced to 0."""
 
     field: str
     reason: str
-    """Why, after a `since`."""
+    """Explanation that follows "because" in the message."""
 
     @property
     def text(self) -> str:
-        """The rule in words."""
-        return f"{listed((self.field,))} cannot be reduced to 0 because {self.reason}."
+        """Description for the reference page."""
+        return f"`{self.field}` cannot be reduced to 0 because {self.reason}."
 
     @property
-    def fault(self) -> Problem:
-        """What to say of 0."""
+    def problem(self) -> Problem:
+        """The error for a forbidden update."""
         return self.field, f"cannot be reduced to 0 because {self.reason}; use 1 or more, or create a new resource"
 
 
-def get(value: Any, field: str) -> Any:
-    """The value of a field by its name in manifests; None where an object on the way is not given."""
+def get_field(value: Any, field: str) -> Any:
+    """Return a field's value by its dotted manifest name, or None if an enclosing object is not set."""
     for name in field.split("."):
         value = None if value is None else getattr(value, to_snake(name))
     return value
 
 
-def listed(fields: Iterable[str], word: str = "") -> str:
-    """The fields as a phrase: `a`, `b` and `c`."""
-    *others, last = (f"`{field}`" if word != "or" else field for field in fields)
-    return f"{', '.join(others)} {word} {last}" if others else last
+def join_names(fields: Iterable[str], conjunction: str) -> str:
+    """Join names into a phrase such as "`a`, `b` and `c`". With "or" they are not put in backticks."""
+    *others, last = (f"`{field}`" if conjunction != "or" else field for field in fields)
+    return f"{', '.join(others)} {conjunction} {last}" if others else last
 
 
-def broken(rules: Iterable[Rule], value: Any) -> list[Problem]:
-    """What breaks any of the rules."""
+def find_problems(rules: Iterable[Rule], value: Any) -> list[Problem]:
+    """Return the violations of all rules."""
     return [problem for rule in rules for problem in rule.problems(value)]
 
 
-def as_context(problems: list[Problem]) -> dict[str, Any]:
-    """Problems as the context of a pydantic error, which carries them to whoever lists them by field."""
+def error_context(problems: list[Problem]) -> dict[str, Any]:
+    """Return the context of a pydantic error that carries the problems, so that they can be reported by field."""
     text = "; ".join(f"{field} {what}" for field, what in problems)
     return {"text": text, "problems": problems}

@@ -1,4 +1,7 @@
-"""Kubernetes Secrets given among the manifests, for running without a cluster. No message quotes a value of theirs."""
+"""Secret references, and Kubernetes Secrets supplied among the manifests when running without a cluster.
+
+Error messages never quote a Secret's values.
+"""
 
 from base64 import b64decode
 from collections.abc import Iterator, Mapping
@@ -11,13 +14,13 @@ from forebay.api.v1alpha1 import SecretReference
 from forebay.api.violations import Path
 
 Secrets = Mapping[str, Mapping[str, str]]
-"""Values by `namespace/name` of a Secret, then by key."""
+"""Secret values by `namespace/name`, then by key."""
 
 FIELDS = {"apiVersion", "kind", "metadata", "type", "data", "stringData", "immutable"}
 
 
 def references(value: object, path: Path = ()) -> Iterator[tuple[Path, SecretReference]]:
-    """The references within a resource, or within a part of one that lies at a path; each with its own path."""
+    """Yield the path and value of each Secret reference within `value`, which is itself located at `path`."""
     if isinstance(value, SecretReference):
         yield path, value
     elif isinstance(value, BaseModel):
@@ -29,15 +32,12 @@ def references(value: object, path: Path = ()) -> Iterator[tuple[Path, SecretRef
 
 
 def is_secret(value: object) -> bool:
-    """Whether a manifest is a Secret of Kubernetes."""
+    """Return whether a manifest is a Kubernetes Secret."""
     return isinstance(value, dict) and value.get("apiVersion") == "v1" and value.get("kind") == "Secret"
 
 
 def read_secret(value: Mapping[str, Any]) -> tuple[str, dict[str, str]]:
-    """`namespace/name` of a Secret, and its values by key.
-
-    Raises `SecretError` where it is not well formed.
-    """
+    """Return a Secret's `namespace/name` and its values by key. Raises `SecretError` if it is malformed."""
     metadata = value.get("metadata")
     metadata = metadata if isinstance(metadata, dict) else {}
     name, namespace = metadata.get("name"), metadata.get("namespace", "default")
@@ -49,36 +49,29 @@ def read_secret(value: Mapping[str, Any]) -> tuple[str, dict[str, str]]:
         raise SecretError(
             f"Secret/{name}: {unknown[0]} is an unknown field; expected one of {', '.join(sorted(FIELDS))}"
         )
-    values = {key: decoded(name, key, text) for key, text in texts(name, value, "data").items()}
-    return f"{namespace}/{name}", values | texts(name, value, "stringData")
+    values = {key: _decode(name, key, text) for key, text in _string_map(name, value, "data").items()}
+    return f"{namespace}/{name}", values | _string_map(name, value, "stringData")
 
 
 def add_secret(secrets: dict[str, dict[str, str]], value: Mapping[str, Any]) -> None:
-    """Read a Secret into others.
-
-    Raises `SecretError` where it is not well formed, or there already.
-    """
-    title, values = read_secret(value)
-    if title in secrets:
-        raise SecretError(f"Secret/{title.partition('/')[2]}: is a duplicate; remove or rename one Secret")
-    secrets[title] = values
+    """Parse a Secret and add it to `secrets`. Raises `SecretError` if it is malformed or a duplicate."""
+    qualified_name, values = read_secret(value)
+    if qualified_name in secrets:
+        raise SecretError(f"Secret/{qualified_name.partition('/')[2]}: is a duplicate; remove or rename one Secret")
+    secrets[qualified_name] = values
 
 
-def secret_value(secrets: Secrets, title: str, key: str) -> str:
-    """A value by `namespace/name` of its Secret and by its key.
-
-    Raises `SecretError` when it is not there.
-    """
-    data = secrets.get(title)
+def secret_value(secrets: Secrets, qualified_name: str, key: str) -> str:
+    """Return a value by its Secret's `namespace/name` and its key. Raises `SecretError` if it is missing."""
+    data = secrets.get(qualified_name)
     if data is None:
-        raise SecretError(f"Secret {title} not found; add it to the manifests")
+        raise SecretError(f"Secret {qualified_name} not found; add it to the manifests")
     if key not in data:
-        raise SecretError(f"Secret {title} has no key {key}; add it")
+        raise SecretError(f"Secret {qualified_name} has no key {key}; add it")
     return data[key]
 
 
-def texts(name: str, value: Mapping[str, Any], field: str) -> dict[str, str]:
-    """A field of a Secret that maps keys to texts."""
+def _string_map(name: str, value: Mapping[str, Any], field: str) -> dict[str, str]:
     data = value.get(field)
     if data is None:
         return {}
@@ -87,12 +80,11 @@ def texts(name: str, value: Mapping[str, Any], field: str) -> dict[str, str]:
     return data
 
 
-def decoded(name: str, key: str, text: str) -> str:
-    """The text that a value of `data` holds in base64."""
+def _decode(name: str, key: str, text: str) -> str:
     try:
         return b64decode(text, validate=True).decode()
     except ValueError:
-        # The error is not chained: its text would show what it could not decode.
+        # The cause is not chained because its message would reveal part of the value.
         raise SecretError(
             f"Secret/{name}: data.{key} is not base64-encoded UTF-8; put plain text in stringData"
         ) from None

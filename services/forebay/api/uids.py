@@ -1,6 +1,6 @@
-"""Identities of resources where no Kubernetes gives them: made once, kept in a file of the data folder.
+"""Generates resource UIDs outside Kubernetes and persists them in a file in the data directory.
 
-A UID is kept when its resource leaves the manifests: a service that returns finds its keys in Redis by it.
+A UID is retained when its resource leaves the manifests, so that a returning service finds its Redis keys.
 """
 
 import json
@@ -17,10 +17,10 @@ NAME = "uids"
 
 
 def with_uids(manifests: Manifests, folder: Path, make: Callable[[], str] = lambda: str(uuid4())) -> Manifests:
-    """The manifests with an identity for each resource; one that a manifest gives itself stays.
+    """Return the manifests with a UID for each resource. A UID in a manifest takes precedence.
 
-    What is new is on disk when this returns. Raises `UidsError` when the file can't be read, `OSError` when it can't be
-    written.
+    New UIDs are on disk when this returns. Raises `UidsError` if the file in `folder` is corrupt, and `OSError` if it
+    cannot be written.
     """
     path = folder / NAME
     known = read_uids(path)
@@ -30,40 +30,39 @@ def with_uids(manifests: Manifests, folder: Path, make: Callable[[], str] = lamb
     }
     if uids != known:
         write_uids(path, uids)
-    return Manifests(tuple(identified(resource, uids) for resource in manifests.resources), manifests.secrets)
+    return Manifests(tuple(with_uid(resource, uids) for resource in manifests.resources), manifests.secrets)
 
 
 def title(resource: Resource) -> str:
-    """`Kind/namespace/name`."""
+    """Return `Kind/namespace/name`."""
     return "/".join(resource.identity)
 
 
-def identified(resource: Resource, uids: dict[str, str]) -> Resource:
-    """The resource with its identity from `uids`."""
+def with_uid(resource: Resource, uids: dict[str, str]) -> Resource:
+    """Return a copy of the resource with its UID from `uids`."""
     metadata = resource.metadata.model_copy(update={"uid": uids[title(resource)]})
     return resource.model_copy(update={"metadata": metadata})
 
 
 def read_uids(path: Path) -> dict[str, str]:
-    """Identities by title; none where there is no file yet."""
+    """Return the stored UIDs by `Kind/namespace/name`, or an empty dict if the file does not exist."""
     try:
         uids = json.loads(path.read_bytes())
     except FileNotFoundError:
         return {}
     except ValueError as error:
-        raise UidsError(broken(path)) from error
+        raise UidsError(_corrupt_message(path)) from error
     if not isinstance(uids, dict) or not all(isinstance(uid, str) for uid in uids.values()):
-        raise UidsError(broken(path))
+        raise UidsError(_corrupt_message(path))
     return uids
 
 
-def broken(path: Path) -> str:
-    """What to say about a file that is not what was written."""
+def _corrupt_message(path: Path) -> str:
     return f"{path}: is not a JSON object of strings; restore the file, or delete it to assign new UIDs"
 
 
 def write_uids(path: Path, uids: dict[str, str]) -> None:
-    """Replace the file as a whole, and have that on disk."""
+    """Replace the file atomically and durably."""
     new = path.with_suffix(".new")
     path.parent.mkdir(parents=True, exist_ok=True)
     with new.open("w", encoding="utf-8") as file:
@@ -71,8 +70,8 @@ def write_uids(path: Path, uids: dict[str, str]) -> None:
         file.flush()
         os.fsync(file.fileno())
     new.replace(path)
-    folder = os.open(path.parent, os.O_RDONLY)
+    directory = os.open(path.parent, os.O_RDONLY)
     try:
-        os.fsync(folder)
+        os.fsync(directory)
     finally:
-        os.close(folder)
+        os.close(directory)

@@ -1,7 +1,7 @@
-"""Types of single values: each knows its bounds and unit, reads strictly, and describes itself as a schema.
+"""Value types for fields. Each validates strictly, serializes, and provides its CRD schema and documentation.
 
-They annotate fields: `window: Annotated[int, Whole(1, 10_000, "commands")] = 100`. The error about a value that does
-not fit says what to give instead.
+Use them as annotations: `window: Annotated[int, Integer(1, 10_000, "commands")] = 100`. They replace pydantic's
+constraints so that the same bounds and remedies appear in errors, CEL rules and the reference page.
 """
 
 import json
@@ -23,53 +23,53 @@ from forebay.api.quantities import (
 )
 
 Flag = Annotated[bool, Strict()]
-"""true or false, and nothing that only looks like it."""
+"""A boolean. Strings and numbers are not converted."""
 
 Comparable = TypeVar("Comparable", int, float, timedelta)
-SHOWN = 60
-LONGEST_NUMBER = 40
-"""Characters of a duration or a size, which never need so many."""
+MAX_QUOTED_LENGTH = 60
+MAX_QUANTITY_LENGTH = 40
+"""Maximum length of a duration or size string."""
 MAX_MAP_ENTRIES = 64
 _LABEL_NAME = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?"
 LABEL_KEY = f"^([a-z0-9]([-a-z0-9.]{{0,251}}[a-z0-9])?/)?{_LABEL_NAME}$"
 LABEL_VALUE = f"^({_LABEL_NAME})?$"
-LABEL_FORM = "up to 63 letters, digits, '-', '_' and '.', starting and ending with a letter or digit"
+LABEL_FORMAT = "up to 63 letters, digits, '-', '_' and '.', starting and ending with a letter or digit"
 
 
-def fault(problem: str) -> PydanticCustomError:
-    """The error that a validator raises; `problem` tells what is wrong and what to give instead."""
+def validation_error(problem: str) -> PydanticCustomError:
+    """Return the error for a validator to raise. `problem` should include the remedy."""
     return PydanticCustomError("value", "{problem}", {"problem": problem})
 
 
-def show(value: object) -> str:
-    """A value as it is quoted in a message, cut where it is long."""
+def quote_value(value: object) -> str:
+    """Format a value for an error message, truncating it if it is long."""
     if value is None or isinstance(value, bool):
         return json.dumps(value)
     text = repr(value) if isinstance(value, str) else str(value)
-    return text if len(text) <= SHOWN else f"{text[:SHOWN]}…"
+    return text if len(text) <= MAX_QUOTED_LENGTH else f"{text[:MAX_QUOTED_LENGTH]}…"
 
 
-class Value:
-    """Base of the types: a validator, a serialiser, a schema, and what a reference page says."""
+class ValueType:
+    """Base class of the value types."""
 
     kind: ClassVar[str]
-    """What it is, in a word or two."""
+    """Short name of the type, for the reference page."""
 
     @property
     def bounds(self) -> str:
-        """What is allowed, in words."""
+        """Description of the allowed values."""
         raise NotImplementedError
 
     def read(self, value: object) -> Any:
-        """The checked value. Raises the error that `fault` makes."""
+        """Validate and return a value. Raises the error that `validation_error` creates."""
         raise NotImplementedError
 
     def write(self, value: Any) -> Any:
-        """The value as JSON has it."""
+        """Return the JSON representation of a value."""
         return value
 
     def schema(self) -> dict[str, Any]:
-        """What a structural schema of Kubernetes can say of it; bounds of text are beyond that."""
+        """Return the Kubernetes structural schema. Constraints that it cannot express become CEL rules."""
         raise NotImplementedError
 
     def __get_pydantic_core_schema__(self, source: Any, handler: GetCoreSchemaHandler) -> CoreSchema:
@@ -78,17 +78,17 @@ class Value:
         )
 
 
-def within(value: Comparable, low: Comparable, high: Comparable, text: Callable[[Comparable], str]) -> Comparable:
-    """The value, if it lies within the bounds, both included."""
+def check_range(value: Comparable, low: Comparable, high: Comparable, text: Callable[[Comparable], str]) -> Comparable:
+    """Return the value if it is between `low` and `high` inclusive, and otherwise raise a validation error."""
     if low <= value <= high:
         return value
     problem = "too small" if value < low else "too large"
-    raise fault(f"{text(value)} is {problem}; expected {text(low)} to {text(high)}")
+    raise validation_error(f"{text(value)} is {problem}; expected {text(low)} to {text(high)}")
 
 
 @dataclass(frozen=True)
-class Whole(Value):
-    """A whole number."""
+class Integer(ValueType):
+    """An integer with inclusive bounds."""
 
     kind = "integer"
     minimum: int
@@ -97,23 +97,23 @@ class Whole(Value):
 
     @property
     def bounds(self) -> str:
-        """What is allowed, in words."""
+        """Description of the allowed values."""
         return f"{self.minimum:,} to {self.maximum:,}"
 
     def read(self, value: object) -> int:
-        """The checked number."""
+        """Validate and return an integer."""
         if isinstance(value, bool) or not isinstance(value, int):
-            raise fault(f"{show(value)} is not an integer; expected {self.minimum} to {self.maximum}")
-        return within(value, self.minimum, self.maximum, str)
+            raise validation_error(f"{quote_value(value)} is not an integer; expected {self.minimum} to {self.maximum}")
+        return check_range(value, self.minimum, self.maximum, str)
 
     def schema(self) -> dict[str, Any]:
-        """An integer with bounds."""
+        """Return an integer schema with bounds."""
         return {"type": "integer", "minimum": self.minimum, "maximum": self.maximum}
 
 
 @dataclass(frozen=True)
-class Number(Value):
-    """A number that need not be whole."""
+class Number(ValueType):
+    """A finite floating-point number with inclusive bounds."""
 
     kind = "number"
     minimum: float
@@ -122,23 +122,23 @@ class Number(Value):
 
     @property
     def bounds(self) -> str:
-        """What is allowed, in words."""
+        """Description of the allowed values."""
         return f"{self.minimum:g} to {self.maximum:g}"
 
     def read(self, value: object) -> float:
-        """The checked number."""
+        """Validate and return a number."""
         if isinstance(value, bool) or not isinstance(value, int | float) or not math.isfinite(value):
-            raise fault(f"{show(value)} is not a number; expected {self.bounds}")
-        return within(float(value), self.minimum, self.maximum, "{:g}".format)
+            raise validation_error(f"{quote_value(value)} is not a number; expected {self.bounds}")
+        return check_range(float(value), self.minimum, self.maximum, "{:g}".format)
 
     def schema(self) -> dict[str, Any]:
-        """A number."""
+        """Return a number schema. A CEL rule checks the bounds."""
         return {"type": "number"}
 
 
 @dataclass(frozen=True)
-class Span(Value):
-    """A duration, in Python a `timedelta`. Bounds are written as values are: `Span("1s", "1h")`."""
+class Duration(ValueType):
+    """A duration, parsed to a `timedelta`. Bounds use manifest syntax: `Duration("1s", "1h")`."""
 
     kind = "duration"
     minimum: str
@@ -146,29 +146,31 @@ class Span(Value):
 
     @property
     def bounds(self) -> str:
-        """What is allowed, in words."""
+        """Description of the allowed values."""
         return f"{self.minimum} to {self.maximum}"
 
     def read(self, value: object) -> timedelta:
-        """The checked duration, from text or a `timedelta`."""
+        """Validate and return a duration given as a string or a `timedelta`."""
         if isinstance(value, str):
-            value = parsed(parse_duration, value)
+            value = _parse(parse_duration, value)
         if not isinstance(value, timedelta):
-            raise fault(f"{show(value)} is not a duration; expected {self.bounds}, as a string with a unit")
-        return within(value, parse_duration(self.minimum), parse_duration(self.maximum), format_duration)
+            raise validation_error(
+                f"{quote_value(value)} is not a duration; expected {self.bounds}, as a string with a unit"
+            )
+        return check_range(value, parse_duration(self.minimum), parse_duration(self.maximum), format_duration)
 
     def write(self, value: timedelta) -> str:
-        """The shortest text."""
+        """Format the duration."""
         return format_duration(value)
 
     def schema(self) -> dict[str, Any]:
-        """Text with a limit."""
-        return {"type": "string", "minLength": 2, "maxLength": LONGEST_NUMBER}
+        """Return a string schema. A CEL rule checks the format and bounds."""
+        return {"type": "string", "minLength": 2, "maxLength": MAX_QUANTITY_LENGTH}
 
 
 @dataclass(frozen=True)
-class Size(Value):
-    """A size, in Python octets as an `int`. Bounds are written as values are: `Size("1KB", "1GB")`."""
+class Size(ValueType):
+    """A size, parsed to a number of bytes. Bounds use manifest syntax: `Size("1KB", "1GB")`."""
 
     kind = "size"
     minimum: str
@@ -176,144 +178,144 @@ class Size(Value):
 
     @property
     def bounds(self) -> str:
-        """What is allowed, in words."""
+        """Description of the allowed values."""
         return f"{self.minimum} to {self.maximum}"
 
     def read(self, value: object) -> int:
-        """The checked size, from text or a whole number of octets."""
+        """Validate and return a size given as a string or a number of bytes."""
         if isinstance(value, str):
-            value = parsed(parse_size, value)
+            value = _parse(parse_size, value)
         if isinstance(value, bool) or not isinstance(value, int):
-            raise fault(f"{show(value)} is not a size; expected {self.bounds}")
-        return within(value, parse_size(self.minimum), parse_size(self.maximum), format_size)
+            raise validation_error(f"{quote_value(value)} is not a size; expected {self.bounds}")
+        return check_range(value, parse_size(self.minimum), parse_size(self.maximum), format_size)
 
     def write(self, value: int) -> str:
-        """The shortest text."""
+        """Format the size."""
         return format_size(value)
 
     def schema(self) -> dict[str, Any]:
-        """Octets or text."""
+        """Return an integer-or-string schema. A CEL rule checks the format and bounds."""
         return {
             "anyOf": [{"type": "integer"}, {"type": "string"}],
             "x-kubernetes-int-or-string": True,
-            "maxLength": LONGEST_NUMBER,
+            "maxLength": MAX_QUANTITY_LENGTH,
         }
 
 
 @dataclass(frozen=True)
-class Text(Value):
-    """Text of a given form; `form` says it in words, as a remedy."""
+class Text(ValueType):
+    """A string that matches a pattern. `expected` describes the pattern in error messages."""
 
     kind = "string"
     pattern: str
-    form: str
-    longest: int = 253
+    expected: str
+    max_length: int = 253
     secret: bool = False
-    """True when a wrong value must not be quoted."""
+    """Whether errors must not quote the value."""
 
     @property
     def bounds(self) -> str:
-        """What is allowed, in words."""
-        return self.form
+        """Description of the allowed values."""
+        return self.expected
 
     def read(self, value: object) -> str:
-        """The checked text."""
-        shown = "the value" if self.secret else show(value)
+        """Validate and return a string."""
+        quoted = "the value" if self.secret else quote_value(value)
         if not isinstance(value, str):
-            raise fault(f"{shown} is not a string (quote it if necessary); expected {self.form}")
-        if len(value) > self.longest:
-            raise fault(f"is too long ({len(value)} characters); use at most {self.longest}")
+            raise validation_error(f"{quoted} is not a string (quote it if necessary); expected {self.expected}")
+        if len(value) > self.max_length:
+            raise validation_error(f"is too long ({len(value)} characters); use at most {self.max_length}")
         if not re.fullmatch(self.pattern, value):
-            raise fault(f"{shown} is invalid; expected {self.form}")
+            raise validation_error(f"{quoted} is invalid; expected {self.expected}")
         return value
 
     def schema(self) -> dict[str, Any]:
-        """Text with a limit."""
-        return {"type": "string", "maxLength": self.longest}
+        """Return a string schema. A CEL rule checks the pattern."""
+        return {"type": "string", "maxLength": self.max_length}
 
 
 @dataclass(frozen=True)
 class ParsedText(Text):
-    """Text that something else has to be able to read, too, as an address that has the form of one."""
+    """A string that matches a pattern and is also accepted by a parser, such as an IP address."""
 
     parse: Callable[[str], object] = str
-    """Raises `ValueError` for what is none."""
+    """Raises `ValueError` for an invalid string."""
 
     def read(self, value: object) -> str:
-        """The checked text."""
+        """Validate and return a string."""
         text = super().read(value)
         try:
             self.parse(text)
         except ValueError:
-            raise fault(f"{show(text)} is invalid; expected {self.form}") from None
+            raise validation_error(f"{quote_value(text)} is invalid; expected {self.expected}") from None
         return text
 
 
 @dataclass(frozen=True)
-class Texts(Value):
-    """Texts by keys that begin alike."""
+class PrefixedStringMap(ValueType):
+    """A map of strings whose keys share a prefix."""
 
     kind = "map of strings"
     prefix: str
-    """What each key begins with."""
     denied: tuple[str, ...]
-    """Keys that may not be given."""
-    most: int
-    """How many there may be."""
-    longest: int
-    """Characters of a text."""
+    """Reserved keys."""
+    max_entries: int
+    max_length: int
+    """Maximum length of a value."""
 
     @property
     def bounds(self) -> str:
-        """What is allowed, in words."""
+        """Description of the allowed values."""
         return f"keys that start with {self.prefix}, except {', '.join(self.denied)}"
 
     @property
-    def form(self) -> str:
-        """What to give, as a remedy."""
+    def expected(self) -> str:
+        """Description of the allowed keys, for error messages."""
         return f"keys that start with {self.prefix} and are not reserved for the operator"
 
     def read(self, value: object) -> dict[str, str]:
-        """The checked texts."""
+        """Validate and return a map."""
         if not isinstance(value, dict) or not all(isinstance(text, str) for pair in value.items() for text in pair):
-            raise fault("is not a map of strings; quote each value")
-        if wrong := next((key for key in value if not key.startswith(self.prefix) or key in self.denied), None):
-            raise fault(f"{show(wrong)} is invalid; expected {self.form}")
-        if len(value) > self.most or any(len(text) > self.longest for text in value.values()):
-            raise fault(f"is too large; use at most {self.most} entries of up to {self.longest} characters")
+            raise validation_error("is not a map of strings; quote each value")
+        if invalid := next((key for key in value if not key.startswith(self.prefix) or key in self.denied), None):
+            raise validation_error(f"{quote_value(invalid)} is invalid; expected {self.expected}")
+        if len(value) > self.max_entries or any(len(text) > self.max_length for text in value.values()):
+            raise validation_error(
+                f"is too large; use at most {self.max_entries} entries of up to {self.max_length} characters"
+            )
         return dict(value)
 
     def schema(self) -> dict[str, Any]:
-        """A map with limits."""
-        texts = {"type": "string", "maxLength": self.longest}
-        return {"type": "object", "additionalProperties": texts, "maxProperties": self.most}
+        """Return a map schema with size limits."""
+        texts = {"type": "string", "maxLength": self.max_length}
+        return {"type": "object", "additionalProperties": texts, "maxProperties": self.max_entries}
 
 
 @dataclass(frozen=True)
-class PlainText(Value):
+class PlainText(ValueType):
     """Any string up to a length. Unlike `Text` it needs no CEL rule, whose cost is too high in nested lists."""
 
     kind = "string"
-    longest: int
+    max_length: int
 
     @property
     def bounds(self) -> str:
-        """What is allowed, in words."""
-        return f"at most {self.longest} characters"
+        """Description of the allowed values."""
+        return f"at most {self.max_length} characters"
 
     def read(self, value: object) -> str:
         """Return the checked string."""
-        if not isinstance(value, str) or len(value) > self.longest:
-            raise fault(f"{show(value)} is invalid; use a quoted string of {self.bounds}")
+        if not isinstance(value, str) or len(value) > self.max_length:
+            raise validation_error(f"{quote_value(value)} is invalid; use a quoted string of {self.bounds}")
         return value
 
     def schema(self) -> dict[str, Any]:
-        """A string with a length limit."""
-        return {"type": "string", "maxLength": self.longest}
+        """Return a string schema with a length limit."""
+        return {"type": "string", "maxLength": self.max_length}
 
 
 @dataclass(frozen=True)
-class StringMap(Value):
+class StringMap(ValueType):
     """Kubernetes labels, or annotations if `labels` is false."""
 
     kind = "map of strings"
@@ -323,62 +325,64 @@ class StringMap(Value):
 
     @property
     def bounds(self) -> str:
-        """What is allowed, in words."""
+        """Description of the allowed values."""
         names = ", ".join(f"{key}*" if key.endswith("/") else key for key in self.reserved)
         return f"Kubernetes {'labels' if self.labels else 'annotations'}{f' other than {names}' if names else ''}"
 
     def read(self, value: object) -> dict[str, str]:
         """Return the checked map."""
         if not isinstance(value, dict) or not all(isinstance(text, str) for pair in value.items() for text in pair):
-            raise fault(f"{show(value)} is not a map of strings; quote each value")
+            raise validation_error(f"{quote_value(value)} is not a map of strings; quote each value")
         if len(value) > MAX_MAP_ENTRIES:
-            raise fault(f"has {len(value)} entries; use at most {MAX_MAP_ENTRIES}")
+            raise validation_error(f"has {len(value)} entries; use at most {MAX_MAP_ENTRIES}")
         for key, text in value.items():
             if any(key.startswith(each) if each.endswith("/") else key == each for each in self.reserved):
-                raise fault(f"{show(key)} is reserved for the operator; use another key")
+                raise validation_error(f"{quote_value(key)} is reserved for the operator; use another key")
             if not re.fullmatch(LABEL_KEY, key):
-                raise fault(f"{show(key)} is not a valid key; use an optional DNS name and '/', then {LABEL_FORM}")
+                raise validation_error(
+                    f"{quote_value(key)} is not a valid key; use an optional DNS name and '/', then {LABEL_FORMAT}"
+                )
             if self.labels and not re.fullmatch(LABEL_VALUE, text):
-                raise fault(f"{show(text)} is not a valid value for {key}; use {LABEL_FORM}")
-            if len(text) > self._longest:
-                raise fault(f"the value of {key} has {len(text)} characters; use at most {self._longest}")
+                raise validation_error(f"{quote_value(text)} is not a valid value for {key}; use {LABEL_FORMAT}")
+            if len(text) > self._max_length:
+                raise validation_error(f"the value of {key} has {len(text)} characters; use at most {self._max_length}")
         return dict(value)
 
     @property
-    def _longest(self) -> int:
+    def _max_length(self) -> int:
         return 63 if self.labels else 16_384
 
     def schema(self) -> dict[str, Any]:
-        """A map with limits."""
-        values = {"type": "string", "maxLength": self._longest} | ({"pattern": LABEL_VALUE} if self.labels else {})
+        """Return a map schema with size limits."""
+        values = {"type": "string", "maxLength": self._max_length} | ({"pattern": LABEL_VALUE} if self.labels else {})
         return {"type": "object", "additionalProperties": values, "maxProperties": MAX_MAP_ENTRIES}
 
 
 @dataclass(frozen=True)
-class Facts(Value):
-    """What a program tells, in whatever form: an object of JSON."""
+class JsonObject(ValueType):
+    """An arbitrary JSON object."""
 
     kind = "object"
 
     @property
     def bounds(self) -> str:
-        """What is allowed, in words."""
+        """Description of the allowed values."""
         return "any"
 
     def read(self, value: object) -> dict[str, Any]:
-        """The object."""
+        """Validate and return an object."""
         if not isinstance(value, dict):
-            raise fault(f"{show(value)} is not an object")
+            raise validation_error(f"{quote_value(value)} is not an object")
         return value
 
     def schema(self) -> dict[str, Any]:
-        """An object that is kept as it is."""
+        """Return an object schema that preserves unknown fields."""
         return {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
 
 
-def parsed(parse: Callable[[str], Any], text: str) -> Any:
-    """What `parse` makes of the text, its `ValueError` turned into a fault."""
+def _parse(parse: Callable[[str], Any], text: str) -> Any:
+    """Call `parse`, converting its `ValueError` to a validation error."""
     try:
         return parse(text)
     except ValueError as error:
-        raise fault(str(error)) from error
+        raise validation_error(str(error)) from error

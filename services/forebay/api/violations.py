@@ -1,4 +1,4 @@
-"""What is wrong with a resource, field by field, in words that name the remedy."""
+"""Converts pydantic validation errors to per-field messages that include a remedy."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from difflib import get_close_matches
@@ -8,23 +8,23 @@ from pydantic import BaseModel, ValidationError
 from pydantic_core import ErrorDetails
 
 from forebay.api.model import Model
-from forebay.api.values import show
+from forebay.api.values import quote_value
 
 Path = tuple[str | int, ...]
-"""Keys and positions from the resource down to a field."""
+"""The keys and list indexes that lead from a resource to a field."""
 
 
 class Violation(NamedTuple):
-    """One thing wrong with a resource."""
+    """A validation error in one field of a resource."""
 
     path: Path
-    """Where."""
+    """Location of the field."""
     description: str
-    """What is wrong and what to do."""
+    """The error and its remedy."""
 
     @property
     def field(self) -> str:
-        """The path as text: `spec.hosts[0]`."""
+        """The path as a string, such as `spec.hosts[0]`."""
         return "".join(f"[{part}]" if isinstance(part, int) else f".{part}" for part in self.path).removeprefix(".")
 
     def __str__(self) -> str:
@@ -32,21 +32,21 @@ class Violation(NamedTuple):
 
 
 def violations(error: ValidationError, model: type[Model]) -> list[Violation]:
-    """All that a validation of `model` found."""
+    """Return the violations in a validation error of `model`."""
     details = error.errors(include_url=False)
-    # A list with a faulty item counts as shorter than it is.
-    surrounding = {detail["loc"][:depth] for detail in details for depth in range(len(detail["loc"]))}
-    told = (detail for detail in details if detail["type"] != "too_short" or detail["loc"] not in surrounding)
-    return [found for detail in told for found in _expand(detail, model)]
+    # Pydantic does not count invalid items, so it may wrongly report their list as too short.
+    ancestors = {detail["loc"][:depth] for detail in details for depth in range(len(detail["loc"]))}
+    reported = (detail for detail in details if detail["type"] != "too_short" or detail["loc"] not in ancestors)
+    return [found for detail in reported for found in _expand(detail, model)]
 
 
 def unknown_fields(error: ValidationError) -> list[Path]:
-    """Paths of the fields that no model knows."""
+    """Return the paths of the unknown fields in a validation error."""
     return [detail["loc"] for detail in error.errors(include_url=False) if detail["type"] == "extra_forbidden"]
 
 
 def suggestion(word: str, known: Sequence[str]) -> str:
-    """A remedy for an unknown word: the known one that it resembles, or all of them."""
+    """Return a remedy for an unknown word: the closest known word, or else all known words."""
     close = get_close_matches(word, known, n=1)
     return f"did you mean {close[0]}?" if close else f"expected one of {', '.join(known)}"
 
@@ -60,12 +60,12 @@ def _expand(detail: ErrorDetails, model: type[Model]) -> Iterator[Violation]:
         known = [field.alias or name for name, field in _model_at(model, path[:-1]).model_fields.items()]
         yield Violation(path, f"is an unknown field; {suggestion(str(path[-1]), known)}")
     else:
-        wording = _WORDINGS.get(detail["type"])
-        yield Violation(path, wording(detail["input"], detail.get("ctx", {})) if wording else detail["msg"])
+        message = _MESSAGES.get(detail["type"])
+        yield Violation(path, message(detail["input"], detail.get("ctx", {})) if message else detail["msg"])
 
 
 def _model_at(model: type[BaseModel], path: Path) -> type[BaseModel]:
-    """The model of the object at a path that leads through models and lists of them."""
+    """Return the model class of the nested object at `path`."""
     for part in path:
         if isinstance(part, str):
             field = next(field for name, field in model.model_fields.items() if (field.alias or name) == part)
@@ -74,22 +74,22 @@ def _model_at(model: type[BaseModel], path: Path) -> type[BaseModel]:
 
 
 def _models_in(annotation: Any) -> Iterator[type[BaseModel]]:
-    """The models that a type is made of: X, X | None, tuple[X, ...]."""
+    """Yield the model classes in an annotation such as `X`, `X | None` or `tuple[X, ...]`."""
     if isinstance(annotation, type) and issubclass(annotation, BaseModel):
         yield annotation
     for argument in get_args(annotation):
         yield from _models_in(argument)
 
 
-_WORDINGS: dict[str, Callable[[Any, Mapping[str, Any]], str]] = {
+_MESSAGES: dict[str, Callable[[Any, Mapping[str, Any]], str]] = {
     "missing": lambda value, context: "is required; add it",
-    "string_type": lambda value, context: f"{show(value)} is not a string; quote it",
-    "bool_type": lambda value, context: f"{show(value)} is not a boolean; use true or false, without quotes",
-    "literal_error": lambda value, context: f"{show(value)} is not supported; expected {context['expected']}",
-    "enum": lambda value, context: f"{show(value)} is not supported; expected {context['expected']}",
-    "model_type": lambda value, context: f"{show(value)} is not a mapping; expected fields with values",
-    "dict_type": lambda value, context: f"{show(value)} is not a mapping; expected keys with values",
-    "tuple_type": lambda value, context: f"{show(value)} is not a list; use a list, even for one item",
+    "string_type": lambda value, context: f"{quote_value(value)} is not a string; quote it",
+    "bool_type": lambda value, context: f"{quote_value(value)} is not a boolean; use true or false, without quotes",
+    "literal_error": lambda value, context: f"{quote_value(value)} is not supported; expected {context['expected']}",
+    "enum": lambda value, context: f"{quote_value(value)} is not supported; expected {context['expected']}",
+    "model_type": lambda value, context: f"{quote_value(value)} is not a mapping; expected fields with values",
+    "dict_type": lambda value, context: f"{quote_value(value)} is not a mapping; expected keys with values",
+    "tuple_type": lambda value, context: f"{quote_value(value)} is not a list; use a list, even for one item",
     "too_short": lambda value, context: f"has {context['actual_length']} items; use at least {context['min_length']}",
     "too_long": lambda value, context: f"has {context['actual_length']} items; use at most {context['max_length']}",
 }

@@ -38,7 +38,7 @@ class BackupInfo(BaseModel):
     namespace: Label
     name: Label
     created: AwareDatetime
-    """When the backup began."""
+    """Start time of the backup."""
     release: str
     """The version of Forebay that wrote it."""
     storage_size: int = Field(gt=0)

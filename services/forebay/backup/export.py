@@ -22,7 +22,7 @@ NEGLIGIBLE_BYTES = 8 << 20
 
 @dataclass(frozen=True)
 class BackupSource:
-    """What a service wants backed up."""
+    """A service's description of the data to back up."""
 
     resource: Store | Outfeed
     excluded: Sequence[str]

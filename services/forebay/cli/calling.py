@@ -1,4 +1,4 @@
-"""Calling a running service: one command, from its start to its end."""
+"""Runs the coroutine of a client command."""
 
 from collections.abc import Coroutine
 from typing import Any
@@ -9,6 +9,6 @@ from forebay.runtime import configure_logs
 
 
 def run_call(command: Coroutine[Any, Any, None]) -> None:
-    """Run a command that is a client; of what happens meanwhile, warnings are told."""
+    """Run a client command to completion, logging only warnings and errors."""
     configure_logs("warning")
     uvloop.run(command)

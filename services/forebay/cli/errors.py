@@ -1,31 +1,23 @@
-"""What can go wrong in the command line itself.
-
-CliError                    a message, what to do about it, and the exit status
-├── InputError              what was given on the command line cannot be used
-├── ConfigurationError      the configuration of a pod cannot be used
-├── AwayError               what is needed cannot be reached now
-├── ValkeyError             the embedded Valkey does not run
-└── UndoneError             something of what was asked for was not done
-"""
+"""Errors of the command line, and how any exception is reported: a message, a remedy and an exit status."""
 
 import os
 import sys
 from typing import ClassVar, NamedTuple
 
 TRACEBACK = "FOREBAY_TRACEBACK"
-"""Environment variable that makes unexpected errors show where they come from."""
+"""Environment variable that makes errors print a traceback."""
 FAILED = 1
-"""Exit status: not, or not all of it, done."""
+"""Exit status: the command failed, entirely or in part."""
 MISUSED = 2
-"""Exit status: the command line is wrong."""
+"""Exit status: the arguments are invalid."""
 UNREACHABLE = 3
-"""Exit status: the service cannot be reached now."""
+"""Exit status: the service is unreachable."""
 INTERRUPTED = 130
-"""Exit status: ended from the keyboard."""
+"""Exit status: interrupted by Ctrl-C."""
 
 
 class CliError(Exception):
-    """Ends a command with a message."""
+    """Base class of errors that exit a command with a message and an optional remedy."""
 
     status: ClassVar[int] = FAILED
 
@@ -36,81 +28,81 @@ class CliError(Exception):
 
 
 class InputError(CliError):
-    """What was given on the command line cannot be used."""
+    """An argument or input file is invalid."""
 
     status = MISUSED
 
 
 class ConfigurationError(CliError):
-    """The configuration of a pod is missing or cannot be used."""
+    """The configuration of a pod is missing or invalid."""
 
 
 class AwayError(CliError):
-    """What is needed cannot be reached now."""
+    """A required server is unreachable."""
 
     status = UNREACHABLE
 
 
 class ValkeyError(CliError):
-    """The embedded Valkey does not run."""
+    """The embedded Valkey failed to start or exited."""
 
 
 class UndoneError(CliError):
-    """Something of what was asked for was not done; the output tells what."""
+    """Part of the requested work was not done. The command's output has the details."""
 
 
-class Failure(NamedTuple):
-    """What is printed of an error, and how the process ends."""
+class ErrorReport(NamedTuple):
+    """The text to print for an error, and the exit status."""
 
     message: str
     remedy: str = ""
     status: int = FAILED
 
 
-def failure_of(error: Exception) -> Failure:
-    """What to say of an error."""
+def describe_error(error: Exception) -> ErrorReport:
+    """Return the message, remedy and exit status for an exception."""
     if isinstance(error, CliError):
-        return Failure(error.message, error.remedy, error.status)
-    return _of_forebay(error) or _of_system(error) or _unexpected(error)
+        return ErrorReport(error.message, error.remedy, error.status)
+    return _describe_forebay_error(error) or _describe_os_error(error) or _unexpected(error)
 
 
-def report(error: Exception) -> int:
-    """Print an error; the exit status."""
+def report_error(error: Exception) -> int:
+    """Print an error to standard error and return the exit status."""
     if os.environ.get(TRACEBACK):
         raise error
-    failure = failure_of(error)
-    print(f"Error: {failure.message}", file=sys.stderr)
-    if failure.remedy:
-        print(failure.remedy, file=sys.stderr)
-    return failure.status
+    report = describe_error(error)
+    print(f"Error: {report.message}", file=sys.stderr)
+    if report.remedy:
+        print(report.remedy, file=sys.stderr)
+    return report.status
 
 
-def _of_forebay(error: Exception) -> Failure | None:
-    # Imported only now: most commands end well, and help and completion have to be fast.
+def _describe_forebay_error(error: Exception) -> ErrorReport | None:
+    # Imported lazily to keep help and shell completion fast.
     from forebay.api import ApiError, ManifestError
     from forebay.runtime import ForebayError, ServiceError, UnavailableError
 
     if isinstance(error, ManifestError):
         many = len(error.problems) > 1
-        return Failure("\n".join(["the files cannot be used", *error.problems]) if many else error.problems[0])
+        return ErrorReport("\n".join(["the manifests are invalid", *error.problems]) if many else error.problems[0])
     if isinstance(error, UnavailableError):
-        remedy = "Is the service running there? Start one with `forebay up`, or name another with --address."
-        return Failure(error.message, remedy, UNREACHABLE)
+        remedy = "Check that the service is running. Start it with `forebay up`, or set --address."
+        return ErrorReport(error.message, remedy, UNREACHABLE)
     if isinstance(error, ServiceError):
         lines = [error.message, *(f"  {field}: {description}" for field, description in error.violations)]
         remedy = "" if error.retry_after is None else f"Try again in {error.retry_after:g} s."
-        return Failure("\n".join(lines), remedy)
-    return Failure(str(error)) if isinstance(error, ForebayError | ApiError) else None
+        return ErrorReport("\n".join(lines), remedy)
+    return ErrorReport(str(error)) if isinstance(error, ForebayError | ApiError) else None
 
 
-def _of_system(error: Exception) -> Failure | None:
+def _describe_os_error(error: Exception) -> ErrorReport | None:
     if not isinstance(error, OSError):
         return None
-    return Failure(f"{error.filename}: {error.strerror}" if error.filename else str(error.strerror or error))
+    return ErrorReport(f"{error.filename}: {error.strerror}" if error.filename else str(error.strerror or error))
 
 
-def _unexpected(error: Exception) -> Failure:
-    return Failure(
+def _unexpected(error: Exception) -> ErrorReport:
+    return ErrorReport(
         f"unexpected {type(error).__name__}: {error}",
-        f"This is a fault of Forebay. Please report it, with what {TRACEBACK}=1 shows when you run this again.",
+        f"This is a bug in Forebay. Run the command again with {TRACEBACK}=1 and report the traceback.",
     )

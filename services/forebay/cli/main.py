@@ -1,4 +1,4 @@
-"""Entry of the `forebay` command."""
+"""Entry point of the `forebay` command."""
 
 import os
 import sys
@@ -11,7 +11,7 @@ from forebay.cli.backup import commands as backup
 from forebay.cli.channel.command import channel
 from forebay.cli.conduit import commands as conduit
 from forebay.cli.detached import commands as detached
-from forebay.cli.errors import INTERRUPTED, report
+from forebay.cli.errors import INTERRUPTED, report_error
 from forebay.cli.grpctuning import tune_grpc
 from forebay.cli.hosting.commands import serve, up
 from forebay.cli.manifests.commands import apply, import_, init, validate
@@ -23,14 +23,17 @@ from forebay.cli.store import commands as store
 from forebay.cli.version import version
 from forebay.commandline import CONTEXT_SETTINGS, VersionOption
 
-HELP = """In once, kept once, out to everyone at each one's own pace.
+HELP = """Run and manage Forebay, a message distribution system for Kubernetes and single hosts.
+
+Forebay has five services: outfeed (Usenet feeds), store (message queues), announcer (BitTorrent tracker), router
+(messages between named threads) and conduit (publish/subscribe over lossy networks).
 
 To get started, write example manifests with `forebay init demo`, then run them with `forebay up -f demo`.
 Shell completion: `forebay --install-completion`.
 """
 
 
-# No child of ours uses gRPC, and what it would say about forks helps nobody.
+# No child process uses gRPC, so its fork support would only log noise.
 os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
 
 
@@ -39,20 +42,20 @@ def _root(version: VersionOption = False) -> None:
 
 
 class Application(typer.Typer):
-    """The whole command; its errors are told without a traceback."""
+    """A Typer application that reports errors without a traceback."""
 
     def __init__(self, **options: Any) -> None:
         super().__init__(**{"callback": _root, "context_settings": CONTEXT_SETTINGS, **options})
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
-        """Run the command that the arguments name, and end the process."""
+        """Run the command selected by the arguments and exit."""
         try:
             tune_grpc()
             return super().__call__(*args, **kwargs)
         except KeyboardInterrupt:
             sys.exit(INTERRUPTED)
-        except Exception as error:  # noqa: BLE001 the one place where nothing may pass
-            sys.exit(report(error))
+        except Exception as error:  # noqa: BLE001 the top-level handler
+            sys.exit(report_error(error))
 
 
 app = Application(

@@ -1,4 +1,4 @@
-"""Options that several commands have."""
+"""Options and arguments shared by several commands."""
 
 from enum import StrEnum
 from pathlib import Path
@@ -8,7 +8,7 @@ import typer
 
 
 class Output(StrEnum):
-    """Forms of what a command prints."""
+    """Output format of a command."""
 
     TABLE = "table"
     JSON = "json"
@@ -16,17 +16,15 @@ class Output(StrEnum):
 
 DEFAULT_ADDRESS = "127.0.0.1:7119"
 
-OutputOption = Annotated[
-    Output, typer.Option("--output", "-o", help="Print a `table` for people, or `json` for programs.")
-]
+OutputOption = Annotated[Output, typer.Option("--output", "-o", help="Output format.")]
 _FILES = typer.Option(
-    "--file", "-f", metavar="PATH", help="A file of manifests, or a folder of *.yaml files. May be repeated."
+    "--file", "-f", metavar="PATH", help="Manifest file, or directory of YAML files. May be repeated."
 )
 FilesOption = Annotated[list[Path], _FILES]
 AnyFilesOption = Annotated[list[Path] | None, _FILES]
-"""Where something else may be given instead."""
+"""Optional variant, for commands that have an alternative input."""
 DataOption = Annotated[
-    Path, typer.Option("--data", metavar="FOLDER", envvar="FOREBAY_DATA", help="Where everything durable is kept.")
+    Path, typer.Option("--data", metavar="DIR", envvar="FOREBAY_DATA", help="Directory for persistent data.")
 ]
 RedisOption = Annotated[
     str,
@@ -34,35 +32,35 @@ RedisOption = Annotated[
         "--redis",
         metavar="URL",
         envvar="FOREBAY_REDIS",
-        help="Use this Redis or Valkey (>= 7.2) for managed Spills; without it, an embedded Valkey is run.",
+        help="Redis or Valkey server (7.2 or later) for managed Spills. Default: an embedded Valkey.",
     ),
 ]
 AddressOption = Annotated[
     str,
-    typer.Option("--address", metavar="HOST:PORT", envvar="FOREBAY_OUTFEED", help="Where the outfeed serves gRPC."),
+    typer.Option("--address", metavar="HOST:PORT", envvar="FOREBAY_OUTFEED", help="gRPC address of the Outfeed."),
 ]
 DEFAULT_STORE = "127.0.0.1:7672"
 StoreAddressOption = Annotated[
-    str, typer.Option("--address", metavar="HOST:PORT", envvar="FOREBAY_STORE", help="Where the store serves gRPC.")
+    str, typer.Option("--address", metavar="HOST:PORT", envvar="FOREBAY_STORE", help="gRPC address of the Store.")
 ]
 DEFAULT_ANNOUNCER = "127.0.0.1:7969"
 AnnouncerAddressOption = Annotated[
     str,
-    typer.Option("--address", metavar="HOST:PORT", envvar="FOREBAY_ANNOUNCER", help="Where the announcer serves gRPC."),
+    typer.Option("--address", metavar="HOST:PORT", envvar="FOREBAY_ANNOUNCER", help="gRPC address of the Announcer."),
 ]
 DEFAULT_ROUTER = "127.0.0.1:7720"
 RouterAddressOption = Annotated[
     str,
-    typer.Option("--address", metavar="HOST:PORT", envvar="FOREBAY_ROUTER", help="Where the router serves gRPC."),
+    typer.Option("--address", metavar="HOST:PORT", envvar="FOREBAY_ROUTER", help="gRPC address of the Router."),
 ]
 DEFAULT_CONDUIT = "127.0.0.1:7449"
 ConduitAddressOption = Annotated[
     str,
-    typer.Option("--address", metavar="HOST:PORT", envvar="FOREBAY_CONDUIT", help="Where the node serves gRPC."),
+    typer.Option("--address", metavar="HOST:PORT", envvar="FOREBAY_CONDUIT", help="gRPC address of the ConduitNode."),
 ]
 TlsOption = Annotated[
     Path | None,
-    typer.Option("--tls", metavar="FOLDER", help="Use mutual TLS with the tls.crt, tls.key and ca.crt of a folder."),
+    typer.Option("--tls", metavar="DIR", help="Use mutual TLS with tls.crt, tls.key and ca.crt from this directory."),
 ]
 OperatorOption = Annotated[
     str,
@@ -70,7 +68,7 @@ OperatorOption = Annotated[
         "--operator",
         metavar="NAME",
         envvar="FOREBAY_OPERATOR",
-        help="With --tls: whose certificate may `forebay apply`, as a name or a glob of names; left out: nobody's.",
+        help="With --tls: certificate name or glob that is allowed to run `forebay apply`. Default: none.",
     ),
 ]
 TracesOption = Annotated[
@@ -79,20 +77,19 @@ TracesOption = Annotated[
         "--traces",
         metavar="URL",
         envvar="OTEL_EXPORTER_OTLP_ENDPOINT",
-        help="Send OpenTelemetry traces of all calls there, by OTLP over gRPC.",
+        help="Send OpenTelemetry traces of all calls to this OTLP/gRPC endpoint.",
     ),
 ]
-InsecureOption = Annotated[
-    bool, typer.Option("--insecure", help="Allow gRPC without TLS on addresses that other machines can reach.")
-]
+InsecureOption = Annotated[bool, typer.Option("--insecure", help="Allow gRPC without TLS on non-loopback addresses.")]
 PeerArgument = Annotated[str, typer.Argument(metavar="PEER", help="Name of the Peerfeed.")]
 NamesArgument = Annotated[
-    list[str] | None, typer.Argument(metavar="[PEER]...", help="Names of Peerfeeds; all if none.")
+    list[str] | None, typer.Argument(metavar="[PEER]...", help="Names of Peerfeeds. Default: all.")
 ]
 MessageIdsArgument = Annotated[
-    list[str] | None, typer.Argument(metavar="[MESSAGE-ID]...", help="With their angle brackets; all if none.")
+    list[str] | None,
+    typer.Argument(metavar="[MESSAGE-ID]...", help="Message-ids, including angle brackets. Default: all."),
 ]
 ReasonOption = Annotated[
-    str, typer.Option("--reason", metavar="TEXT", help="Only those with this text in their reason, in any case.")
+    str, typer.Option("--reason", metavar="TEXT", help="Only entries whose reason contains this text, ignoring case.")
 ]
-LimitOption = Annotated[int, typer.Option("--limit", min=1, help="Most to show, the oldest first.")]
+LimitOption = Annotated[int, typer.Option("--limit", min=1, help="Maximum number of entries to show, oldest first.")]

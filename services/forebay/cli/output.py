@@ -1,4 +1,4 @@
-"""Printing: tables for people, JSON for programs."""
+"""Formats command output as tables or JSON."""
 
 import json
 from collections.abc import Iterable, Sequence
@@ -10,17 +10,17 @@ from rich.text import Text
 
 
 def print_json(value: Any) -> None:
-    """Print a value as JSON, indented."""
+    """Print a value as indented JSON."""
     print(json.dumps(value, indent=2, ensure_ascii=False))
 
 
 def print_json_line(value: Any) -> None:
-    """Print a value as JSON on a line of its own, at once."""
+    """Print a value as one line of JSON and flush."""
     print(json.dumps(value, ensure_ascii=False), flush=True)
 
 
 def make_table(columns: Sequence[str]) -> Table:
-    """An empty table. Columns whose name begins with `>` hold numbers."""
+    """Return an empty table. A column whose name starts with `>` is right-aligned."""
     table = Table(box=None, padding=(0, 1, 0, 0), header_style="bold underline")
     for column in columns:
         number = column.startswith(">")
@@ -29,15 +29,15 @@ def make_table(columns: Sequence[str]) -> Table:
 
 
 def print_table(title: str, columns: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
-    """Print a table; what is too wide for the terminal is folded."""
+    """Print a table, wrapping cells that are too wide for the terminal."""
     table = make_table(columns)
     for row in rows:
         table.add_row(*map(str, row))
-    # The title is not the table's own: that would be folded to its width.
+    # Rich would wrap a table's own title to the width of the table.
     stdout().print(Group(*([Text(title)] if title else []), table))
 
 
 def stdout() -> Console:
-    """Standard output; where it is no terminal, lines are as long as they need to be."""
+    """Return a console for standard output. It is 240 columns wide if the output is not a terminal."""
     console = Console(highlight=False, markup=False)
     return console if console.is_terminal else Console(highlight=False, markup=False, width=240)

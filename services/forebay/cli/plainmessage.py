@@ -1,4 +1,4 @@
-"""Protobuf messages as plain values for JSON: numbers stay numbers, and enumerations have short names."""
+"""Converts protobuf messages to JSON-compatible values."""
 
 from typing import Any
 
@@ -7,19 +7,20 @@ from google.protobuf.message import Message
 from google.protobuf.timestamp_pb2 import Timestamp
 
 Field = Any
-"""The descriptor of a field: its class differs between implementations of protobuf."""
+"""A field descriptor, whose class depends on the protobuf implementation."""
 
 
 def plain(message: Message) -> dict[str, Any]:
-    """All fields by name; those that may be left out and are, are None.
+    """Convert a protobuf message to a dict with all its fields. Unset message fields are None.
 
-    Durations are in seconds, times in UTC as `2026-01-31T12:00:00Z`.
+    Unlike `MessageToDict`, this keeps 64-bit integers as numbers and shortens enum names. Durations are in seconds, and
+    timestamps look like `2026-01-31T12:00:00Z`.
     """
     return {field.name: _value(message, field) for field in message.DESCRIPTOR.fields}
 
 
 def short_name(field: Field, number: int) -> str:
-    """A value of an enumeration without the prefix that all its values have: `connected`, `no_peer`."""
+    """Return the lower-case name of an enum value without the enum's prefix, such as `no_peer`."""
     values = field.enum_type.values_by_number
     prefix = values[0].name.removesuffix("UNSPECIFIED")
     return values[number].name.removeprefix(prefix).lower() if number in values else str(number)

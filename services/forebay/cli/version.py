@@ -1,11 +1,11 @@
-"""`forebay version`."""
+"""The `forebay version` command."""
 
-from importlib.metadata import version as version_of
+from importlib.metadata import version as package_version
 
 from forebay.cli.options import Output, OutputOption
 
 
 def version(output: OutputOption = Output.TABLE) -> None:
-    """Show which version this is."""
-    number = version_of("forebay")
+    """Print the version of Forebay."""
+    number = package_version("forebay")
     print(f'{{"version": "{number}"}}' if output is Output.JSON else number)

@@ -1,4 +1,4 @@
-"""The catalog: which stored data belongs to which queue or peer. No I/O."""
+"""The catalog, which maps stored data to the queue or peer that owns it. No I/O."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -14,7 +14,7 @@ Settings = dict[str, Any]
 
 
 class State(StrEnum):
-    """Whether data is served, and if not, whether its name adopts it."""
+    """Ownership state of stored data."""
 
     ATTACHED = "attached"
     MISSING = "missing"
@@ -61,7 +61,7 @@ class Entry:
 
     @property
     def attached(self) -> bool:
-        """Whether a configured resource has it."""
+        """Whether a configured resource owns the data."""
         return self.state is State.ATTACHED
 
     def conflict(self, immutable: Settings) -> FieldViolation | None:

@@ -3,14 +3,16 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from forebay.api import Reading
+from forebay.api import ParsedManifest
 from forebay.api.manifests import identify, read_object
 from forebay.api.v1alpha1 import API_VERSION, Resource
 from forebay.runtime.changes import Identity, parent_field
 from forebay.runtime.document import ConfigDocument
 
 
-def child_specs(document: ConfigDocument, service: Identity, kind: str) -> Iterator[tuple[Reading, dict[str, Any]]]:
+def child_specs(
+    document: ConfigDocument, service: Identity, kind: str
+) -> Iterator[tuple[ParsedManifest, dict[str, Any]]]:
     """Yield the metadata and the spec, as written, of each resource of a kind that no other service owns.
 
     A resource with a mistyped parent is included, so that the typo does not detach it.

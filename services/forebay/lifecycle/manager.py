@@ -72,7 +72,7 @@ class Desired:
 
 
 class Preview(NamedTuple):
-    """What a configuration would do to stored data."""
+    """The effects that a configuration would have on stored data."""
 
     conflicts: Mapping[str, FieldViolation]
     changes: Mapping[Identity, Change]
@@ -128,7 +128,7 @@ class LifecycleManager:
             return Preview(conflicts, changes)
 
     async def reattach(self, source: str, target: str, *, swap: bool) -> tuple[Detached, bool]:
-        """Give detached data to a name. Returns the data as it was, and whether it is served now."""
+        """Assign detached data to a name. Returns the data before the change, and whether it is now served."""
         async with self._lock:
             data, desired = self._find(source), self._require_active()
             name = target or data.entry.name
@@ -288,7 +288,7 @@ class LifecycleManager:
         if found:
             ids = ", ".join(data.entry.id for data in found[:10])
             raise FailedPreconditionError(
-                f"{source} was detached {len(found)} times: give an ID ({ids})", reason="AMBIGUOUS"
+                f"{source} was detached {len(found)} times: specify an ID ({ids})", reason="AMBIGUOUS"
             )
         if any(source in (entry.id, entry.name) for entry in self._catalog.attached()):
             problem = f"{kind} {source} is in use: remove it from the configuration first"
@@ -300,7 +300,7 @@ class LifecycleManager:
         kind, current = self._backend.kind, self._catalog.named(name)
         if not name:
             raise FailedPreconditionError(
-                f"the name of {entry.id} is unknown: give a target (--to)", reason="NO_TARGET"
+                f"the name of {entry.id} is unknown: specify a target (--to)", reason="NO_TARGET"
             )
         if child := next((each for each in desired.children if each.name == name), None):
             if child.spec is None:

@@ -19,12 +19,12 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class Detached(NamedTuple):
-    """A catalog entry and what its data holds."""
+    """A catalog entry with its message count."""
 
     entry: Entry
     messages: int
     error: str = ""
-    """Why the messages could not be counted."""
+    """Reason that the messages could not be counted."""
 
     @property
     def empty(self) -> bool:
@@ -36,7 +36,7 @@ class Detached(NamedTuple):
 
 
 class Report:
-    """The detached data of one service."""
+    """Tracks the detached, purged and missing data of one service."""
 
     def __init__(self, kind: str, clock: Clock) -> None:
         self.kind = kind
@@ -45,7 +45,7 @@ class Report:
         self.detached: dict[str, Detached] = {}
         """By ID, oldest first."""
         self.save_error = ""
-        """Why the catalog file is out of date."""
+        """The error from the last attempt to save the catalog, if it failed."""
         self._clock = clock
         self._purged = {"command": 0, "retention": 0}
         self._expiries: list[tuple[float, Detached]] = []
@@ -63,7 +63,7 @@ class Report:
         log.warning("data detached", **self._fields(data), purged_in=left, see="forebay detached list")
 
     def update(self, entries: Iterable[Entry]) -> None:
-        """Take the current name, state and age from the catalog's detached entries."""
+        """Refresh the name, state and age of detached data from the catalog's entries."""
         known = self.detached
         self.detached = {entry.id: known[entry.id]._replace(entry=entry) for entry in entries if entry.id in known}
 
@@ -86,7 +86,7 @@ class Report:
         return [data for data in self.detached.values() if not self.retention_left(data)]
 
     def degradations(self) -> Iterator[Degradation]:
-        """Yield what an administrator should look at."""
+        """Yield the conditions that need an administrator's attention."""
         since = self._clock.monotonic() - EXPIRY_SHOWN_SECONDS
         self._expiries = [(when, data) for when, data in self._expiries if when > since]
         for name in sorted(self._missing):
@@ -95,10 +95,10 @@ class Report:
         if self.save_error:
             yield Degradation("CatalogUnsaved", f"catalog.json cannot be written: {self.save_error}")
         if self._expiries:
-            names = _listed([data for _, data in self._expiries])
+            names = _summarize([data for _, data in self._expiries])
             yield Degradation("DetachedDataExpired", f"purged after spec.storage.detachedRetention: {names}")
         if self.detached:
-            names = _listed([*self.detached.values()])
+            names = _summarize([*self.detached.values()])
             remedy = "reattach or purge it with `forebay detached`"
             yield Degradation("DetachedData", f"data without a {self.kind} is retained: {names}; {remedy}")
 
@@ -131,6 +131,6 @@ class Report:
         return {"kind": self.kind, "name": data.entry.name, "id": data.entry.id, **content}
 
 
-def _listed(found: Sequence[Detached]) -> str:
+def _summarize(found: Sequence[Detached]) -> str:
     more = f" and {len(found) - NAMES_SHOWN} more" if len(found) > NAMES_SHOWN else ""
     return ", ".join(map(str, found[:NAMES_SHOWN])) + more

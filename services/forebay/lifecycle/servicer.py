@@ -1,4 +1,4 @@
-"""LifecycleService over gRPC."""
+"""gRPC handlers of `forebay.lifecycle.v1.LifecycleService`."""
 
 import asyncio
 from collections.abc import Callable
@@ -47,7 +47,7 @@ class LifecycleServicer(LifecycleServiceServicer):
         return pb.ListDetachedResponse(detached=page, next_offset=end if end < len(found) else 0)
 
     async def Reattach(self, request: pb.ReattachRequest, context: Context) -> pb.ReattachResponse:
-        """Give detached data to a queue or peer."""
+        """Attach detached data to a queue or peer."""
         _check(request.source, request.target)
         data, attached = await asyncio.shield(
             self._active().reattach(request.source, request.target, swap=request.swap)
@@ -79,7 +79,7 @@ class LifecycleServicer(LifecycleServiceServicer):
 
 def _check(source: str, target: str = "") -> None:
     if not 0 < len(source) <= MAX_SOURCE_LENGTH:
-        raise _invalid("source", f"has {len(source)} characters: give a name or ID from `forebay detached list`")
+        raise _invalid("source", f"has {len(source)} characters: specify a name or ID from `forebay detached list`")
     if target:
         try:
             Reference(name=target)

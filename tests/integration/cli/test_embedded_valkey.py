@@ -9,7 +9,7 @@ from structlog.testing import capture_logs
 
 from forebay.api.v1alpha1 import API_VERSION, Spill
 from forebay.cli.errors import InputError, ValkeyError
-from forebay.cli.hosting.embedded_valkey import Valkey, Valkeys
+from forebay.cli.hosting.embedded_valkey import EmbeddedValkey, EmbeddedValkeys
 from forebay.cli.spill.location import embedded_url
 from support.common.eventually import eventually
 
@@ -18,7 +18,7 @@ LIMITS = {"maxmemory": "100000000", "appendfsync": "everysec"}
 
 @pytest.fixture
 async def valkey(tmp_path):
-    valkey = Valkey(tmp_path, LIMITS)
+    valkey = EmbeddedValkey(tmp_path, LIMITS)
     yield valkey
     await valkey.stop()
 
@@ -40,40 +40,40 @@ def spill(memory):
 
 
 async def test_it_keeps_what_it_is_given_and_evicts_nothing(valkey):
-    await valkey.answers()
+    await valkey.wait_ready()
     found = [await setting(valkey.socket, name) for name in ("appendonly", "maxmemory-policy", "maxmemory", "port")]
     assert found == ["yes", "noeviction", "100000000", "0"]
 
 
 async def test_only_its_user_reaches_it(valkey):
-    await valkey.answers()
+    await valkey.wait_ready()
     assert valkey.socket.parent.stat().st_mode & 0o777 == 0o700
     assert valkey.socket.stat().st_mode & 0o777 == 0o700
 
 
 async def test_a_server_that_does_not_start_tells_why(tmp_path):
-    valkey = Valkey(tmp_path, {"maxmemory": "much"})
-    with pytest.raises(ValkeyError, match="ended with 1: ") as caught:
-        await valkey.answers()
+    valkey = EmbeddedValkey(tmp_path, {"maxmemory": "much"})
+    with pytest.raises(ValkeyError, match="exited with status 1: ") as caught:
+        await valkey.wait_ready()
     assert "argument must be a memory value" in caught.value.message
     assert str(tmp_path / "log") in caught.value.remedy
     await valkey.stop()
 
 
 async def test_data_are_there_after_a_kill(valkey):
-    await valkey.answers()
+    await valkey.wait_ready()
     async with Redis(unix_socket_path=str(valkey.socket), protocol=2) as client:
         await client.set("key", "value")
         await client.waitaof(1, 0, 5000)
-    os.kill(int((valkey.folder / "lock").read_text().split()[0]), signal.SIGKILL)
-    await eventually(lambda: not valkey.answering.is_set())
-    await eventually(valkey.answering.is_set)
+    os.kill(int((valkey.directory / "lock").read_text().split()[0]), signal.SIGKILL)
+    await eventually(lambda: not valkey.ready.is_set())
+    await eventually(valkey.ready.is_set)
     async with Redis(unix_socket_path=str(valkey.socket), protocol=2) as client:
         assert await client.get("key") == b"value"
 
 
 async def test_each_managed_spill_has_one_server_whose_limits_follow_it(tmp_path):
-    valkeys = Valkeys(tmp_path)
+    valkeys = EmbeddedValkeys(tmp_path)
     try:
         await valkeys.start([spill("100MiB")])
         url = valkeys.url(spill("100MiB"))
@@ -89,8 +89,8 @@ async def has_memory(url, octets):
 
 
 async def test_nothing_is_left_of_a_stopped_one(tmp_path):
-    valkey = Valkey(tmp_path, LIMITS)
-    await valkey.answers()
+    valkey = EmbeddedValkey(tmp_path, LIMITS)
+    await valkey.wait_ready()
     process = int((tmp_path / "lock").read_text().split()[0])
     await valkey.stop()
     assert not valkey.socket.parent.exists()
@@ -104,12 +104,12 @@ def contents(directory):
 
 async def damaged(valkey, pattern, change):
     """Write two keys, stop the server, and change or delete one of its files. Returns all files as they are then."""
-    await valkey.answers()
+    await valkey.wait_ready()
     async with Redis(unix_socket_path=str(valkey.socket), protocol=2) as client:
         await client.set("first", "1")
         await client.set("second", "2")
     await valkey.stop()
-    (file,) = valkey.folder.glob(f"appendonlydir/{pattern}")
+    (file,) = valkey.directory.glob(f"appendonlydir/{pattern}")
     if change:
         file.write_bytes(change(file.read_bytes()))
     else:
@@ -132,15 +132,15 @@ DAMAGE = {
 @pytest.mark.parametrize(("pattern", "change", "keys"), DAMAGE.values(), ids=DAMAGE)
 async def test_damaged_files_are_repaired_or_set_aside_and_the_original_is_kept(valkey, pattern, change, keys):
     original = await damaged(valkey, pattern, change)
-    again = Valkey(valkey.folder, LIMITS)
+    again = EmbeddedValkey(valkey.directory, LIMITS)
     try:
         with capture_logs() as logs:
-            await again.answers()
+            await again.wait_ready()
         async with Redis(unix_socket_path=str(again.socket), protocol=2) as client:
             assert await client.dbsize() == keys
     finally:
         await again.stop()
-    (kept,) = valkey.folder.glob("appendonlydir.damaged-*")
+    (kept,) = valkey.directory.glob("appendonlydir.damaged-*")
     assert contents(kept) == original
     assert any(kept.name in line.get("repair", "") for line in logs)
 
@@ -152,27 +152,27 @@ async def test_damaged_files_are_repaired_or_set_aside_and_the_original_is_kept(
 )
 async def test_a_failure_that_is_not_damage_changes_no_file(valkey, change, limits):
     original = await damaged(valkey, "*.rdb", change)
-    again = Valkey(valkey.folder, limits)
+    again = EmbeddedValkey(valkey.directory, limits)
     try:
         with pytest.raises(ValkeyError):
-            await again.answers()
+            await again.wait_ready()
     finally:
         await again.stop()
-    assert [contents(each) for each in valkey.folder.glob("appendonlydir*")] == [original]
+    assert [contents(each) for each in valkey.directory.glob("appendonlydir*")] == [original]
 
 
 @pytest.mark.parametrize("copy", [shutil.copy, os.link])
 async def test_a_copied_directory_leaves_the_running_original_alone(valkey, tmp_path_factory, copy):
-    await valkey.answers()
-    running = (valkey.folder / "lock").read_text()
-    directory = shutil.copytree(valkey.folder, tmp_path_factory.mktemp("copy") / "data", copy_function=copy)
+    await valkey.wait_ready()
+    running = (valkey.directory / "lock").read_text()
+    directory = shutil.copytree(valkey.directory, tmp_path_factory.mktemp("copy") / "data", copy_function=copy)
     with pytest.raises(InputError):
         embedded_url(directory)
-    other = Valkey(directory, LIMITS)
+    other = EmbeddedValkey(directory, LIMITS)
     try:
         with pytest.raises(ValkeyError, match="shares its files") if copy is os.link else nullcontext():
-            await other.answers()
+            await other.wait_ready()
     finally:
         await other.stop()
     assert await setting(valkey.socket, "port") == "0"
-    assert (valkey.folder / "lock").read_text() == running
+    assert (valkey.directory / "lock").read_text() == running

@@ -191,7 +191,7 @@ async def test_a_managed_spill_is_told_to_be_a_fault(pod):
 async def test_without_a_configuration_it_ends_with_what_to_do(pod):
     result = await forebay(*pod.command)
     assert result.status == 1
-    assert "config holds no configuration: No such file or directory" in result.err
+    assert "config contains no configuration: No such file or directory" in result.err
     assert "Traceback" not in result.err
 
 
@@ -199,4 +199,4 @@ async def test_without_a_configuration_it_ends_with_what_to_do(pod):
 async def test_manifests_and_a_configuration_exclude_each_other(arguments):
     result = await forebay("serve", "outfeed", *arguments)
     assert result.status == 2
-    assert "give manifests by -f or a configuration by --config" in result.err
+    assert "specify exactly one of -f and --config" in result.err

@@ -49,7 +49,7 @@ async def test_over_tls_the_operator_alone_applies_and_others_use_the_service(tm
 async def test_a_service_that_is_away_makes_the_status_3(arguments, tmp_path):
     result = await forebay("outfeed", *arguments, FOREBAY_OUTFEED=f"unix:{tmp_path}/none")
     assert result.status == 3
-    assert "Is the service running there?" in result.err
+    assert "Check that the service is running." in result.err
     assert "Traceback" not in result.err
 
 

@@ -18,7 +18,7 @@ from forebay.cli.hosting import run as running
 
 feed = running.feed
 
-async def feed_with_late_deadline(ensemble, identity, feeding, *rest):
+async def feed_with_late_deadline(group, identity, feeding, *rest):
     async def wait(tasks, **options):
         while not any(task.done() for task in tasks):
             if feeding.offered.is_set() and feeding.peers[0].counters.accepted == {COUNT}:
@@ -27,7 +27,7 @@ async def feed_with_late_deadline(ensemble, identity, feeding, *rest):
         return await asyncio.wait(tasks, **options)
 
     running.asyncio = types.SimpleNamespace(**vars(asyncio) | dict(wait=wait))
-    return await feed(ensemble, identity, feeding, *rest)
+    return await feed(group, identity, feeding, *rest)
 
 running.feed = feed_with_late_deadline
 """
@@ -85,7 +85,7 @@ async def test_a_peer_that_does_not_come_is_told_at_the_deadline(files):
     options = ("--start-later", "west=1000", "--deadline", "0.5", "-o", "json")
     result = await forebay(*up(files, *options), within=120, patch=LATE_DEADLINE)
     assert result.status == 1
-    assert "not every article reached every peer that wants it: 0.5 s were over" in result.err
+    assert "not all articles were delivered to their peers: the deadline of 0.5 s passed" in result.err
     east, west = result.json()["peers"]
     assert east["offered"] == east["accepted"] == COUNT
     assert west["offered"] == west["queued"] > 50

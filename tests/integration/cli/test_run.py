@@ -6,14 +6,14 @@ import sys
 PROGRAM = """
 import asyncio, time
 import uvloop
-from forebay.cli.hosting.run import to_the_end
+from forebay.cli.hosting.run import exit_on_drain_timeout
 from forebay.runtime import DrainTimeoutError
 
 async def serve():
     asyncio.get_running_loop().run_in_executor(None, time.sleep, 1000)
     raise DrainTimeoutError("outfeed was not drained within 25 s")
 
-uvloop.run(to_the_end(serve()))
+uvloop.run(exit_on_drain_timeout(serve()))
 """
 
 

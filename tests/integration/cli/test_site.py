@@ -139,7 +139,7 @@ async def test_a_second_process_on_the_same_data_is_refused(site):
 async def test_hangup_with_faulty_files_changes_nothing(site):
     site.rewrite("peerfeeds.yaml", "reconnect:", "recnonect:")
     site.running.process.send_signal(signal.SIGHUP)
-    entry = await site.running.logged("the files cannot be used, the last configuration stays")
+    entry = await site.running.logged("reload failed, keeping the current configuration")
     assert "did you mean reconnect?" in entry["problems"][0]
     assert set(await site.peers()) == {"east", "west"}
     site.rewrite("peerfeeds.yaml", "recnonect:", "reconnect:")

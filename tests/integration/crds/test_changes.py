@@ -46,22 +46,27 @@ def managed(storage="2GiB"):
 @pytest.mark.parametrize(
     ("kind", "old", "new", "words"),
     [
-        ("Outfeed", outfeed(), outfeed(spill="b"), "spec.spillRef: Forbidden: can't be changed, since the backlogs of"),
-        ("Peerfeed", peerfeed(), peerfeed("b"), "spec.outfeedRef: Forbidden: can't be changed, since its backlog"),
-        ("StoreQueue", queue(), {"storeRef": {"name": "b"}}, "spec.storeRef: Forbidden: can't be changed, since its"),
-        ("StoreQueue", queue(), queue(durable=False), "spec.durable: Forbidden: can't be changed, since its messages"),
-        ("StoreQueue", queue(maxPriority=9), queue(), "spec.maxPriority: Forbidden: can't be changed, since its"),
-        ("StoreQueue", queue(), queue(implementation="own"), "spec.implementation: Forbidden: can't be changed"),
+        (
+            "Outfeed",
+            outfeed(),
+            outfeed(spill="b"),
+            "spec.spillRef: Forbidden: is immutable because the peers' backlogs",
+        ),
+        ("Peerfeed", peerfeed(), peerfeed("b"), "spec.outfeedRef: Forbidden: is immutable because its backlog"),
+        ("StoreQueue", queue(), {"storeRef": {"name": "b"}}, "spec.storeRef: Forbidden: is immutable because its"),
+        ("StoreQueue", queue(), queue(durable=False), "spec.durable: Forbidden: is immutable because durable and"),
+        ("StoreQueue", queue(maxPriority=9), queue(), "spec.maxPriority: Forbidden: is immutable because each"),
+        ("StoreQueue", queue(), queue(implementation="own"), "spec.implementation: Forbidden: is immutable"),
         (
             "Announcer",
             {"spillRef": {"name": "a"}},
             {"spillRef": {"name": "b"}},
-            "spec.spillRef: Forbidden: can't be changed or removed once it is given, since the jobs that wait lie",
+            "spec.spillRef: Forbidden: cannot be changed or removed once set, because pending jobs are stored",
         ),
-        ("Announcer", {"spillRef": {"name": "a"}}, {}, "spec.spillRef: Forbidden: can't be changed or removed"),
-        ("Forwarder", forwarder(), forwarder("b"), "spec.announcerRef: Forbidden: can't be changed, since its jobs"),
-        ("Spill", managed(), {"url": "redis://a"}, "spec.managed: Forbidden: can't be added or removed, since the"),
-        ("Spill", FROM_SECRET, managed(), "spec.managed: Forbidden: can't be added or removed"),
+        ("Announcer", {"spillRef": {"name": "a"}}, {}, "spec.spillRef: Forbidden: cannot be changed or removed"),
+        ("Forwarder", forwarder(), forwarder("b"), "spec.announcerRef: Forbidden: is immutable because its jobs"),
+        ("Spill", managed(), {"url": "redis://a"}, "spec.managed: Forbidden: cannot be added or removed because the"),
+        ("Spill", FROM_SECRET, managed(), "spec.managed: Forbidden: cannot be added or removed"),
     ],
 )
 def test_change_is_refused(changed, kind, old, new, words):

@@ -6,7 +6,7 @@ from datetime import timedelta
 import pytest
 
 from forebay.api.manifests import read_object, read_objects
-from forebay.api.v1alpha1 import Listing, QueueOverflow
+from forebay.api.v1alpha1 import QueueOverflow, TorrentListMode
 
 from .samples import ANNOUNCER, FORWARDER, OUTFEED, STORE, changed
 
@@ -33,7 +33,7 @@ def test_an_announcer_by_default_tracks_everything_over_both_protocols():
     places = spec.listeners
     assert [(each.enabled, each.address, each.port) for each in (places.http, places.udp)] == [(True, None, 6969)] * 2
     assert (places.grpc.port, places.health.port) == (7969, 9969)
-    assert (spec.torrents.mode, spec.torrents.info_hashes) == (Listing.OFF, ())
+    assert (spec.torrents.mode, spec.torrents.info_hashes) == (TorrentListMode.OFF, ())
     assert (spec.spill_ref, spec.tls, spec.access, spec.clients) == (None, None, (), ())
     assert (spec.memory, spec.storage.size) == (1024**3, 1024**3)
 
@@ -77,10 +77,10 @@ def test_a_forwarder_with_every_field_survives_json():
 def test_what_they_name_has_to_be_there():
     [reading] = read_objects([FORWARDER])
     assert [str(each) for each in reading.violations] == [
-        "spec.announcerRef.name: there is no Announcer main in namespace default; add it"
+        "spec.announcerRef.name: Announcer main not found in namespace default; add it to the manifests"
     ]
     [reading] = read_objects([changed(ANNOUNCER, "spec.spillRef", {"name": "spill"})])
-    assert "there is no Spill spill" in str(reading.violations[0])
+    assert "Spill spill not found" in str(reading.violations[0])
     assert all(reading.violations == [] for reading in read_objects([ANNOUNCER, FORWARDER]))
 
 
@@ -102,22 +102,42 @@ def test_an_announcer_takes(path, value):
 @pytest.mark.parametrize(
     ("path", "value", "problem"),
     [
-        ("metadata.name", "a.b", "metadata.name: 'a.b' does not fit; give lower-case letters, digits and '-'"),
-        ("spec.listeners.http.port", 7969, "spec.listeners.http.port: is the same as grpc.port; name another"),
-        ("spec.listeners.http.port", 9969, "spec.listeners.http.port: is the same as health.port; name another"),
-        ("spec.listeners.udp.port", 0, "spec.listeners.udp.port: 0 is below 1; give 1 to 65535"),
-        ("spec.forwarding.overflow", "spill", "spec.spillRef: is missing for forwarding.overflow spill; add it"),
-        ("spec.forwarding.overflow", "keep", "spec.forwarding.overflow: 'keep' is not known; give 'drop' or 'spill'"),
-        ("spec.forwarding.queueSize", 9, "spec.forwarding.queueSize: 9 is below 10; give 10 to 1000000"),
-        ("spec.forwarding.scaleThreshold", 101, "spec.forwarding.scaleThreshold: 101 is above 100; give 1 to 100"),
-        ("spec.forwarding.retryPeriod", "59s", "spec.forwarding.retryPeriod: 59s is below 1m; give 1m to 1d"),
-        ("spec.announces.interval", "10m", "spec.announces.minInterval: is above interval; lower it, or raise"),
-        ("spec.announces.numwant", 201, "spec.announces.numwant: is above maxNumwant; lower it, or raise maxNumwant"),
-        ("spec.announces.trustedProxies", ["proxy"], "spec.announces.trustedProxies[0]: 'proxy' does not fit; give an"),
-        ("spec.torrents.infoHashes", ["c0ffee"], "spec.torrents.infoHashes[0]: 'c0ffee' does not fit; give an info"),
-        ("spec.torrents.infoHashes", [HASH, HASH], f"spec.torrents.infoHashes: holds '{HASH}' twice; remove one"),
-        ("spec.memory", "64MiB", "spec.memory: 64MiB is below 128MiB; give 128MiB to 1TiB"),
-        ("spec.mirrors", 1, "spec.mirrors: is unknown; known are"),
+        ("metadata.name", "a.b", "metadata.name: 'a.b' is invalid; expected lower-case letters, digits and '-'"),
+        ("spec.listeners.http.port", 7969, "spec.listeners.http.port: must differ from grpc.port; change one of them"),
+        (
+            "spec.listeners.http.port",
+            9969,
+            "spec.listeners.http.port: must differ from health.port; change one of them",
+        ),
+        ("spec.listeners.udp.port", 0, "spec.listeners.udp.port: 0 is too small; expected 1 to 65535"),
+        ("spec.forwarding.overflow", "spill", "spec.spillRef: is required when forwarding.overflow is spill; set it"),
+        (
+            "spec.forwarding.overflow",
+            "keep",
+            "spec.forwarding.overflow: 'keep' is not supported; expected 'drop' or 'spill'",
+        ),
+        ("spec.forwarding.queueSize", 9, "spec.forwarding.queueSize: 9 is too small; expected 10 to 1000000"),
+        ("spec.forwarding.scaleThreshold", 101, "spec.forwarding.scaleThreshold: 101 is too large; expected 1 to 100"),
+        ("spec.forwarding.retryPeriod", "59s", "spec.forwarding.retryPeriod: 59s is too small; expected 1m to 1d"),
+        ("spec.announces.interval", "10m", "spec.announces.minInterval: must not exceed interval; lower it or raise"),
+        (
+            "spec.announces.numwant",
+            201,
+            "spec.announces.numwant: must not exceed maxNumwant; lower it or raise maxNumwant",
+        ),
+        (
+            "spec.announces.trustedProxies",
+            ["proxy"],
+            "spec.announces.trustedProxies[0]: 'proxy' is invalid; expected an",
+        ),
+        ("spec.torrents.infoHashes", ["c0ffee"], "spec.torrents.infoHashes[0]: 'c0ffee' is invalid; expected an info"),
+        (
+            "spec.torrents.infoHashes",
+            [HASH, HASH],
+            f"spec.torrents.infoHashes: contains '{HASH}' more than once; remove the duplicate",
+        ),
+        ("spec.memory", "64MiB", "spec.memory: 64MiB is too small; expected 128MiB to 1TiB"),
+        ("spec.mirrors", 1, "spec.mirrors: is an unknown field; expected one of"),
     ],
 )
 def test_an_announcer_refuses(path, value, problem):
@@ -130,10 +150,10 @@ def test_an_announcer_refuses(path, value, problem):
     [
         ("spec.announcerRef", None, "spec.announcerRef: is required; add it"),
         ("spec.url", None, "spec.url: is required; add it"),
-        ("spec.externalIp", "our.example", "spec.externalIp: 'our.example' does not fit; give an IP address"),
-        ("spec.timeout", "6m", "spec.timeout: 6m is above 5m; give 1s to 5m"),
-        ("spec.failurePolicy.attempts", 0, "spec.failurePolicy.attempts: 0 is below 1; give 1 to 20"),
-        ("spec.failurepolicy", {}, "spec.failurepolicy: is unknown; did you mean failurePolicy?"),
+        ("spec.externalIp", "our.example", "spec.externalIp: 'our.example' is invalid; expected an IP address"),
+        ("spec.timeout", "6m", "spec.timeout: 6m is too large; expected 1s to 5m"),
+        ("spec.failurePolicy.attempts", 0, "spec.failurePolicy.attempts: 0 is too small; expected 1 to 20"),
+        ("spec.failurepolicy", {}, "spec.failurepolicy: is an unknown field; did you mean failurePolicy?"),
     ],
 )
 def test_a_forwarder_refuses(path, value, problem):

@@ -38,9 +38,7 @@ def test_by_default_a_spark_operator_runs_one_at_a_time():
 
 @pytest.mark.parametrize("job", ["compact-outcomes", "feed-report", "verify-messages"])
 def test_other_jobs_are_for_outfeeds(job):
-    assert problems("spec.job", job) == [
-        f"spec.targetRef.kind: does not go with job {job}; give Outfeed, or another job"
-    ]
+    assert problems("spec.job", job) == [f"spec.targetRef.kind: must be Outfeed when job is {job}; change one of them"]
 
 
 @pytest.mark.parametrize(
@@ -48,18 +46,20 @@ def test_other_jobs_are_for_outfeeds(job):
 )
 def test_what_is_no_schedule_is_refused_with_what_one_is(schedule):
     [problem] = problems("spec.schedule", schedule)
-    assert problem.startswith(f"spec.schedule: {schedule!r} does not fit; give minute, hour, day of the month")
+    assert problem.startswith(
+        f"spec.schedule: {schedule!r} is invalid; expected a cron schedule (minute, hour, day of month"
+    )
 
 
 @pytest.mark.parametrize("key", ["spark.master", "spark.kubernetes.authenticate.driver.oauthToken", "hadoop.a"])
 def test_a_key_that_a_spark_operator_refuses_is_refused_here(key):
     [problem] = problems("spec.sparkConf", {key: "a"})
-    assert problem.startswith(f"spec.sparkConf: {key!r} does not fit")
+    assert problem.startswith(f"spec.sparkConf: {key!r} is invalid")
 
 
 def test_its_target_has_to_be_among_the_files():
     readings = read_objects([SPILL, OUTFEED, changed(COMPACTION, "spec.targetRef.name", "spil")])
     assert [str(each) for each in readings[2].violations] == [
-        "spec.targetRef.name: there is no Spill spil in namespace default; did you mean spill?"
+        "spec.targetRef.name: Spill spil not found in namespace default; did you mean spill?"
     ]
     assert not read_objects([SPILL, COMPACTION])[1].violations

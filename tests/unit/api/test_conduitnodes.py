@@ -7,7 +7,7 @@ import pytest
 
 from forebay.api import read_objects
 from forebay.api.manifests import read_object
-from forebay.api.v1alpha1 import CongestionPolicy, NumberLength
+from forebay.api.v1alpha1 import CongestionPolicy, SequenceNumberWidth
 
 from .samples import ANNOUNCER, CONDUIT_NODE, OUTFEED, ROUTER, STORE, changed
 
@@ -61,7 +61,7 @@ def test_a_node_by_default_is_alone_and_takes_part_as_programs_with_zhe_do():
     assert (spec.lease, spec.scouting.interval, spec.numbers) == (
         timedelta(seconds=5),
         timedelta(seconds=3),
-        NumberLength.STANDARD,
+        SequenceNumberWidth.STANDARD,
     )
     assert [(each.window.size, each.window.samples) for each in spec.conduits] == [(16384, 1600)] * 2
     assert spec.congestion.policy is CongestionPolicy.BLOCK
@@ -88,7 +88,7 @@ def test_a_node_with_every_field_survives_json():
 
 def test_its_spill_has_to_be_there():
     [reading] = read_objects([changed(CONDUIT_NODE, "spec.spillRef", {"name": "spill"})])
-    assert "there is no Spill spill" in str(reading.violations[0])
+    assert "Spill spill not found" in str(reading.violations[0])
 
 
 @pytest.mark.parametrize(
@@ -110,34 +110,42 @@ def test_a_node_takes(path, value):
 @pytest.mark.parametrize(
     ("path", "value", "problem"),
     [
-        ("metadata.name", "a.b", "metadata.name: 'a.b' does not fit; give lower-case letters, digits and '-'"),
-        ("spec.peerId", "00" * 16, "spec.peerId: 32 characters are too many; give at most 30"),
-        ("spec.peerId", "0A", "spec.peerId: '0A' does not fit; give 1 to 15 octets"),
-        ("spec.replicas", 17, "spec.replicas: 17 is above 16; give 1 to 16"),
-        ("spec.listeners.multicast", {"port": 7448}, "spec.listeners.multicast.port: is the same as udp.port"),
+        ("metadata.name", "a.b", "metadata.name: 'a.b' is invalid; expected lower-case letters, digits and '-'"),
+        ("spec.peerId", "00" * 16, "spec.peerId: is too long (32 characters); use at most 30"),
+        ("spec.peerId", "0A", "spec.peerId: '0A' is invalid; expected 1 to 15 bytes"),
+        ("spec.replicas", 17, "spec.replicas: 17 is too large; expected 1 to 16"),
+        ("spec.listeners.multicast", {"port": 7448}, "spec.listeners.multicast.port: must differ from udp.port"),
         (
             "spec.listeners.multicast",
             {"group": "224.0.0.256"},
-            "spec.listeners.multicast.group: '224.0.0.256' does not",
+            "spec.listeners.multicast.group: '224.0.0.256' is invalid",
         ),
-        ("spec.listeners.multicast", {"interface": "eth0"}, "spec.listeners.multicast.interface: 'eth0' does not fit"),
-        ("spec.listeners.tcp", {"port": 9449}, "spec.listeners.tcp.port: is the same as health.port"),
-        ("spec.peers", ["a:1"], "spec.peers[0]: 'a:1' does not fit; give udp/HOST:PORT or tcp/HOST:PORT"),
-        ("spec.peers", ["udp/a:1", "udp/a:1"], "spec.peers: holds 'udp/a:1' twice; remove one"),
-        ("spec.conduits", [], "spec.conduits: has 0 items; give at least 1"),
-        ("spec.conduits", [{"packetSize": 100}], "spec.conduits[0].packetSize: 100 is below 128"),
-        ("spec.unicast.window.drainTo", 1.5, "spec.unicast.window.drainTo: 1.5 is above 1"),
-        ("spec.unicast.synch", {"interval": "2s"}, "spec.unicast.synch.interval: is above longest"),
-        ("spec.unicastByPeer", [{"peerId": "01"}] * 2, "spec.unicastByPeer: holds '01' twice"),
-        ("spec.numbers", "7", "spec.numbers: '7' is not known; give 'standard' or 'long'"),
-        ("spec.extras.fragments.buffer", "1MiB", "spec.extras.fragments.maxSample: is above buffer"),
-        ("spec.authentication", {"keys": [KEY, KEY]}, "spec.authentication.keys: holds 7 twice; remove one"),
-        ("spec.authentication", {"keys": [{**KEY, "id": 256}]}, "spec.authentication.keys[0].id: 256 is above 255"),
-        ("spec.congestion.policy", "spill", "spec.spillRef: is missing for congestion.policy spill; add it"),
-        ("spec.resources", [{"uri": "plant"}], "spec.resources[0].uri: 'plant' does not fit; give a URI"),
-        ("spec.resources", [{"uri": "/a"}] * 2, "spec.resources: holds '/a' twice; remove one"),
-        ("spec.limits.pendingDeclarations", 20_000, "spec.limits.pendingDeclarations: is above declarations"),
-        ("spec.domain", "a", "spec.domain: is unknown; known are"),
+        ("spec.listeners.multicast", {"interface": "eth0"}, "spec.listeners.multicast.interface: 'eth0' is invalid"),
+        ("spec.listeners.tcp", {"port": 9449}, "spec.listeners.tcp.port: must differ from health.port"),
+        ("spec.peers", ["a:1"], "spec.peers[0]: 'a:1' is invalid; expected udp/HOST:PORT or tcp/HOST:PORT"),
+        ("spec.peers", ["udp/a:1", "udp/a:1"], "spec.peers: contains 'udp/a:1' more than once; remove the duplicate"),
+        ("spec.conduits", [], "spec.conduits: has 0 items; use at least 1"),
+        ("spec.conduits", [{"packetSize": 100}], "spec.conduits[0].packetSize: 100 is too small; expected 128"),
+        ("spec.unicast.window.drainTo", 1.5, "spec.unicast.window.drainTo: 1.5 is too large; expected 0 to 1"),
+        ("spec.unicast.synch", {"interval": "2s"}, "spec.unicast.synch.interval: must not exceed longest"),
+        ("spec.unicastByPeer", [{"peerId": "01"}] * 2, "spec.unicastByPeer: contains '01' more than once"),
+        ("spec.numbers", "7", "spec.numbers: '7' is not supported; expected 'standard' or 'long'"),
+        ("spec.extras.fragments.buffer", "1MiB", "spec.extras.fragments.maxSample: must not exceed buffer"),
+        (
+            "spec.authentication",
+            {"keys": [KEY, KEY]},
+            "spec.authentication.keys: contains 7 more than once; remove the duplicate",
+        ),
+        (
+            "spec.authentication",
+            {"keys": [{**KEY, "id": 256}]},
+            "spec.authentication.keys[0].id: 256 is too large; expected 0 to 255",
+        ),
+        ("spec.congestion.policy", "spill", "spec.spillRef: is required when congestion.policy is spill; set it"),
+        ("spec.resources", [{"uri": "plant"}], "spec.resources[0].uri: 'plant' is invalid; expected a URI"),
+        ("spec.resources", [{"uri": "/a"}] * 2, "spec.resources: contains '/a' more than once; remove the duplicate"),
+        ("spec.limits.pendingDeclarations", 20_000, "spec.limits.pendingDeclarations: must not exceed declarations"),
+        ("spec.domain", "a", "spec.domain: is an unknown field; expected one of"),
     ],
 )
 def test_a_node_refuses(path, value, problem):

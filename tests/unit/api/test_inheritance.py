@@ -4,8 +4,8 @@ from datetime import timedelta
 
 import pytest
 
-from forebay.api import ManifestError, complete, read_files, read_objects
-from forebay.api.inheritance import merged
+from forebay.api import ManifestError, apply_defaults, read_files, read_objects
+from forebay.api.inheritance import merge_defaults
 
 from .samples import OUTFEED, PEERFEED, SPILL, changed
 
@@ -14,7 +14,7 @@ def completed(peer=None, outfeed=None):
     """The spec of a Peerfeed with these fields, completed by an Outfeed with those."""
     readings = read_objects([SPILL, with_spec(OUTFEED, outfeed or {}), with_spec(PEERFEED, peer or {})])
     assert [violation for reading in readings[:2] for violation in reading.violations] == []
-    return complete(readings[2].resource, readings[1].resource)[0].spec
+    return apply_defaults(readings[2].resource, readings[1].resource)[0].spec
 
 
 def with_spec(manifest, fields):
@@ -50,7 +50,7 @@ def test_objects_are_taken_field_by_field_and_lists_whole():
 
 def test_without_defaults_a_peer_is_as_it_was():
     readings = read_objects([SPILL, OUTFEED, PEERFEED])
-    assert complete(readings[2].resource, readings[1].resource)[0] == readings[2].resource
+    assert apply_defaults(readings[2].resource, readings[1].resource)[0] == readings[2].resource
 
 
 def test_a_manifest_leaves_out_what_was_left_out():
@@ -59,17 +59,17 @@ def test_a_manifest_leaves_out_what_was_left_out():
     assert readings[1].resource.manifest()["spec"]["defaults"] == {"timeouts": {"idle": "2m"}}
     assert readings[2].resource.manifest()["spec"] == PEERFEED["spec"] | {"timeouts": {"response": "3m"}}
     again = read_objects([reading.resource.manifest() for reading in readings])
-    assert complete(again[2].resource, again[1].resource)[0].spec.timeouts.idle == timedelta(minutes=2)
+    assert apply_defaults(again[2].resource, again[1].resource)[0].spec.timeouts.idle == timedelta(minutes=2)
 
 
 @pytest.mark.parametrize(
     ("peer", "defaults", "problem"),
     [
-        ({"minSize": "2MB"}, {"maxSize": "1MB"}, "spec.minSize: is above maxSize; lower it, or raise maxSize"),
-        ({"noCheck": {"high": 80}}, {"noCheck": {"low": 85}}, "spec.noCheck.low: is above high"),
-        ({"noCheck": {"low": 96}}, {"window": 5}, "spec.noCheck.low: is above high"),
-        ({"reconnect": {"initial": "6m"}}, {}, "spec.reconnect.initial: is above maximum"),
-        ({"deferral": {"minAge": "2h"}}, {}, "spec.deferral.minAge: is above longest"),
+        ({"minSize": "2MB"}, {"maxSize": "1MB"}, "spec.minSize: must not exceed maxSize; lower it or raise maxSize"),
+        ({"noCheck": {"high": 80}}, {"noCheck": {"low": 85}}, "spec.noCheck.low: must not exceed high"),
+        ({"noCheck": {"low": 96}}, {"window": 5}, "spec.noCheck.low: must not exceed high"),
+        ({"reconnect": {"initial": "6m"}}, {}, "spec.reconnect.initial: must not exceed maximum"),
+        ({"deferral": {"minAge": "2h"}}, {}, "spec.deferral.minAge: must not exceed longest"),
     ],
 )
 def test_what_does_not_go_together_is_a_fault_of_the_peer(peer, defaults, problem):
@@ -90,7 +90,7 @@ def test_what_is_of_one_peer_alone_is_no_default(field):
 
 def test_defaults_obey_the_rules_of_peers():
     readings = read_objects([SPILL, changed(OUTFEED, "spec.defaults", {"groups": ["!a"]})])
-    assert str(readings[1].violations[0]).startswith("spec.defaults.groups: only excludes")
+    assert str(readings[1].violations[0]).startswith("spec.defaults.groups: has only exclusions")
 
 
 PATTERNS = [{"name": "local", "groups": ["local.*", "example.*"]}, {"name": "mixed", "groups": ["a.*", "!a.b"]}]
@@ -118,9 +118,9 @@ def test_named_patterns_may_be_required_and_be_among_the_defaults():
 @pytest.mark.parametrize(
     ("groups", "patterns", "problem"),
     [
-        (["*", "$locl"], PATTERNS, "spec.groups[1]: the Outfeed has no patterns locl; did you mean local?"),
-        (["$x"], [], "spec.groups[0]: the Outfeed has no patterns x; add it to patterns there"),
-        (["*", "!$mixed"], PATTERNS, "spec.groups[1]: the patterns mixed have signs of their own"),
+        (["*", "$locl"], PATTERNS, "spec.groups[1]: the Outfeed has no pattern list named locl; did you mean local?"),
+        (["$x"], [], "spec.groups[0]: the Outfeed has no pattern list named x; add it to spec.patterns of the Outfeed"),
+        (["*", "!$mixed"], PATTERNS, "spec.groups[1]: pattern list mixed already contains ! or @"),
     ],
 )
 def test_patterns_that_cannot_be_filled_in_are_told(groups, patterns, problem):
@@ -131,11 +131,11 @@ def test_patterns_that_cannot_be_filled_in_are_told(groups, patterns, problem):
 @pytest.mark.parametrize(
     ("patterns", "problem"),
     [
-        ([{"name": "a b", "groups": ["*"]}], "spec.patterns[0].name: 'a b' does not fit; give letters, digits"),
-        ([{"name": "a", "groups": []}], "spec.patterns[0].groups: has 0 items; give at least 1"),
-        ([{"name": "a", "groups": ["*"] * 101}], "spec.patterns[0].groups: has 101 items; give at most 100"),
-        ([{"name": f"a{n}", "groups": ["*"]} for n in range(17)], "spec.patterns: has 17 items; give at most 16"),
-        ([{"name": "a", "groups": ["*"]}] * 2, "spec.patterns: holds 'a' twice; remove one"),
+        ([{"name": "a b", "groups": ["*"]}], "spec.patterns[0].name: 'a b' is invalid; expected letters, digits"),
+        ([{"name": "a", "groups": []}], "spec.patterns[0].groups: has 0 items; use at least 1"),
+        ([{"name": "a", "groups": ["*"] * 101}], "spec.patterns[0].groups: has 101 items; use at most 100"),
+        ([{"name": f"a{n}", "groups": ["*"]} for n in range(17)], "spec.patterns: has 17 items; use at most 16"),
+        ([{"name": "a", "groups": ["*"]}] * 2, "spec.patterns: contains 'a' more than once; remove the duplicate"),
     ],
 )
 def test_patterns_that_are_none_are_told(patterns, problem):
@@ -170,9 +170,9 @@ spec:
 
 
 def test_merging_replaces_what_is_no_object():
-    assert merged({"a": {"b": 1, "c": 2}, "d": [1]}, {"a": {"b": 3}, "d": [], "e": 5}) == {
+    assert merge_defaults({"a": {"b": 1, "c": 2}, "d": [1]}, {"a": {"b": 3}, "d": [], "e": 5}) == {
         "a": {"b": 3, "c": 2},
         "d": [],
         "e": 5,
     }
-    assert merged({"a": {"b": 1}}, {"a": 2}) == {"a": 2}
+    assert merge_defaults({"a": {"b": 1}}, {"a": 2}) == {"a": 2}

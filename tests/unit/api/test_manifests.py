@@ -47,7 +47,7 @@ def test_error_names_file_line_resource_field_value_and_remedy(tmp_path):
         "  outfeedRef: {name: main}\n  hosts: [a]\n  window: 0\n"
     )
     assert problems(write(tmp_path / "a.yaml", SPILL, OUTFEED), file) == [
-        f"{file}:8: Peerfeed/peer-b: spec.window: 0 is below 1; give 1 to 10000"
+        f"{file}:8: Peerfeed/peer-b: spec.window: 0 is too small; expected 1 to 10000"
     ]
 
 
@@ -60,11 +60,11 @@ def test_all_errors_of_all_files_are_told(tmp_path):
     fields = [problem.split(": ", 3)[:3] for problem in problems(tmp_path, missing)]
     assert [part for _, *part in fields] == [
         [
-            "is no YAML",
-            "did not find expected node content; indent by spaces, and put text with special characters between quotes",
+            "invalid YAML",
+            "did not find expected node content; indent with spaces and quote strings that contain special characters",
         ],
-        ["is no UTF-8 at octet 3; save it as UTF-8"],
-        ["can't be read", "No such file or directory; name another"],
+        ["invalid UTF-8 at byte 3; save the file as UTF-8"],
+        ["cannot be read", "No such file or directory; check the path and its permissions"],
         ["Peerfeed/peer-b", "spec.port"],
         ["Peerfeed/peer-b", "spec.window"],
         ["Spill/B", "metadata.name"],
@@ -74,39 +74,52 @@ def test_all_errors_of_all_files_are_told(tmp_path):
 @pytest.mark.parametrize(
     ("manifests", "problem"),
     [
-        pytest.param([SPILL, SPILL], "Spill/spill: metadata.name: is given twice; remove or rename one", id="twice"),
         pytest.param(
-            [OUTFEED], "Outfeed/main: spec.spillRef.name: there is no Spill spill in namespace default; add it",
+            [SPILL, SPILL], "Spill/spill: metadata.name: is a duplicate; remove or rename one resource", id="twice"
+        ),
+        pytest.param(
+            [OUTFEED],
+            "Outfeed/main: spec.spillRef.name: Spill spill not found in namespace default; add it to the manifests",
             id="no parent",
         ),
         pytest.param(
             [SPILL, OUTFEED, changed(PEERFEED, "spec.outfeedRef.name", "mains")],
-            "Peerfeed/peer-b: spec.outfeedRef.name: there is no Outfeed mains in namespace default; did you mean main?",
+            "Peerfeed/peer-b: spec.outfeedRef.name: Outfeed mains not found in namespace default; did you mean main?",
             id="misspelt parent",
         ),
         pytest.param(
             [SPILL, OUTFEED, changed(changed(PEERFEED, "spec.hosts", None), "spec.target", {"name": "other"})],
-            "Peerfeed/peer-b: spec.target.name: there is no Outfeed other in namespace default; known are main",
+            "Peerfeed/peer-b: spec.target.name: Outfeed other not found in namespace default; expected one of main",
             id="no target",
         ),
         pytest.param(
             [SPILL, changed(OUTFEED, "metadata.namespace", "news")],
-            "Outfeed/main: spec.spillRef.name: there is no Spill spill in namespace news; add it",
+            "Outfeed/main: spec.spillRef.name: Spill spill not found in namespace news; add it to the manifests",
             id="parent elsewhere",
         ),
         pytest.param(
-            [changed(SPILL, "kind", "Spil")], "Spil/spill: kind: Spil is not known; did you mean Spill?", id="kind"
+            [changed(SPILL, "kind", "Spil")],
+            "Spil/spill: kind: Spil is not a known kind; did you mean Spill?",
+            id="kind",
         ),
-        pytest.param([changed(SPILL, "kind", None)], "spill: kind: None is not known; known are Spill", id="no kind"),
+        pytest.param(
+            [changed(SPILL, "kind", None)], "spill: kind: None is not a known kind; expected one of Spill", id="no kind"
+        ),
         pytest.param(
             [changed(SPILL, "apiVersion", "forebay.dev/v1")],
-            "Spill/spill: apiVersion: forebay.dev/v1 is not known; give forebay.dev/v1alpha1",
+            "Spill/spill: apiVersion: forebay.dev/v1 is not supported; use forebay.dev/v1alpha1",
             id="version",
         ),
-        pytest.param([["x"]], "manifest: is no mapping; give apiVersion, kind, metadata and spec", id="list"),
-        pytest.param([changed(SPILL, "extra", 1)], "Spill/spill: extra: is unknown; known are apiVersion", id="extra"),
+        pytest.param(
+            [["x"]], "manifest: is not a mapping; a manifest needs apiVersion, kind, metadata and spec", id="list"
+        ),
+        pytest.param(
+            [changed(SPILL, "extra", 1)],
+            "Spill/spill: extra: is an unknown field; expected one of apiVersion",
+            id="extra",
+        ),
     ],
-)  # fmt: skip
+)
 def test_what_does_not_fit_together_is_refused(tmp_path, manifests, problem):
     [found] = problems(write(tmp_path / "a.yaml", *manifests))
     assert found.split(": ", 1)[1].startswith(problem)
@@ -123,7 +136,7 @@ def test_child_of_a_faulty_parent_has_no_fault_itself(tmp_path):
 
 
 def test_folder_without_manifests_is_an_error(tmp_path):
-    assert problems(tmp_path) == [f"{tmp_path}: holds no file that ends in .yaml or .yml; name another folder"]
+    assert problems(tmp_path) == [f"{tmp_path}: contains no .yaml or .yml files; specify another directory"]
 
 
 def test_secrets_are_kept_apart_and_found_by_reference(tmp_path):
@@ -137,8 +150,8 @@ def test_secrets_are_kept_apart_and_found_by_reference(tmp_path):
 @pytest.mark.parametrize(
     ("name", "key", "problem"),
     [
-        ("other", "url", "there is no Secret default/other; add it to the manifests"),
-        ("redis", "u", "the Secret default/redis has no key u; add it"),
+        ("other", "url", "Secret default/other not found; add it to the manifests"),
+        ("redis", "u", "Secret default/redis has no key u; add it"),
     ],
 )
 def test_secret_that_is_not_there_is_told_where_it_is_referred_to(tmp_path, name, key, problem):
@@ -157,7 +170,7 @@ def test_faulty_secret_is_told_with_its_line(tmp_path):
 def test_secret_given_twice_is_an_error(tmp_path):
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "redis"}}
     file = write(tmp_path / "a.yaml", secret, secret)
-    assert problems(file) == [f"{file}:6: Secret/redis: is given twice; remove or rename one"]
+    assert problems(file) == [f"{file}:6: Secret/redis: is a duplicate; remove or rename one Secret"]
 
 
 def test_unknown_field_of_a_document_is_a_warning():
@@ -166,15 +179,15 @@ def test_unknown_field_of_a_document_is_a_warning():
     assert reading.violations == []
     assert reading.resource.spec.queue.size == 50
     assert sorted(reading.warnings) == [
-        "spec.newThing: is unknown to this version and was left aside",
-        "spec.queue.newer: is unknown to this version and was left aside",
+        "spec.newThing: is unknown to this version and was ignored",
+        "spec.queue.newer: is unknown to this version and was ignored",
     ]
 
 
 def test_unknown_field_inside_a_list_is_a_warning():
     rules = [{"principal": "a"}, {"principal": "b", "newer": 1}]
     reading = read_objects([SPILL, changed(OUTFEED, "spec.access", rules)])[1]
-    assert reading.warnings == ["spec.access[1].newer: is unknown to this version and was left aside"]
+    assert reading.warnings == ["spec.access[1].newer: is unknown to this version and was ignored"]
     assert [rule.principal for rule in reading.resource.spec.access] == ["a", "b"]
 
 

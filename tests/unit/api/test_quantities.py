@@ -29,12 +29,12 @@ def test_duration_is_read(text, seconds):
     "text", ["", "s", "5", "-5s", "5 s", "1.5h", "30m1h", "1s1s", "5S", "5w", "5s\n", "1234567s", "٣s"]
 )
 def test_duration_that_is_none_is_refused(text):
-    with pytest.raises(ValueError, match="is no duration; give"):
+    with pytest.raises(ValueError, match=r"is not a duration; (use|write)"):
         parse_duration(text)
 
 
 def test_duration_without_unit_names_the_likely_one():
-    with pytest.raises(ValueError, match="'90' is no duration; give 90s if seconds are meant"):
+    with pytest.raises(ValueError, match="'90' is not a duration; write 90s if you mean seconds"):
         parse_duration("90")
 
 
@@ -65,11 +65,11 @@ def test_size_is_read(text, octets):
     ("text", "remedy"),
     [("10", "10B"), ("10mb", "10MB"), ("10M", "10MB"), ("10Gi", "10GiB"), ("10 MB", "10MB"), ("10kb", "10KB"),
      ("7b", "7B"),
-     ("1.5GB", "a number with its unit"), ("-1B", "a number with its unit"), ("", "a number with its unit"),
-     ("1PB", "a number with its unit"), ("1MB\n", "1MB")],
+     ("1.5GB", "a number with a unit"), ("-1B", "a number with a unit"), ("", "a number with a unit"),
+     ("1PB", "a number with a unit"), ("1MB\n", "1MB")],
 )  # fmt: skip
 def test_size_that_is_none_is_refused_with_what_was_meant(text, remedy):
-    with pytest.raises(ValueError, match=f"is no size; give {remedy}"):
+    with pytest.raises(ValueError, match=f"is not a size; (use|write) {remedy}"):
         parse_size(text)
 
 

@@ -16,13 +16,13 @@ def test_page_is_current():
 def test_every_kind_has_its_part():
     page = (DOCS / "reference/resources.md").read_text()
     assert [part.split("\n")[0] for part in page.split("\n## ")[1:]] == [
-        "Metadata of all kinds", "Spill", "Outfeed", "Peerfeed", "Store", "StoreQueue", "Announcer", "Forwarder",
-        "Router", "RouterLink", "ConduitNode", "Compaction", "Pod options",
+        "Conventions", "Common metadata", "Spill", "Outfeed", "Peerfeed", "Store", "StoreQueue", "Announcer",
+        "Forwarder", "Router", "RouterLink", "ConduitNode", "Compaction", "Pod options",
     ]  # fmt: skip
 
 
 def test_row_has_meaning_unit_default_and_bounds():
-    meaning = "Commands that may be unanswered at once on one connection."
+    meaning = "Maximum number of unanswered commands per connection."
     assert (
         f"| `spec.window` | {meaning} | commands | `400` | 1 to 10,000 |"
         in (DOCS / "reference/resources.md").read_text()

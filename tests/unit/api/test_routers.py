@@ -57,10 +57,10 @@ def test_a_link_with_every_field_survives_json():
 def test_what_they_name_has_to_be_there():
     [reading] = read_objects([ROUTER_LINK])
     assert [str(each) for each in reading.violations] == [
-        "spec.routerRef.name: there is no Router main in namespace default; add it"
+        "spec.routerRef.name: Router main not found in namespace default; add it to the manifests"
     ]
     [reading] = read_objects([changed(ROUTER, "spec.spillRef", {"name": "spill"})])
-    assert "there is no Spill spill" in str(reading.violations[0])
+    assert "Spill spill not found" in str(reading.violations[0])
     assert all(reading.violations == [] for reading in read_objects([ROUTER, ROUTER_LINK]))
 
 
@@ -82,20 +82,24 @@ def test_a_router_takes(path, value):
 @pytest.mark.parametrize(
     ("path", "value", "problem"),
     [
-        ("metadata.name", "a.b", "metadata.name: 'a.b' does not fit; give lower-case letters, digits and '-'"),
-        ("spec.domain", "Plant", "spec.domain: 'Plant' does not fit; give lower-case letters, digits, '.' and '-'"),
-        ("spec.replicas", 0, "spec.replicas: 0 is below 1; give 1 to 32"),
-        ("spec.peers", ["a"], "spec.peers[0]: 'a' does not fit; give HOST:PORT of a router"),
-        ("spec.peers", ["a:65536"], "spec.peers[0]: 'a:65536' does not fit; give HOST:PORT of a router"),
-        ("spec.peers", ["a:1", "a:1"], "spec.peers: holds 'a:1' twice; remove one"),
-        ("spec.listeners.health.port", 7720, "spec.listeners.health.port: is the same as grpc.port; name another"),
+        ("metadata.name", "a.b", "metadata.name: 'a.b' is invalid; expected lower-case letters, digits and '-'"),
+        ("spec.domain", "Plant", "spec.domain: 'Plant' is invalid; expected lower-case letters, digits, '.' and '-'"),
+        ("spec.replicas", 0, "spec.replicas: 0 is too small; expected 1 to 32"),
+        ("spec.peers", ["a"], "spec.peers[0]: 'a' is invalid; expected HOST:PORT of a router"),
+        ("spec.peers", ["a:65536"], "spec.peers[0]: 'a:65536' is invalid; expected HOST:PORT of a router"),
+        ("spec.peers", ["a:1", "a:1"], "spec.peers: contains 'a:1' more than once; remove the duplicate"),
+        (
+            "spec.listeners.health.port",
+            7720,
+            "spec.listeners.health.port: must differ from grpc.port; change one of them",
+        ),
         ("spec.listeners.udp", {}, "spec.listeners.udp.keyFrom: is required; add it"),
-        ("spec.heartbeat.missed", 1, "spec.heartbeat.missed: 1 is below 2; give 2 to 100"),
-        ("spec.queues.low", "9MiB", "spec.queues.low: is above high; lower it, or raise high"),
-        ("spec.queues.limit", "8MB", "spec.queues.high: is above limit; lower it, or raise limit"),
-        ("spec.names", [{"principal": "a", "names": ["a b"]}], "spec.names[0].names[0]: 'a b' does not fit; give a"),
-        ("spec.domains", [{"domain": "a", "principals": []}], "spec.domains[0].principals: has 0 items; give at least"),
-        ("spec.mirrors", 1, "spec.mirrors: is unknown; known are"),
+        ("spec.heartbeat.missed", 1, "spec.heartbeat.missed: 1 is too small; expected 2 to 100"),
+        ("spec.queues.low", "9MiB", "spec.queues.low: must not exceed high; lower it or raise high"),
+        ("spec.queues.limit", "8MB", "spec.queues.high: must not exceed limit; lower it or raise limit"),
+        ("spec.names", [{"principal": "a", "names": ["a b"]}], "spec.names[0].names[0]: 'a b' is invalid; expected a"),
+        ("spec.domains", [{"domain": "a", "principals": []}], "spec.domains[0].principals: has 0 items; use at least"),
+        ("spec.mirrors", 1, "spec.mirrors: is an unknown field; expected one of"),
     ],
 )
 def test_a_router_refuses(path, value, problem):
@@ -108,10 +112,10 @@ def test_a_router_refuses(path, value, problem):
     [
         ("spec.routerRef", None, "spec.routerRef: is required; add it"),
         ("spec.domain", None, "spec.domain: is required; add it"),
-        ("spec.addresses", ["a:1", "a:1"], "spec.addresses: holds 'a:1' twice; remove one"),
-        ("spec.transport", "tcp", "spec.transport: 'tcp' is not known; give 'grpc' or 'udp'"),
-        ("spec.retry.interval", "1ms", "spec.retry.interval: 1ms is below 10ms; give 10ms to 1m"),
-        ("spec.cost", 0, "spec.cost: 0 is below 1; give 1 to 1000000"),
+        ("spec.addresses", ["a:1", "a:1"], "spec.addresses: contains 'a:1' more than once; remove the duplicate"),
+        ("spec.transport", "tcp", "spec.transport: 'tcp' is not supported; expected 'grpc' or 'udp'"),
+        ("spec.retry.interval", "1ms", "spec.retry.interval: 1ms is too small; expected 10ms to 1m"),
+        ("spec.cost", 0, "spec.cost: 0 is too small; expected 1 to 1000000"),
     ],
 )
 def test_a_link_refuses(path, value, problem):
@@ -122,4 +126,4 @@ def test_a_link_refuses(path, value, problem):
 def test_tls_means_nothing_over_udp():
     link = changed(changed(ROUTER_LINK, "spec.transport", "udp"), "spec.tls", {"serverName": "plant"})
     [found] = [str(violation) for violation in read_object(link).violations]
-    assert found == "spec.tls: means nothing here; remove it, or give transport grpc"
+    assert found == "spec.tls: is only allowed when transport is grpc; remove it"

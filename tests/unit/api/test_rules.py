@@ -5,19 +5,19 @@ from pydantic import ValidationError
 
 from forebay.api.model import Model
 from forebay.api.rules import (
-    Differ,
+    AllowedWhen,
+    DeterminedBy,
     Distinct,
     ExactlyOne,
-    GivenFor,
+    FixedPresence,
+    HasPositivePattern,
     Immutable,
-    Kept,
     NotAbove,
-    OnlyFor,
-    Paired,
-    Settled,
-    SomePositive,
+    NotEqual,
+    RequiredWhen,
+    SetOnce,
     StaysPositive,
-    broken,
+    find_problems,
 )
 
 
@@ -48,12 +48,15 @@ PAIRS = (("a", "n"), ("b", "m"))
         pytest.param(ExactlyOne(("firstName", "second")), {"first_name": "a"}, [], id="one"),
         pytest.param(ExactlyOne(("firstName", "second")), {"second": ("a",)}, [], id="the other"),
         pytest.param(
-            ExactlyOne(("firstName", "second")), {}, [("firstName", "is missing; give firstName or second")], id="none"
+            ExactlyOne(("firstName", "second")),
+            {},
+            [("firstName", "is required; set one of firstName or second")],
+            id="none",
         ),
         pytest.param(
             ExactlyOne(("firstName", "second")),
             {"first_name": "a", "second": ("b",)},
-            [("second", "excludes firstName; remove one of them")],
+            [("second", "cannot be set together with firstName; remove one of them")],
             id="both",
         ),
         pytest.param(NotAbove("low", "high"), {"low": 1, "high": 1}, [], id="equal"),
@@ -61,89 +64,94 @@ PAIRS = (("a", "n"), ("b", "m"))
         pytest.param(
             NotAbove("low", "high"),
             {"low": 2, "high": 1},
-            [("low", "is above high; lower it, or raise high")],
+            [("low", "must not exceed high; lower it or raise high")],
             id="above",
         ),
-        pytest.param(Differ("inner.name", "other.name"), {"inner": Inner()}, [], id="one named"),
+        pytest.param(NotEqual("inner.name", "other.name"), {"inner": Inner()}, [], id="one named"),
         pytest.param(
-            Differ("inner.name", "other.name"), {"inner": Inner(), "other": Inner(name="m")}, [], id="different"
+            NotEqual("inner.name", "other.name"), {"inner": Inner(), "other": Inner(name="m")}, [], id="different"
         ),
         pytest.param(
-            Differ("inner.name", "other.name"),
+            NotEqual("inner.name", "other.name"),
             {"inner": Inner(), "other": Inner()},
-            [("inner.name", "is the same as other.name; name another")],
+            [("inner.name", "must differ from other.name; change one of them")],
             id="same",
         ),
-        pytest.param(SomePositive("second"), {}, [], id="no patterns"),
-        pytest.param(SomePositive("second"), {"second": ("!a", "b")}, [], id="one includes"),
+        pytest.param(HasPositivePattern("second"), {}, [], id="no patterns"),
+        pytest.param(HasPositivePattern("second"), {"second": ("!a", "b")}, [], id="one includes"),
         pytest.param(
-            SomePositive("second"),
+            HasPositivePattern("second"),
             {"second": ("!a", "@b")},
-            [("second", "only excludes and so matches nothing; begin it with '*', or with what is wanted")],
+            [("second", "has only exclusions and matches nothing; start with '*' or another positive pattern")],
             id="only excludes",
         ),
         pytest.param(
-            Paired("inner.name", "firstName", PAIRS), {"first_name": "a", "inner": Inner()}, [], id="goes with"
+            DeterminedBy("inner.name", "firstName", PAIRS), {"first_name": "a", "inner": Inner()}, [], id="goes with"
         ),
-        pytest.param(Paired("inner.name", "firstName", PAIRS), {"first_name": "z", "inner": Inner()}, [], id="no pair"),
         pytest.param(
-            Paired("inner.name", "firstName", PAIRS),
+            DeterminedBy("inner.name", "firstName", PAIRS), {"first_name": "z", "inner": Inner()}, [], id="no pair"
+        ),
+        pytest.param(
+            DeterminedBy("inner.name", "firstName", PAIRS),
             {"first_name": "b", "inner": Inner()},
-            [("inner.name", "does not go with firstName b; give m, or another firstName")],
+            [("inner.name", "must be m when firstName is b; change one of them")],
             id="goes with another",
         ),
-        pytest.param(OnlyFor("low", "firstName", ("a",)), {"first_name": "b"}, [], id="left out"),
-        pytest.param(OnlyFor("low", "firstName", ("a",)), {"first_name": "a", "low": 1}, [], id="means something"),
+        pytest.param(AllowedWhen("low", "firstName", ("a",)), {"first_name": "b"}, [], id="left out"),
+        pytest.param(AllowedWhen("low", "firstName", ("a",)), {"first_name": "a", "low": 1}, [], id="means something"),
         pytest.param(
-            OnlyFor("low", "firstName", ("a", "b")),
+            AllowedWhen("low", "firstName", ("a", "b")),
             {"first_name": "c", "low": 1},
-            [("low", "means nothing here; remove it, or give firstName a or b")],
+            [("low", "is only allowed when firstName is a or b; remove it")],
             id="means nothing",
         ),
-        pytest.param(GivenFor("low", "firstName", ("a",)), {"first_name": "b"}, [], id="not needed"),
-        pytest.param(GivenFor("low", "firstName", ("a",)), {"first_name": "a", "low": 1}, [], id="given"),
+        pytest.param(RequiredWhen("low", "firstName", ("a",)), {"first_name": "b"}, [], id="not needed"),
+        pytest.param(RequiredWhen("low", "firstName", ("a",)), {"first_name": "a", "low": 1}, [], id="given"),
         pytest.param(
-            GivenFor("low", "firstName", ("a", "b")),
+            RequiredWhen("low", "firstName", ("a", "b")),
             {"first_name": "b"},
-            [("low", "is missing for firstName a or b; add it, or give another firstName")],
+            [("low", "is required when firstName is a or b; set it or change firstName")],
             id="needed",
         ),
         pytest.param(Distinct("second"), {"second": ("a", "b")}, [], id="distinct"),
         pytest.param(
             Distinct("second"),
             {"second": ("a", "b", "a", "b", "a")},
-            [("second", "holds 'a' twice; remove one"), ("second", "holds 'b' twice; remove one")],
+            [
+                ("second", "contains 'a' more than once; remove the duplicate"),
+                ("second", "contains 'b' more than once; remove the duplicate"),
+            ],
             id="repeated",
         ),
         pytest.param(Distinct("many", key="name"), {"many": (Inner(), Inner(name="m"))}, [], id="distinct by name"),
         pytest.param(
             Distinct("many", key="name"),
             {"many": (Inner(), Inner())},
-            [("many", "holds 'n' twice; remove one")],
+            [("many", "contains 'n' more than once; remove the duplicate")],
             id="repeated by name",
         ),
     ],
 )
 def test_rule(rule, fields, problems):
-    assert broken([rule], Sample(**fields)) == problems
+    assert find_problems([rule], Sample(**fields)) == problems
 
 
 @pytest.mark.parametrize(
     ("rule", "text"),
     [
-        (ExactlyOne(("a", "b", "c")), "Exactly one of `a`, `b` and `c` is given."),
-        (NotAbove("a", "b.c"), "`a` is at most `b.c`."),
-        (Differ("a", "b"), "`a` differs from `b`."),
-        (SomePositive("a"), "`a` has at least one pattern without `!` or `@` before it."),
-        (Paired("a", "b", PAIRS), "`a` is decided by `b`: `n` for `a`, `m` for `b`."),
-        (OnlyFor("a", "b", ("c", "d")), "`a` is given only where `b` is c or d."),
-        (GivenFor("a", "b", ("c", "d")), "`a` is given where `b` is c or d."),
-        (Distinct("a"), "`a` holds no item twice."),
-        (Distinct("a", key="b"), "`a` holds no two items with the same `b`."),
-        (Immutable("a", "it holds water"), "`a` can't be changed, since it holds water."),
-        (Kept("a", "it holds water"), "`a` can be added later, but not changed or removed, since it holds water."),
-        (Settled("a", "it holds water"), "`a` can't be added or removed, since it holds water."),
-        (StaysPositive("a", "it holds water"), "`a` can't go back to 0, since it holds water."),
+        (ExactlyOne(("a", "b", "c")), "Exactly one of `a`, `b` and `c` must be set."),
+        (NotAbove("a", "b.c"), "`a` must not exceed `b.c`."),
+        (NotEqual("a", "b"), "`a` must differ from `b`."),
+        (HasPositivePattern("a"), "`a` must contain at least one pattern without a `!` or `@` prefix."),
+        (DeterminedBy("a", "b", PAIRS), "`a` is determined by `b`: `n` for `a`, `m` for `b`."),
+        (AllowedWhen("a", "b", ("c", "d")), "`a` is only allowed when `b` is c or d."),
+        (RequiredWhen("a", "b", ("c", "d")), "`a` is required when `b` is c or d."),
+        (Distinct("a"), "`a` must not contain duplicates."),
+        (Distinct("a", key="b"), "`a` must not contain two items with the same `b`."),
+        (Immutable("a", "it holds water"), "`a` is immutable because it holds water."),
+        (SetOnce("a", "it holds water"), "`a` can be added later, but not changed or removed, because it holds water."),
+        (FixedPresence("a", "it holds water"), "`a` cannot be added or removed because it holds water."),
+        (StaysPositive("a", "it holds water"), "`a` cannot be reduced to 0 because it holds water."),
     ],
 )
 def test_rule_in_words(rule, text):
@@ -153,14 +161,14 @@ def test_rule_in_words(rule, text):
 @pytest.mark.parametrize(
     ("transition", "remedy"),
     [
-        (Immutable("a", "it holds water"), "keep it, or create another resource with it"),
-        (Kept("a", "it holds water"), "keep it, or create another resource"),
-        (Settled("a", "it holds water"), "leave it, or create another resource"),
-        (StaysPositive("a", "it holds water"), "give 1 or more, or create another resource"),
+        (Immutable("a", "it holds water"), "revert it or create a new resource"),
+        (SetOnce("a", "it holds water"), "revert it or create a new resource"),
+        (FixedPresence("a", "it holds water"), "revert it or create a new resource"),
+        (StaysPositive("a", "it holds water"), "use 1 or more, or create a new resource"),
     ],
 )
 def test_transition_tells_what_it_is_about_and_the_remedy(transition, remedy):
-    field, problem = transition.fault
+    field, problem = transition.problem
     assert (field, problem.partition("; ")[2]) == ("a", remedy)
 
 

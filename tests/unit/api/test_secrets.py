@@ -29,15 +29,15 @@ def test_other_manifests_are_no_secrets(value):
     [
         ({"metadata": {}}, "Secret: metadata.name is required; add it"),
         ({"metadata": 5}, "Secret: metadata.name is required; add it"),
-        ({"metadata": {"name": "a", "namespace": 5}}, "Secret/a: metadata.namespace is no text"),
-        ({"stringdata": {}}, "Secret/redis: stringdata is unknown; known are apiVersion, data"),
-        ({"data": {"a": "hunter2!"}}, "Secret/redis: data.a is no UTF-8 in base64; give it in stringData as it is"),
-        ({"data": {"a": "/w=="}}, "Secret/redis: data.a is no UTF-8 in base64"),
+        ({"metadata": {"name": "a", "namespace": 5}}, "Secret/a: metadata.namespace is not a string"),
+        ({"stringdata": {}}, "Secret/redis: stringdata is an unknown field; expected one of apiVersion, data"),
+        ({"data": {"a": "hunter2!"}}, "Secret/redis: data.a is not base64-encoded UTF-8; put plain text in stringData"),
+        ({"data": {"a": "/w=="}}, "Secret/redis: data.a is not base64-encoded UTF-8"),
         (
             {"stringData": {"a": 5}},
-            "Secret/redis: stringData does not map keys to texts; put the values between quotes",
+            "Secret/redis: stringData is not a map of strings; quote each value",
         ),
-        ({"data": ["hunter2"]}, "Secret/redis: data does not map keys to texts"),
+        ({"data": ["hunter2"]}, "Secret/redis: data is not a map of strings"),
     ],
 )
 def test_bad_secret_is_refused_without_its_values(more, problem):

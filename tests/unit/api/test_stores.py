@@ -6,7 +6,7 @@ from datetime import timedelta
 import pytest
 
 from forebay.api.manifests import read_object, read_objects
-from forebay.api.v1alpha1 import FsyncMode, IndexPlace, Overflow
+from forebay.api.v1alpha1 import FsyncMode, IndexStorage, Overflow
 
 from .samples import STORE, STORE_QUEUE, changed
 
@@ -35,7 +35,7 @@ def test_a_store_by_default_confirms_what_is_on_disk():
     assert (spec.listeners.grpc.port, spec.listeners.health.port) == (7672, 9672)
     assert (spec.storage.size, spec.storage.free_limit) == (20 * 1024 * MEBIBYTE, 512 * MEBIBYTE)
     assert (spec.memory.limit, spec.memory.high_watermark) == (1024 * MEBIBYTE, 0.4)
-    assert (spec.messages.max_size, spec.index) == (16 * MEBIBYTE, IndexPlace.MEMORY)
+    assert (spec.messages.max_size, spec.index) == (16 * MEBIBYTE, IndexStorage.MEMORY)
     assert (spec.tls, spec.access, spec.clients) == (None, (), ())
 
 
@@ -62,7 +62,7 @@ def test_a_queue_with_every_field_survives_json():
 def test_a_queue_needs_its_store():
     [reading] = read_objects([STORE_QUEUE])
     assert [str(each) for each in reading.violations] == [
-        "spec.storeRef.name: there is no Store main in namespace default; add it"
+        "spec.storeRef.name: Store main not found in namespace default; add it to the manifests"
     ]
     assert all(reading.violations == [] for reading in read_objects([STORE, STORE_QUEUE]))
 
@@ -87,35 +87,39 @@ def test_a_queue_takes(path, value):
 @pytest.mark.parametrize(
     ("path", "value", "problem"),
     [
-        ("metadata.name", "Orders", "metadata.name: 'Orders' does not fit; give lower-case letters, digits, '-' and"),
+        ("metadata.name", "Orders", "metadata.name: 'Orders' is invalid; expected lower-case letters, digits, '-' and"),
         ("spec.storeRef", None, "spec.storeRef: is required; add it"),
-        ("spec.durable", "yes", "spec.durable: 'yes' is neither true nor false; give one of them"),
-        ("spec.bindings", "orders", "spec.bindings: 'orders' is no list; give a list, even for one item"),
-        ("spec.bindings", ["a", "a"], "spec.bindings: holds 'a' twice; remove one"),
-        ("spec.bindings", ["a."], "spec.bindings[0]: 'a.' does not fit; give words separated by dots"),
-        ("spec.bindings", [".a"], "spec.bindings[0]: '.a' does not fit; give words separated by dots"),
-        ("spec.bindings", ["a..b"], "spec.bindings[0]: 'a..b' does not fit; give words separated by dots"),
-        ("spec.bindings", ["a b"], "spec.bindings[0]: 'a b' does not fit; give words separated by dots"),
-        ("spec.bindings", ["a*"], "spec.bindings[0]: 'a*' does not fit; give words separated by dots"),
-        ("spec.bindings", ["a.##"], "spec.bindings[0]: 'a.##' does not fit; give words separated by dots"),
-        ("spec.bindings", [""], "spec.bindings[0]: '' does not fit; give words separated by dots"),
-        ("spec.ttl", 5, "spec.ttl: 5 is no duration; give a number with its unit between quotes, 0s to 3650d"),
-        ("spec.ttl", "-1s", "spec.ttl: '-1s' is no duration; give a number with its unit"),
-        ("spec.expires", "0s", "spec.expires: 0s is below 1s; give 1s to 3650d"),
-        ("spec.maxLength", 0, "spec.maxLength: 0 is below 1; give 1 to 1000000000000"),
-        ("spec.maxLengthBytes", "1B", "spec.maxLengthBytes: 1B is below 1KB; give 1KB to 64TiB"),
-        ("spec.overflow", "Drop", "spec.overflow: 'Drop' is not known; give 'DropHead', 'RejectPublish' or"),
+        ("spec.durable", "yes", "spec.durable: 'yes' is not a boolean; use true or false"),
+        ("spec.bindings", "orders", "spec.bindings: 'orders' is not a list; use a list, even for one item"),
+        ("spec.bindings", ["a", "a"], "spec.bindings: contains 'a' more than once; remove the duplicate"),
+        ("spec.bindings", ["a."], "spec.bindings[0]: 'a.' is invalid; expected dot-separated words"),
+        ("spec.bindings", [".a"], "spec.bindings[0]: '.a' is invalid; expected dot-separated words"),
+        ("spec.bindings", ["a..b"], "spec.bindings[0]: 'a..b' is invalid; expected dot-separated words"),
+        ("spec.bindings", ["a b"], "spec.bindings[0]: 'a b' is invalid; expected dot-separated words"),
+        ("spec.bindings", ["a*"], "spec.bindings[0]: 'a*' is invalid; expected dot-separated words"),
+        ("spec.bindings", ["a.##"], "spec.bindings[0]: 'a.##' is invalid; expected dot-separated words"),
+        ("spec.bindings", [""], "spec.bindings[0]: '' is invalid; expected dot-separated words"),
+        ("spec.ttl", 5, "spec.ttl: 5 is not a duration; expected 0s to 3650d, as a string with a unit"),
+        ("spec.ttl", "-1s", "spec.ttl: '-1s' is not a duration; use a number with a unit"),
+        ("spec.expires", "0s", "spec.expires: 0s is too small; expected 1s to 3650d"),
+        ("spec.maxLength", 0, "spec.maxLength: 0 is too small; expected 1 to 1000000000000"),
+        ("spec.maxLengthBytes", "1B", "spec.maxLengthBytes: 1B is too small; expected 1KB to 64TiB"),
+        ("spec.overflow", "Drop", "spec.overflow: 'Drop' is not supported; expected 'DropHead', 'RejectPublish' or"),
         (
             "spec.overflow",
             "RejectPublishDeadLetter",
-            "spec.deadLetter: is missing for overflow RejectPublishDeadLetter; add it, or give another overflow",
+            "spec.deadLetter: is required when overflow is RejectPublishDeadLetter; set it or change overflow",
         ),
-        ("spec.maxPriority", 256, "spec.maxPriority: 256 is above 255; give 0 to 255"),
+        ("spec.maxPriority", 256, "spec.maxPriority: 256 is too large; expected 0 to 255"),
         ("spec.deadLetter", {}, "spec.deadLetter.address: is required; add it"),
-        ("spec.deadLetter", {"address": "a.*"}, "spec.deadLetter.address: 'a.*' does not fit; give words separated"),
-        ("spec.deliveryLimit", 0, "spec.deliveryLimit: 0 is below 1; give 1 to 65535"),
-        ("spec.implementation", "Own", "spec.implementation: 'Own' does not fit; give lower-case letters"),
-        ("spec.maxlength", 5, "spec.maxlength: is unknown; did you mean maxLength?"),
+        (
+            "spec.deadLetter",
+            {"address": "a.*"},
+            "spec.deadLetter.address: 'a.*' is invalid; expected dot-separated words",
+        ),
+        ("spec.deliveryLimit", 0, "spec.deliveryLimit: 0 is too small; expected 1 to 65535"),
+        ("spec.implementation", "Own", "spec.implementation: 'Own' is invalid; expected lower-case letters"),
+        ("spec.maxlength", 5, "spec.maxlength: is an unknown field; did you mean maxLength?"),
     ],
 )
 def test_a_queue_refuses(path, value, problem):
@@ -126,20 +130,32 @@ def test_a_queue_refuses(path, value, problem):
 @pytest.mark.parametrize(
     ("path", "value", "problem"),
     [
-        ("metadata.name", "a.b", "metadata.name: 'a.b' does not fit; give lower-case letters, digits and '-'"),
+        ("metadata.name", "a.b", "metadata.name: 'a.b' is invalid; expected lower-case letters, digits and '-'"),
         ("spec", None, "spec: is required; add it"),
-        ("spec.listeners.grpc.port", 9672, "spec.listeners.health.port: is the same as grpc.port; name another"),
-        ("spec.listeners.nntp", {}, "spec.listeners.nntp: is unknown; known are"),
-        ("spec.storage.size", "1MiB", "spec.storage.size: 1MiB is below 1GiB; give 1GiB to 64TiB"),
-        ("spec.storage.freeLimit", "21GiB", "spec.storage.freeLimit: is above size; lower it, or raise size"),
-        ("spec.fsync.mode", "never", "spec.fsync.mode: 'never' is not known; give 'always', 'interval' or 'none'"),
-        ("spec.fsync.interval", "0s", "spec.fsync.interval: 0s is below 1ms; give 1ms to 1m"),
-        ("spec.memory.limit", "1MiB", "spec.memory.limit: 1MiB is below 128MiB; give 128MiB to 1TiB"),
-        ("spec.memory.highWatermark", 40, "spec.memory.highWatermark: 40 is above 0.9; give 0.1 to 0.9"),
-        ("spec.messages.maxSize", "65MiB", "spec.messages.maxSize: 65MiB is above 64MiB; give 1KB to 64MiB"),
-        ("spec.index", "redis", "spec.index: 'redis' is not known; give 'memory' or 'disk'"),
-        ("spec.clients", ["a", "a"], "spec.clients: holds 'a' twice; remove one"),
-        ("spec.access", [{"principal": "a b"}], "spec.access[0].principal: 'a b' does not fit; give a name or a glob"),
+        (
+            "spec.listeners.grpc.port",
+            9672,
+            "spec.listeners.health.port: must differ from grpc.port; change one of them",
+        ),
+        ("spec.listeners.nntp", {}, "spec.listeners.nntp: is an unknown field; expected one of"),
+        ("spec.storage.size", "1MiB", "spec.storage.size: 1MiB is too small; expected 1GiB to 64TiB"),
+        ("spec.storage.freeLimit", "21GiB", "spec.storage.freeLimit: must not exceed size; lower it or raise size"),
+        (
+            "spec.fsync.mode",
+            "never",
+            "spec.fsync.mode: 'never' is not supported; expected 'always', 'interval' or 'none'",
+        ),
+        ("spec.fsync.interval", "0s", "spec.fsync.interval: 0s is too small; expected 1ms to 1m"),
+        ("spec.memory.limit", "1MiB", "spec.memory.limit: 1MiB is too small; expected 128MiB to 1TiB"),
+        ("spec.memory.highWatermark", 40, "spec.memory.highWatermark: 40 is too large; expected 0.1 to 0.9"),
+        ("spec.messages.maxSize", "65MiB", "spec.messages.maxSize: 65MiB is too large; expected 1KB to 64MiB"),
+        ("spec.index", "redis", "spec.index: 'redis' is not supported; expected 'memory' or 'disk'"),
+        ("spec.clients", ["a", "a"], "spec.clients: contains 'a' more than once; remove the duplicate"),
+        (
+            "spec.access",
+            [{"principal": "a b"}],
+            "spec.access[0].principal: 'a b' is invalid; expected a name or glob",
+        ),
     ],
 )
 def test_a_store_refuses(path, value, problem):

@@ -78,5 +78,5 @@ def test_folder_is_made(tmp_path, make):
 @pytest.mark.parametrize("text", ["", "{", "[]", '{"a": 5}', "\xff"])
 def test_broken_file_is_refused(tmp_path, text):
     (tmp_path / "uids").write_bytes(text.encode("latin-1"))
-    with pytest.raises(UidsError, match="uids: is no JSON object of texts; restore it, or remove it"):
+    with pytest.raises(UidsError, match="uids: is not a JSON object of strings; restore the file, or delete it"):
         with_uids(manifests(SPILL), tmp_path)

@@ -7,27 +7,27 @@ import pytest
 from pydantic import Field, ValidationError
 
 from forebay.api.model import Model
-from forebay.api.values import Facts, Flag, Number, Size, Span, Text, Texts, Whole, show
+from forebay.api.values import Duration, Flag, Integer, JsonObject, Number, PrefixedStringMap, Size, Text, quote_value
 
 
 class Sample(Model):
     """One value of each type."""
 
-    count: Annotated[int, Whole(1, 100, "things")] = 5
+    count: Annotated[int, Integer(1, 100, "things")] = 5
     """A count."""
     share: Annotated[float, Number(0, 1, "")] = 0.5
     """A share."""
-    wait: Annotated[timedelta, Span("1s", "1h")] = timedelta(seconds=30)
+    wait: Annotated[timedelta, Duration("1s", "1h")] = timedelta(seconds=30)
     """A wait."""
     space: Annotated[int, Size("1KB", "1GB")] = 1_000_000
     """A space."""
-    word: Annotated[str, Text("^[a-z]+$", "small letters", longest=5)] = "abc"
+    word: Annotated[str, Text("^[a-z]+$", "small letters", max_length=5)] = "abc"
     """A word."""
     hush: Annotated[str, Text("^[a-z]+$", "small letters", secret=True)] = "abc"
     """A secret."""
-    texts: Annotated[dict[str, str], Texts("a.", ("a.b",), 2, 5)] = Field(default_factory=dict)
+    texts: Annotated[dict[str, str], PrefixedStringMap("a.", ("a.b",), 2, 5)] = Field(default_factory=dict)
     """Texts by key."""
-    facts: Annotated[dict, Facts()] = Field(default_factory=dict)
+    facts: Annotated[dict, JsonObject()] = Field(default_factory=dict)
     """Anything."""
     flag: Flag = False
     """A flag."""
@@ -58,38 +58,38 @@ def test_value_within_bounds_is_taken(field, value, read):
 @pytest.mark.parametrize(
     ("field", "value", "message"),
     [
-        ("count", 0, "0 is below 1; give 1 to 100"),
-        ("count", 101, "101 is above 100; give 1 to 100"),
-        ("count", "7", "'7' is no whole number; give 1 to 100"),
-        ("count", True, "true is no whole number; give 1 to 100"),
-        ("count", 1.0, "1.0 is no whole number; give 1 to 100"),
-        ("share", 1.5, "1.5 is above 1; give 0 to 1"),
-        ("share", -0.1, "-0.1 is below 0; give 0 to 1"),
-        ("share", float("nan"), "nan is no number; give 0 to 1"),
-        ("share", "0.5", "'0.5' is no number; give 0 to 1"),
-        ("share", False, "false is no number; give 0 to 1"),
-        ("wait", "999ms", "999ms is below 1s; give 1s to 1h"),
-        ("wait", "1h1ms", "1h1ms is above 1h; give 1s to 1h"),
-        ("wait", 30, "30 is no duration; give a number with its unit between quotes, 1s to 1h"),
-        ("wait", "30", "'30' is no duration; give 30s if seconds are meant"),
-        ("space", "999B", "999B is below 1KB; give 1KB to 1GB"),
-        ("space", 1_000_000_001, "1000000001B is above 1GB; give 1KB to 1GB"),
-        ("space", -1, "-1B is below 1KB; give 1KB to 1GB"),
-        ("space", True, "true is no size; give 1KB to 1GB"),
-        ("space", "5Mi", "'5Mi' is no size; give 5MiB"),
-        ("word", "ABC", "'ABC' does not fit; give small letters"),
-        ("word", "abcdef", "6 characters are too many; give at most 5"),
-        ("word", "abc\n", r"'abc\n' does not fit; give small letters"),
-        ("word", 5, "5 is no text; give small letters, between quotes if need be"),
-        ("texts", {"a.c": 1}, "is no map of texts; give each value between quotes"),
-        ("texts", ["a.c"], "is no map of texts; give each value between quotes"),
-        ("texts", {"b.c": ""}, f"'b.c' does not fit; give {Texts('a.', (), 2, 5).form}"),
-        ("texts", {"a.b": ""}, f"'a.b' does not fit; give {Texts('a.', (), 2, 5).form}"),
-        ("texts", {f"a.{n}c": "" for n in range(3)}, "is too large; give at most 2 texts of 5 characters"),
-        ("texts", {"a.c": "abcdef"}, "is too large; give at most 2 texts of 5 characters"),
-        ("facts", [1], "[1] is no object"),
-        ("hush", "PASS", "the value does not fit; give small letters"),
-        ("hush", 123, "the value is no text; give small letters, between quotes if need be"),
+        ("count", 0, "0 is too small; expected 1 to 100"),
+        ("count", 101, "101 is too large; expected 1 to 100"),
+        ("count", "7", "'7' is not an integer; expected 1 to 100"),
+        ("count", True, "true is not an integer; expected 1 to 100"),
+        ("count", 1.0, "1.0 is not an integer; expected 1 to 100"),
+        ("share", 1.5, "1.5 is too large; expected 0 to 1"),
+        ("share", -0.1, "-0.1 is too small; expected 0 to 1"),
+        ("share", float("nan"), "nan is not a number; expected 0 to 1"),
+        ("share", "0.5", "'0.5' is not a number; expected 0 to 1"),
+        ("share", False, "false is not a number; expected 0 to 1"),
+        ("wait", "999ms", "999ms is too small; expected 1s to 1h"),
+        ("wait", "1h1ms", "1h1ms is too large; expected 1s to 1h"),
+        ("wait", 30, "30 is not a duration; expected 1s to 1h, as a string with a unit"),
+        ("wait", "30", "'30' is not a duration; write 30s if you mean seconds"),
+        ("space", "999B", "999B is too small; expected 1KB to 1GB"),
+        ("space", 1_000_000_001, "1000000001B is too large; expected 1KB to 1GB"),
+        ("space", -1, "-1B is too small; expected 1KB to 1GB"),
+        ("space", True, "true is not a size; expected 1KB to 1GB"),
+        ("space", "5Mi", "'5Mi' is not a size; write 5MiB"),
+        ("word", "ABC", "'ABC' is invalid; expected small letters"),
+        ("word", "abcdef", "is too long (6 characters); use at most 5"),
+        ("word", "abc\n", r"'abc\n' is invalid; expected small letters"),
+        ("word", 5, "5 is not a string (quote it if necessary); expected small letters"),
+        ("texts", {"a.c": 1}, "is not a map of strings; quote each value"),
+        ("texts", ["a.c"], "is not a map of strings; quote each value"),
+        ("texts", {"b.c": ""}, f"'b.c' is invalid; expected {PrefixedStringMap('a.', (), 2, 5).expected}"),
+        ("texts", {"a.b": ""}, f"'a.b' is invalid; expected {PrefixedStringMap('a.', (), 2, 5).expected}"),
+        ("texts", {f"a.{n}c": "" for n in range(3)}, "is too large; use at most 2 entries of up to 5 characters"),
+        ("texts", {"a.c": "abcdef"}, "is too large; use at most 2 entries of up to 5 characters"),
+        ("facts", [1], "[1] is not an object"),
+        ("hush", "PASS", "the value is invalid; expected small letters"),
+        ("hush", 123, "the value is not a string (quote it if necessary); expected small letters"),
     ],
 )  # fmt: skip
 def test_other_value_is_refused_with_a_remedy(field, value, message):
@@ -115,15 +115,15 @@ def test_values_survive_json():
 @pytest.mark.parametrize(
     ("value", "schema"),
     [
-        (Whole(1, 100, "things"), {"type": "integer", "minimum": 1, "maximum": 100}),
+        (Integer(1, 100, "things"), {"type": "integer", "minimum": 1, "maximum": 100}),
         (Number(0, 1, ""), {"type": "number"}),
-        (Span("1s", "1h"), {"type": "string", "minLength": 2, "maxLength": 40}),
-        (Text("^[a-z]+$", "small letters", longest=5), {"type": "string", "maxLength": 5}),
+        (Duration("1s", "1h"), {"type": "string", "minLength": 2, "maxLength": 40}),
+        (Text("^[a-z]+$", "small letters", max_length=5), {"type": "string", "maxLength": 5}),
         (
-            Texts("a.", (), 2, 5),
+            PrefixedStringMap("a.", (), 2, 5),
             {"type": "object", "additionalProperties": {"type": "string", "maxLength": 5}, "maxProperties": 2},
         ),
-        (Facts(), {"type": "object", "x-kubernetes-preserve-unknown-fields": True}),
+        (JsonObject(), {"type": "object", "x-kubernetes-preserve-unknown-fields": True}),
     ],
 )
 def test_schema_tells_type_and_limits(value, schema):
@@ -142,4 +142,4 @@ def test_values_are_frozen():
 
 
 def test_what_is_quoted_is_written_as_in_yaml():
-    assert [show(value) for value in (None, True, "a", 1)] == ["null", "true", "'a'", "1"]
+    assert [quote_value(value) for value in (None, True, "a", 1)] == ["null", "true", "'a'", "1"]

@@ -62,14 +62,14 @@ def test_version_tells_the_version(forebay):
 def test_validate_tells_what_there_is(forebay):
     status, out, _ = forebay("validate", "-f", QUICKSTART)
     assert status == 0
-    assert "6 resources, no fault" in out
+    assert "6 resources, no errors" in out
 
 
 def test_validate_tells_every_fault_with_its_place_and_remedy(forebay, faulty):
     status, _, err = forebay("validate", "-f", faulty)
     assert status == 1
-    assert f"{faulty}/hub.yaml:6: Outfeed/hub: spec.spillRef.name: there is no Spill gone" in err
-    assert "hub.yaml:7: Outfeed/hub: spec.listeners.grpc.prt: is unknown; did you mean port?" in err
+    assert f"{faulty}/hub.yaml:6: Outfeed/hub: spec.spillRef.name: Spill gone not found" in err
+    assert "hub.yaml:7: Outfeed/hub: spec.listeners.grpc.prt: is an unknown field; did you mean port?" in err
 
 
 def test_validate_tells_faults_to_programs(forebay, faulty):

@@ -1,7 +1,7 @@
 import pytest
 
 from forebay.api import ManifestError
-from forebay.cli.errors import InputError, UndoneError, failure_of, report
+from forebay.cli.errors import InputError, UndoneError, describe_error, report_error
 from forebay.runtime import (
     FieldViolation,
     InvalidArgumentError,
@@ -31,18 +31,18 @@ from forebay.runtime import (
     ],
 )
 def test_an_error_is_told_with_its_status(error, status, words):
-    failure = failure_of(error)
+    failure = describe_error(error)
     assert failure.status == status
     assert all(word in failure.message for word in words)
 
 
 def test_a_delay_that_the_service_asks_for_is_told():
-    assert failure_of(ResourceExhaustedError("full", retry_after=5)).remedy == "Try again in 5 s."
+    assert describe_error(ResourceExhaustedError("full", retry_after=5)).remedy == "Try again in 5 s."
 
 
 def test_an_unexpected_error_is_no_traceback(capsys, monkeypatch):
     monkeypatch.delenv("FOREBAY_TRACEBACK", raising=False)
-    assert report(KeyError("x")) == 1
+    assert report_error(KeyError("x")) == 1
     printed = capsys.readouterr().err
     assert printed.startswith("Error: unexpected KeyError: 'x'")
     assert "FOREBAY_TRACEBACK=1" in printed
@@ -51,4 +51,4 @@ def test_an_unexpected_error_is_no_traceback(capsys, monkeypatch):
 def test_a_traceback_can_be_had(monkeypatch):
     monkeypatch.setenv("FOREBAY_TRACEBACK", "1")
     with pytest.raises(KeyError):
-        report(KeyError("x"))
+        report_error(KeyError("x"))

@@ -102,7 +102,7 @@ async def test_only_unambiguous_detached_data_is_purged(rig):
     rig.counts["2"] = 1
     await rig.apply(a="2")
     await rig.apply()
-    with pytest.raises(FailedPreconditionError, match=r"give an ID \(1, 2\)"):
+    with pytest.raises(FailedPreconditionError, match=r"specify an ID \(1, 2\)"):
         await rig.manager.purge("a")
     await rig.manager.purge("2")
     assert rig.counts == {"1": 5}

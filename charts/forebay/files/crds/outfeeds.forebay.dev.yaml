@@ -1,4 +1,4 @@
-# Made by charts/forebay/generate_crds.py from services/forebay/api; change those, then run `make crds`.
+# Generated from services/forebay/api by charts/forebay/generate_crds.py. Do not edit; run `make crds`.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:

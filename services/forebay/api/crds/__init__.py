@@ -1,4 +1,4 @@
-"""The custom resource definitions that Kubernetes checks resources with, made from their models. Pure."""
+"""Generates Kubernetes CustomResourceDefinitions from the resource models. No I/O."""
 
 from forebay.api.crds.definition import definition
 

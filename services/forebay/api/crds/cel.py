@@ -1,7 +1,7 @@
-"""Expressions of CEL, the language in which Kubernetes takes rules: single values, and their order.
+"""Builds CEL expressions that check and compare field values, for Kubernetes validation rules.
 
-Kubernetes refuses a rule whose cost has no bound. Texts that `string` makes and items of a list that is made have
-none, so the expressions do without them, at the price of repeating themselves.
+Kubernetes rejects a rule whose cost it cannot bound. The results of `string()` and the items of constructed lists have
+no bound, so these expressions avoid them and repeat subexpressions instead.
 """
 
 import json
@@ -9,72 +9,72 @@ from collections.abc import Iterable
 from datetime import timedelta
 
 from forebay.api.quantities import DURATION_PATTERN, SIZE_PATTERN, parse_duration, parse_size
-from forebay.api.values import LABEL_KEY, Number, Size, Span, StringMap, Texts, Value
+from forebay.api.values import LABEL_KEY, Duration, Number, PrefixedStringMap, Size, StringMap, ValueType
 
 MILLISECOND = timedelta(milliseconds=1)
 DAY = timedelta(days=1) // MILLISECOND
 
 
 def literal(text: str) -> str:
-    """A text as CEL writes it."""
+    """Return a CEL string literal."""
     return json.dumps(text)
 
 
 def literals(texts: Iterable[str]) -> str:
-    """A list of texts as CEL writes it."""
+    """Return a CEL list of string literals."""
     return f"[{', '.join(map(literal, texts))}]"
 
 
 def matches(operand: str, pattern: str) -> str:
-    """Whether a text fits a pattern."""
+    """Return an expression that tests a string against a regular expression."""
     return f"{operand}.matches({literal(pattern)})"
 
 
-def given(path: str) -> str:
-    """Whether a field is there, with the objects on the way to it."""
+def has_field(path: str) -> str:
+    """Return an expression that tests whether a field and its enclosing objects are set."""
     parts = path.split(".")
     return " && ".join(f"has({'.'.join(['self', *parts[: depth + 1]])})" for depth in range(len(parts)))
 
 
-def order(operand: str, value: Value) -> str:
-    """What a single value is compared by: a number as it is, a size as a quantity, a duration as its milliseconds."""
+def comparable(operand: str, value: ValueType) -> str:
+    """Return an expression that can be ordered: a size as a quantity, a duration in milliseconds."""
     if isinstance(value, Size):
         return f"(type({operand}) == int ? quantity('0').add({operand}) : quantity({quantity_text(operand)}))"
-    return milliseconds(operand) if isinstance(value, Span) else operand
+    return milliseconds(operand) if isinstance(value, Duration) else operand
 
 
 def quantity_text(operand: str) -> str:
-    """The text of a size as Kubernetes writes quantities: 10M for 10MB, 16Mi for 16MiB, 4k for 4KB."""
+    """Return an expression that converts a size to quantity syntax: 10MB to 10M, 16MiB to 16Mi, 4KB to 4k."""
     return f"{operand}.replace('iB', 'i').replace('KB', 'k').replace('B', '')"
 
 
 def milliseconds(operand: str) -> str:
-    """The milliseconds of a duration. CEL knows no days, so they are counted apart."""
+    """Return an expression for a duration in milliseconds. CEL has no unit for days, so they are added."""
     days = f"int('0' + {operand}.find('^[0-9]+d').replace('d', ''))"
     rest = f"duration({operand}.find('([0-9]+[hms]+)*$') + '0s')"
     return f"({days} * {DAY} + {rest}.getMilliseconds())"
 
 
-def readable(operand: str, value: Value) -> str:
-    """Whether `order` can make something of what is there; empty where it always can."""
+def is_parsable(operand: str, value: ValueType) -> str:
+    """Return an expression that tests whether `comparable` can parse the operand, or "" if it always can."""
     if isinstance(value, Size):
         return f"(type({operand}) == int || isQuantity({quantity_text(operand)}))"
-    return matches(operand, DURATION_PATTERN) if isinstance(value, Span) else ""
+    return matches(operand, DURATION_PATTERN) if isinstance(value, Duration) else ""
 
 
-def not_above(low: str, high: str, value: Value) -> str:
-    """Whether one value is at most another of the same type."""
-    first, second = order(low, value), order(high, value)
+def not_above(low: str, high: str, value: ValueType) -> str:
+    """Return an expression that tests `low <= high` for two values of the same type."""
+    first, second = comparable(low, value), comparable(high, value)
     return f"{first}.compareTo({second}) <= 0" if isinstance(value, Size) else f"{first} <= {second}"
 
 
 def number_within(value: Number) -> str:
-    """Whether a number is within its bounds."""
+    """Return an expression that checks the bounds of a number."""
     return f"self >= {float(value.minimum)} && self <= {float(value.maximum)}"
 
 
 def size_within(value: Size) -> str:
-    """Whether a size is one, and within its bounds."""
+    """Return an expression that checks the format and bounds of a size."""
     low, high = (parse_size(bound) for bound in (value.minimum, value.maximum))
     number = f"self >= {low} && self <= {high}"
     size = f"quantity({quantity_text('self')})"
@@ -82,21 +82,21 @@ def size_within(value: Size) -> str:
     return f"type(self) == int ? {number} : {matches('self', SIZE_PATTERN)} && {text}"
 
 
-def span_within(value: Span) -> str:
-    """Whether a duration is one, and within its bounds."""
+def duration_within(value: Duration) -> str:
+    """Return an expression that checks the format and bounds of a duration."""
     low, high = (parse_duration(bound) // MILLISECOND for bound in (value.minimum, value.maximum))
-    span = milliseconds("self")
-    return f"{matches('self', DURATION_PATTERN)} && {span} >= {low} && {span} <= {high}"
+    duration = milliseconds("self")
+    return f"{matches('self', DURATION_PATTERN)} && {duration} >= {low} && {duration} <= {high}"
 
 
-def keys_fit(value: Texts) -> str:
-    """Whether the keys of a map are among those that may be given."""
+def keys_have_prefix(value: PrefixedStringMap) -> str:
+    """Return an expression that checks that all keys of a map have the prefix and none is denied."""
     denied = f"{literals(value.denied)}.all(key, !(key in self))"
     return f"self.all(key, key.startsWith({literal(value.prefix)})) && {denied}"
 
 
 def keys_allowed(value: StringMap) -> str:
-    """Whether all keys of a map are well formed and none is reserved."""
+    """Return an expression that checks that all keys of a map are well formed and none is reserved."""
     free = (
         f"!key.startsWith({literal(key)})" if key.endswith("/") else f"key != {literal(key)}" for key in value.reserved
     )

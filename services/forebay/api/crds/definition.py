@@ -1,10 +1,10 @@
-"""What `kubectl get` prints of a resource: whether it is ready and why not, two figures, its age; and more if asked."""
+"""Builds the CustomResourceDefinition of a resource kind, including its `kubectl get` columns."""
 
 from typing import Any, NamedTuple
 
 from forebay.api.crds import cel
-from forebay.api.crds.fields import held_at
-from forebay.api.crds.structural import Schema, object_schema, validated
+from forebay.api.crds.fields import field_type_at
+from forebay.api.crds.structural import Schema, object_schema, validations_schema
 from forebay.api.crds.validations import Validation
 from forebay.api.model import Model
 from forebay.api.v1alpha1 import (
@@ -43,23 +43,23 @@ Column = dict[str, Any]
 AGE: Column = {"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"}
 
 
-def columns(*figures: Column) -> list[Column]:
-    """All columns of a kind, its figures among them."""
-    return [of_ready("Ready", "status"), of_ready("Reason", "reason"), *figures, AGE]
+def columns(*status_columns: Column) -> list[Column]:
+    """Return all printer columns of a kind: Ready, Reason, the given ones, and Age."""
+    return [ready_column("Ready", "status"), ready_column("Reason", "reason"), *status_columns, AGE]
 
 
-def of_ready(name: str, field: str) -> Column:
-    """A column with a field of the condition Ready."""
+def ready_column(name: str, field: str) -> Column:
+    """Return a column that shows a field of the Ready condition."""
     return {"name": name, "type": "string", "jsonPath": f'.status.conditions[?(@.type=="Ready")].{field}'}
 
 
-def figure(name: str, field: str, meaning: str, kind: str = "integer") -> Column:
-    """A column with a field of the status."""
-    return {"name": name, "type": kind, "description": meaning, "jsonPath": f".status.{field}"}
+def status_column(name: str, field: str, description: str, kind: str = "integer") -> Column:
+    """Return a column that shows a status field."""
+    return {"name": name, "type": kind, "description": description, "jsonPath": f".status.{field}"}
 
 
 def wide(column: Column) -> Column:
-    """The column, printed by `-o wide` alone."""
+    """Return the column restricted to `-o wide` output."""
     return column | {"priority": 1}
 
 
@@ -67,14 +67,13 @@ GROUP, _, VERSION = API_VERSION.partition("/")
 
 
 class Presentation(NamedTuple):
-    """How Kubernetes shows a kind."""
+    """The kubectl-facing properties of a kind."""
 
-    short: str
-    """Its short name on the command line."""
+    short_name: str
     status: type[Status]
-    figures: tuple[Column, ...]
+    status_columns: tuple[Column, ...]
     selectable: tuple[str, ...] = ()
-    """Fields that `kubectl get --field-selector` can ask for."""
+    """Fields supported by `kubectl get --field-selector`."""
 
 
 PRESENTATIONS: dict[type[Resource], Presentation] = {
@@ -82,16 +81,16 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
         "spl",
         SpillStatus,
         (
-            figure("Services", "serviceCount", "Number of services that have keys in the Spill"),
-            figure("Backlog", "backlog", "Number of articles queued in the Spill"),
+            status_column("Services", "serviceCount", "Number of services that have keys in the Spill"),
+            status_column("Backlog", "backlog", "Number of articles queued in the Spill"),
         ),
     ),
     Outfeed: Presentation(
         "of",
         OutfeedStatus,
         (
-            figure("Peers", "peers", "Connected peers / total peers", "string"),
-            figure("Backlog", "backlog", "Number of articles queued for all peers"),
+            status_column("Peers", "peers", "Connected peers / total peers", "string"),
+            status_column("Backlog", "backlog", "Number of articles queued for all peers"),
         ),
         (".spec.spillRef.name",),
     ),
@@ -99,8 +98,8 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
         "pf",
         PeerfeedStatus,
         (
-            figure("Connections", "connections", "Number of open connections"),
-            figure("Backlog", "backlog", "Number of articles queued for the peer"),
+            status_column("Connections", "connections", "Number of open connections"),
+            status_column("Backlog", "backlog", "Number of articles queued for the peer"),
         ),
         (".spec.outfeedRef.name",),
     ),
@@ -108,18 +107,18 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
         "st",
         StoreStatus,
         (
-            figure("Queues", "queues", "Running queues / total queues", "string"),
-            figure("Messages", "messages", "Number of messages in all queues"),
-            wide(figure("In sync", "inSync", "In-sync replicas / total pods", "string")),
-            wide(figure("Primary", "primary", "Name of the primary pod", "string")),
+            status_column("Queues", "queues", "Running queues / total queues", "string"),
+            status_column("Messages", "messages", "Number of messages in all queues"),
+            wide(status_column("In sync", "inSync", "In-sync replicas / total pods", "string")),
+            wide(status_column("Primary", "primary", "Name of the primary pod", "string")),
         ),
     ),
     StoreQueue: Presentation(
         "sq",
         StoreQueueStatus,
         (
-            figure("Messages", "ready", "Number of messages ready for delivery"),
-            figure("Unacked", "unacknowledged", "Number of delivered, unacknowledged messages"),
+            status_column("Messages", "ready", "Number of messages ready for delivery"),
+            status_column("Unacked", "unacknowledged", "Number of delivered, unacknowledged messages"),
         ),
         (".spec.storeRef.name",),
     ),
@@ -127,11 +126,11 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
         "an",
         AnnouncerStatus,
         (
-            figure("Torrents", "torrents", "Number of torrents with at least one peer"),
-            figure("Peers", "peers", "Number of peers across all torrents"),
-            wide(figure("Forwarders", "forwarders", "Enabled Forwarders / total Forwarders", "string")),
-            wide(figure("Queued", "queued", "Number of jobs waiting for a worker")),
-            wide(figure("Fill", "fill", "Job queue utilization in percent")),
+            status_column("Torrents", "torrents", "Number of torrents with at least one peer"),
+            status_column("Peers", "peers", "Number of peers across all torrents"),
+            wide(status_column("Forwarders", "forwarders", "Enabled Forwarders / total Forwarders", "string")),
+            wide(status_column("Queued", "queued", "Number of jobs waiting for a worker")),
+            wide(status_column("Fill", "fill", "Job queue utilization in percent")),
         ),
         (".spec.spillRef.name",),
     ),
@@ -139,9 +138,9 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
         "fw",
         ForwarderStatus,
         (
-            figure("State", "state", "Enabled, Suspended, Disabled or Paused", "string"),
-            figure("Answers", "answers", "Number of responses since the Announcer started"),
-            wide(figure("Mean ms", "meanMilliseconds", "Mean response time in milliseconds")),
+            status_column("State", "state", "Enabled, Suspended, Disabled or Paused", "string"),
+            status_column("Answers", "answers", "Number of responses since the Announcer started"),
+            wide(status_column("Mean ms", "meanMilliseconds", "Mean response time in milliseconds")),
         ),
         (".spec.announcerRef.name",),
     ),
@@ -149,10 +148,10 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
         "rt",
         RouterStatus,
         (
-            figure("Threads", "threads", "Number of threads in the domain"),
-            figure("Links", "links", "Connected RouterLinks / total RouterLinks", "string"),
-            wide(figure("Processes", "processes", "Number of attached processes")),
-            wide(figure("Alarms", "alarms", "Number of active alarms")),
+            status_column("Threads", "threads", "Number of threads in the domain"),
+            status_column("Links", "links", "Connected RouterLinks / total RouterLinks", "string"),
+            wide(status_column("Processes", "processes", "Number of attached processes")),
+            wide(status_column("Alarms", "alarms", "Number of active alarms")),
         ),
         (".spec.spillRef.name",),
     ),
@@ -160,9 +159,9 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
         "rl",
         RouterLinkStatus,
         (
-            figure("State", "state", "Up, Down or Suspended", "string"),
-            figure("Waiting", "waiting", "Bytes queued for the link"),
-            wide(figure("Router", "router", "Name of the remote router", "string")),
+            status_column("State", "state", "Up, Down or Suspended", "string"),
+            status_column("Waiting", "waiting", "Bytes queued for the link"),
+            wide(status_column("Router", "router", "Name of the remote router", "string")),
         ),
         (".spec.routerRef.name",),
     ),
@@ -170,9 +169,9 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
         "cn",
         ConduitNodeStatus,
         (
-            figure("Peers", "peers", "Number of distinct peers of all pods"),
-            figure("Undelivered", "undelivered", "Number of samples dropped or timed out"),
-            wide(figure("Resources", "resources", "Number of known conduit resources")),
+            status_column("Peers", "peers", "Number of distinct peers of all pods"),
+            status_column("Undelivered", "undelivered", "Number of samples dropped or timed out"),
+            wide(status_column("Resources", "resources", "Number of known conduit resources")),
         ),
         (".spec.spillRef.name",),
     ),
@@ -180,8 +179,8 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
         "cpt",
         CompactionStatus,
         (
-            figure("Last run", "lastRun.state", "State of the most recent run", "string"),
-            figure("Next run", "nextRun", "Start time of the next scheduled run", "string"),
+            status_column("Last run", "lastRun.state", "State of the most recent run", "string"),
+            status_column("Next run", "nextRun", "Start time of the next scheduled run", "string"),
         ),
         (".spec.targetRef.name",),
     ),
@@ -189,7 +188,7 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
 
 
 def definition(kind: type[Resource]) -> dict[str, Any]:
-    """The CustomResourceDefinition of a kind, `kubectl apply` takes it."""
+    """Return the CustomResourceDefinition of a kind."""
     name = kind.__name__
     plural = f"{name.lower()}s"
     names = {
@@ -197,7 +196,7 @@ def definition(kind: type[Resource]) -> dict[str, Any]:
         "listKind": f"{name}List",
         "plural": plural,
         "singular": name.lower(),
-        "shortNames": [PRESENTATIONS[kind].short],
+        "shortNames": [PRESENTATIONS[kind].short_name],
         "categories": ["forebay"],
     }
     return {
@@ -209,21 +208,21 @@ def definition(kind: type[Resource]) -> dict[str, Any]:
 
 
 def _version(kind: type[Resource]) -> dict[str, Any]:
-    shown = PRESENTATIONS[kind]
+    presentation = PRESENTATIONS[kind]
     version = {
         "name": VERSION,
         "served": True,
         "storage": True,
         "subresources": {"status": {}},
-        "additionalPrinterColumns": columns(*shown.figures),
-        "schema": {"openAPIV3Schema": _schema(kind, shown.status)},
+        "additionalPrinterColumns": columns(*presentation.status_columns),
+        "schema": {"openAPIV3Schema": _schema(kind, presentation.status)},
     }
-    fields = [{"jsonPath": path} for path in shown.selectable]
+    fields = [{"jsonPath": path} for path in presentation.selectable]
     return version | ({"selectableFields": fields} if fields else {})
 
 
 def _schema(kind: type[Resource], status: type[Status]) -> Schema:
-    spec: type[Model] = held_at(kind, "spec").type
+    spec: type[Model] = field_type_at(kind, "spec").type
     return {
         "description": kind.__doc__,
         "type": "object",
@@ -235,12 +234,12 @@ def _schema(kind: type[Resource], status: type[Status]) -> Schema:
             "spec": {"description": spec.__doc__} | object_schema(spec),
             "status": {"description": status.__doc__} | object_schema(status),
         },
-        **validated([_name(kind)]),
+        **validations_schema([_name(kind)]),
     }
 
 
 def _name(kind: type[Resource]) -> Validation:
-    """The rule about the resource's name, which Kubernetes itself takes when it has up to 253 characters."""
-    name = next(note for note in held_at(kind, "metadata.name").notes if isinstance(note, Text))
-    rule = f"self.metadata.name.size() <= {name.longest} && {cel.matches('self.metadata.name', name.pattern)}"
-    return Validation(rule, f"expected {name.form}, at most {name.longest} characters", "metadata.name")
+    """Return the rule for `metadata.name`, which Kubernetes would otherwise accept up to 253 characters."""
+    name = next(item for item in field_type_at(kind, "metadata.name").metadata if isinstance(item, Text))
+    rule = f"self.metadata.name.size() <= {name.max_length} && {cel.matches('self.metadata.name', name.pattern)}"
+    return Validation(rule, f"expected {name.expected}, at most {name.max_length} characters", "metadata.name")

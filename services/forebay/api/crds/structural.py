@@ -1,4 +1,7 @@
-"""Structural schemas, as Kubernetes checks resources by, from the models: every type plain, every default complete."""
+"""Builds Kubernetes structural schemas from the models.
+
+Pydantic's JSON Schema output is not usable because a structural schema allows no `$ref` and no unions with null.
+"""
 
 from collections.abc import Iterable
 from enum import StrEnum
@@ -8,37 +11,37 @@ from annotated_types import MaxLen, MinLen
 from pydantic import TypeAdapter
 from pydantic.fields import FieldInfo
 
-from forebay.api.crds.fields import Held, held_by, named_fields
-from forebay.api.crds.validations import Validation, of_model, of_value
+from forebay.api.crds.fields import FieldType, field_type, named_fields
+from forebay.api.crds.validations import Validation, model_validations, value_validations
 from forebay.api.model import Model
 from forebay.api.rules import Distinct
 
 Schema = dict[str, Any]
 
 
-def object_schema(model: type[Model], *, filled: bool = True) -> Schema:
-    """The schema of an object, its rules included; `filled` with defaults, but for objects that inherit."""
-    filled = filled and not model.inherits
-    properties = {name: field_schema(field, filled) for name, field in named_fields(model)}
+def object_schema(model: type[Model], *, with_defaults: bool = True) -> Schema:
+    """Return the schema of a model with its rules. Models that inherit their fields never get defaults."""
+    with_defaults = with_defaults and not model.inherits
+    properties = {name: field_schema(field, with_defaults) for name, field in named_fields(model)}
     for rule in model.rules:
         if isinstance(rule, Distinct):
             properties[rule.field] |= distinct(rule)
     required = [name for name, field in named_fields(model) if field.is_required()]
     schema: Schema = {"type": "object", "properties": properties}
-    return schema | ({"required": required} if required else {}) | validated(of_model(model))
+    return schema | ({"required": required} if required else {}) | validations_schema(model_validations(model))
 
 
-def field_schema(field: FieldInfo, filled: bool) -> Schema:
-    """The schema of a field, with its meaning and, where it is filled in, its default."""
+def field_schema(field: FieldInfo, with_defaults: bool) -> Schema:
+    """Return the schema of a field with its description and, if requested, its default."""
     return {
         "description": " ".join((field.description or "").split()),
-        **_held_schema(held_by(field), filled),
-        **(default(field) if filled else {}),
+        **_type_schema(field_type(field), with_defaults),
+        **(default(field) if with_defaults else {}),
     }
 
 
 def default(field: FieldInfo) -> Schema:
-    """The default as manifests have it. None and an empty list need no words."""
+    """Return the `default` entry of a schema, which is omitted for None and for an empty list."""
     value = None if field.is_required() else field.get_default(call_default_factory=True)
     if value in (None, ()):
         return {}
@@ -47,40 +50,40 @@ def default(field: FieldInfo) -> Schema:
 
 
 def without_empty(value: Any) -> Any:
-    """A value without the empty lists in it."""
+    """Return a value with the empty lists in its nested dicts removed."""
     if not isinstance(value, dict):
         return value
     return {name: without_empty(item) for name, item in value.items() if item != []}
 
 
 def distinct(rule: Distinct) -> Schema:
-    """The part of a list's schema that keeps its items distinct."""
+    """Return the schema entries that make Kubernetes reject duplicate list items."""
     if rule.key:
         return {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": [rule.key]}
     return {"x-kubernetes-list-type": "set"}
 
 
-def validated(validations: Iterable[Validation]) -> Schema:
-    """The part of a schema that holds rules; empty without any."""
+def validations_schema(validations: Iterable[Validation]) -> Schema:
+    """Return the `x-kubernetes-validations` entry of a schema, or an empty dict if there are no rules."""
     bodies = [validation.body() for validation in validations]
     return {"x-kubernetes-validations": bodies} if bodies else {}
 
 
-def _held_schema(held: Held, filled: bool) -> Schema:
-    if held.value:
-        return held.value.schema() | validated(of_value(held.value))
-    if held.item:
-        return _list_schema(held, held.item, filled)
-    if held.model:
-        return object_schema(held.model, filled=filled)
-    return {"type": "boolean"} if held.type is bool else {"type": "string", "enum": _choices(held.type)}
+def _type_schema(type_: FieldType, with_defaults: bool) -> Schema:
+    if type_.value:
+        return type_.value.schema() | validations_schema(value_validations(type_.value))
+    if type_.item:
+        return _list_schema(type_, type_.item, with_defaults)
+    if type_.model:
+        return object_schema(type_.model, with_defaults=with_defaults)
+    return {"type": "boolean"} if type_.type is bool else {"type": "string", "enum": _choices(type_.type)}
 
 
-def _list_schema(held: Held, item: Held, filled: bool) -> Schema:
-    longest = min(note.max_length for note in held.notes if isinstance(note, MaxLen))
-    shortest = max((note.min_length for note in held.notes if isinstance(note, MinLen)), default=0)
-    schema: Schema = {"type": "array", "items": _held_schema(item, filled), "maxItems": longest}
-    return schema | ({"minItems": shortest} if shortest else {}) | {"x-kubernetes-list-type": "atomic"}
+def _list_schema(type_: FieldType, item: FieldType, with_defaults: bool) -> Schema:
+    max_items = min(entry.max_length for entry in type_.metadata if isinstance(entry, MaxLen))
+    min_items = max((entry.min_length for entry in type_.metadata if isinstance(entry, MinLen)), default=0)
+    schema: Schema = {"type": "array", "items": _type_schema(item, with_defaults), "maxItems": max_items}
+    return schema | ({"minItems": min_items} if min_items else {}) | {"x-kubernetes-list-type": "atomic"}
 
 
 def _choices(kind: Any) -> list[str]:

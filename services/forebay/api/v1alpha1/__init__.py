@@ -1,4 +1,4 @@
-"""Version v1alpha1 of the custom resources, group `forebay.dev`."""
+"""The custom resources of API version `forebay.dev/v1alpha1`."""
 
 from typing import TypeAlias
 
@@ -9,10 +9,10 @@ from forebay.api.v1alpha1.announcer import (
     AnnouncerStorage,
     ClientSettings,
     Forwarding,
-    Listing,
     QueueOverflow,
     SwarmSettings,
     TorrentList,
+    TorrentListMode,
     TrackerListener,
 )
 from forebay.api.v1alpha1.compaction import (
@@ -42,9 +42,9 @@ from forebay.api.v1alpha1.conduitnode import (
     DatagramKey,
     DatagramKeySource,
     DeclaredResource,
-    Opening,
     SampleDurability,
     Scouting,
+    SessionOpening,
 )
 from forebay.api.v1alpha1.conduits import (
     Conduit,
@@ -52,7 +52,8 @@ from forebay.api.v1alpha1.conduits import (
     Fragments,
     NumberLength,
     PeerConduit,
-    SynchPace,
+    SequenceNumberWidth,
+    SynchTiming,
     UnicastConduit,
     UnicastWindow,
     Window,
@@ -82,12 +83,12 @@ from forebay.api.v1alpha1.peer_settings import (
     Auth,
     AuthoritiesSource,
     Connections,
+    ConnectionScaling,
     DeadLetter,
     Deferral,
     Family,
     FeedHours,
     FeedWindow,
-    Growth,
     HashMethod,
     HashRange,
     HashShare,
@@ -97,8 +98,8 @@ from forebay.api.v1alpha1.peer_settings import (
     PasswordSource,
     PeerBacklog,
     PeerDefaults,
+    PeerSettings,
     PeerTls,
-    PeerTraits,
     Queue,
     Reconnect,
     Timeouts,
@@ -125,6 +126,7 @@ from forebay.api.v1alpha1.store import (
     Fsync,
     FsyncMode,
     IndexPlace,
+    IndexStorage,
     MessageLimits,
     Store,
     StoreListeners,
@@ -151,6 +153,13 @@ KINDS: dict[str, type[Resource]] = {
 Service: TypeAlias = Outfeed | Store | Announcer | Router | ConduitNode
 """A resource that runs a service."""
 
+# Former names, kept for compatibility.
+Growth = ConnectionScaling
+Listing = TorrentListMode
+Opening = SessionOpening
+PeerTraits = PeerSettings
+SynchPace = SynchTiming
+
 __all__ = [
     "API_VERSION",
     "KINDS",
@@ -176,6 +185,7 @@ __all__ = [
     "ConduitNodeSpec",
     "CongestionDefault",
     "CongestionPolicy",
+    "ConnectionScaling",
     "Connections",
     "DatagramKey",
     "DatagramKeySource",
@@ -207,6 +217,7 @@ __all__ = [
     "Heartbeat",
     "History",
     "IndexPlace",
+    "IndexStorage",
     "Job",
     "KeySource",
     "LinkRetry",
@@ -235,6 +246,7 @@ __all__ = [
     "PeerBacklog",
     "PeerConduit",
     "PeerDefaults",
+    "PeerSettings",
     "PeerTls",
     "PeerTraits",
     "Peerfeed",
@@ -254,9 +266,11 @@ __all__ = [
     "SampleDurability",
     "Scouting",
     "SecretReference",
+    "SequenceNumberWidth",
     "ServerTls",
     "Service",
     "ServiceMetadata",
+    "SessionOpening",
     "SparkDriver",
     "SparkExecutor",
     "Spill",
@@ -272,12 +286,14 @@ __all__ = [
     "StreamListener",
     "SwarmSettings",
     "SynchPace",
+    "SynchTiming",
     "TargetKind",
     "TargetReference",
     "Threshold",
     "Timeouts",
     "TlsMode",
     "TorrentList",
+    "TorrentListMode",
     "TrackerListener",
     "UdpListener",
     "UnicastConduit",

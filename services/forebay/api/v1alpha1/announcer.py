@@ -9,7 +9,7 @@ from typing import Annotated, ClassVar, Literal
 from pydantic import Field
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Differ, Distinct, GivenFor, Kept, NotAbove, Rule, Transition
+from forebay.api.rules import Distinct, NotAbove, NotEqual, RequiredWhen, Rule, SetOnce, Transition
 from forebay.api.v1alpha1.metadata import Reference, Resource, ServiceMetadata
 from forebay.api.v1alpha1.service import (
     Access,
@@ -22,17 +22,17 @@ from forebay.api.v1alpha1.service import (
 )
 from forebay.api.v1alpha1.spill import GIBIBYTE
 from forebay.api.v1alpha1.workload import ServiceOptions, ServiceSpec, VolumeOptions
-from forebay.api.values import Flag, Number, ParsedText, Size, Span, Text, Whole
+from forebay.api.values import Duration, Flag, Integer, Number, ParsedText, Size, Text
 
-MOST_LISTED = 10_000
+MAX_INFO_HASHES = 10_000
 """Maximum number of info hashes in an allow or deny list."""
-InfoHash = Annotated[str, Text(r"^[0-9A-Fa-f]{40}$", "an info hash as 40 hexadecimal digits", longest=40)]
+InfoHash = Annotated[str, Text(r"^[0-9A-Fa-f]{40}$", "an info hash as 40 hexadecimal digits", max_length=40)]
 Network = Annotated[
     str,
     ParsedText(
         r"^([0-9]{1,3}(\.[0-9]{1,3}){3}(/[0-9]{1,2})?|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*(/[0-9]{1,3})?)$",
         "an address or a network, e.g. 10.0.0.0/8 or fd00::/8",
-        longest=49,
+        max_length=49,
         parse=partial(ip_network, strict=False),
     ),
 ]
@@ -67,9 +67,9 @@ class AnnouncerListeners(Model):
     """Network listeners of an Announcer."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
-        Differ("health.port", "grpc.port"),
-        Differ("http.port", "grpc.port"),
-        Differ("http.port", "health.port"),
+        NotEqual("health.port", "grpc.port"),
+        NotEqual("http.port", "grpc.port"),
+        NotEqual("http.port", "health.port"),
     )
 
     http: TrackerListener = TrackerListener()
@@ -87,17 +87,17 @@ class ClientSettings(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("minInterval", "interval"), NotAbove("numwant", "maxNumwant"))
 
-    interval: Annotated[timedelta, Span("10s", "24h")] = timedelta(minutes=30)
+    interval: Annotated[timedelta, Duration("10s", "24h")] = timedelta(minutes=30)
     """Announce interval returned to clients."""
-    min_interval: Annotated[timedelta, Span("0s", "24h")] = timedelta(minutes=15)
+    min_interval: Annotated[timedelta, Duration("0s", "24h")] = timedelta(minutes=15)
     """Minimum announce interval returned to clients. HTTP only."""
-    numwant: Annotated[int, Whole(0, 1000, "peers")] = 50
+    numwant: Annotated[int, Integer(0, 1000, "peers")] = 50
     """Number of peers returned to a client that does not request a number."""
-    max_numwant: Annotated[int, Whole(1, 1000, "peers")] = 200
+    max_numwant: Annotated[int, Integer(1, 1000, "peers")] = 200
     """Maximum number of peers in one response. UDP responses are also limited to 1400 bytes."""
-    tracker_id: Annotated[str, Text(r"^[!-~]*$", "printable ASCII without spaces", longest=64)] = ""
+    tracker_id: Annotated[str, Text(r"^[!-~]*$", "printable ASCII without spaces", max_length=64)] = ""
     """Tracker ID that clients send back in later announces. Not sent if empty. HTTP only."""
-    max_connections: Annotated[int, Whole(1, 1_000_000, "connections")] = 20_000
+    max_connections: Annotated[int, Integer(1, 1_000_000, "connections")] = 20_000
     """Maximum number of concurrent HTTP connections. Further connections are closed immediately."""
     trusted_proxies: Annotated[Items[Network], Field(max_length=100)] = ()
     """Networks of proxies whose `X-Forwarded-For` header is trusted for the client address.
@@ -109,20 +109,20 @@ class ClientSettings(Model):
 class SwarmSettings(Model):
     """Retention and size limits of the swarm table, which lists the peers of each torrent."""
 
-    peer_age: Annotated[timedelta, Span("1m", "7d")] = timedelta(minutes=180)
+    peer_age: Annotated[timedelta, Duration("1m", "7d")] = timedelta(minutes=180)
     """Time after its last announce at which a peer is removed."""
-    max_peers: Annotated[int, Whole(1000, 100_000_000, "peers")] = 1_000_000
+    max_peers: Annotated[int, Integer(1000, 100_000_000, "peers")] = 1_000_000
     """Maximum number of peers across all torrents, at about 300 bytes of memory each.
 
     At the limit, new clients are asked to retry later.
     """
-    max_swarms: Annotated[int, Whole(100, 10_000_000, "torrents")] = 250_000
+    max_swarms: Annotated[int, Integer(100, 10_000_000, "torrents")] = 250_000
     """Maximum number of torrents, at about 1500 bytes of memory each."""
-    snapshot_interval: Annotated[timedelta, Span("10s", "24h")] = timedelta(minutes=1)
+    snapshot_interval: Annotated[timedelta, Duration("10s", "24h")] = timedelta(minutes=1)
     """Interval between snapshots of the swarms to disk. The latest snapshot is loaded after a restart."""
 
 
-class Listing(StrEnum):
+class TorrentListMode(StrEnum):
     """Interpretation of the torrent list."""
 
     OFF = "off"
@@ -138,9 +138,9 @@ class TorrentList(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("infoHashes"),)
 
-    mode: Listing = Listing.OFF
+    mode: TorrentListMode = TorrentListMode.OFF
     """`off` tracks all torrents, `allow` only the listed ones, and `deny` all except the listed ones."""
-    info_hashes: Annotated[Items[InfoHash], Field(max_length=MOST_LISTED)] = ()
+    info_hashes: Annotated[Items[InfoHash], Field(max_length=MAX_INFO_HASHES)] = ()
     """Info hashes of the listed torrents, each as 40 hexadecimal digits."""
 
 
@@ -156,37 +156,37 @@ class QueueOverflow(StrEnum):
 class Forwarding(Model):
     """Queue, worker, rate limit and retry settings for forwarding announces."""
 
-    queue_size: Annotated[int, Whole(10, 1_000_000, "jobs")] = 10_000
+    queue_size: Annotated[int, Integer(10, 1_000_000, "jobs")] = 10_000
     """Maximum number of forwarding jobs queued in memory."""
-    workers: Annotated[int, Whole(1, 1000, "workers")] = 10
+    workers: Annotated[int, Integer(1, 1000, "workers")] = 10
     """Number of permanent workers. Each runs one job at a time."""
-    max_workers: Annotated[int, Whole(1, 2000, "workers")] | None = None
+    max_workers: Annotated[int, Integer(1, 2000, "workers")] | None = None
     """Maximum number of workers under load. Defaults to twice `workers`."""
-    scale_threshold: Annotated[int, Whole(1, 100, "%")] = 60
+    scale_threshold: Annotated[int, Integer(1, 100, "%")] = 60
     """Queue utilization at which workers are added, one per second. Extra workers are removed below 40%."""
-    rate_limit_threshold: Annotated[int, Whole(1, 100, "%")] = 80
+    rate_limit_threshold: Annotated[int, Integer(1, 100, "%")] = 80
     """Queue utilization at which clients' first announces are rate limited."""
     rate_limit_per_second: Annotated[float, Number(0.1, 100_000, "")] = 100.0
     """First announces accepted per second while rate limiting is active."""
-    rate_limit_burst: Annotated[int, Whole(1, 1_000_000, "announces")] = 200
+    rate_limit_burst: Annotated[int, Integer(1, 1_000_000, "announces")] = 200
     """Burst of first announces accepted while rate limiting is active."""
-    throttle_threshold: Annotated[int, Whole(1, 100, "%")] = 60
+    throttle_threshold: Annotated[int, Integer(1, 100, "%")] = 60
     """Queue utilization at which each announce is sent to at most `throttleTop` forwarders."""
-    throttle_top: Annotated[int, Whole(0, 10_000, "forwarders")] = 20
+    throttle_top: Annotated[int, Integer(0, 10_000, "forwarders")] = 20
     """Number of randomly chosen forwarders that receive an announce while throttling is active. 0 disables
     throttling.
     """
-    max_forwarders: Annotated[int, Whole(1, 10_000, "forwarders")] = 100
+    max_forwarders: Annotated[int, Integer(1, 10_000, "forwarders")] = 100
     """Maximum number of forwarders that receive one announce, chosen at random."""
-    retry_period: Annotated[timedelta, Span("1m", "24h")] = timedelta(minutes=5)
+    retry_period: Annotated[timedelta, Duration("1m", "24h")] = timedelta(minutes=5)
     """Retry time returned to a client whose first announce is refused. It is sent in whole minutes."""
-    suspension: Annotated[timedelta, Span("1s", "24h")] = timedelta(minutes=5)
+    suspension: Annotated[timedelta, Duration("1s", "24h")] = timedelta(minutes=5)
     """Time for which a forwarder is suspended after an HTTP 429 response that specifies no retry time."""
-    attempts: Annotated[int, Whole(1, 20, "requests")] = 5
+    attempts: Annotated[int, Integer(1, 20, "requests")] = 5
     """Maximum number of attempts for a request that fails with a transient error."""
-    retry_base: Annotated[timedelta, Span("10ms", "1m")] = timedelta(milliseconds=500)
+    retry_base: Annotated[timedelta, Duration("10ms", "1m")] = timedelta(milliseconds=500)
     """Base of the exponential backoff: retry n waits this long multiplied by 2^n."""
-    fail_threshold: Annotated[int, Whole(0, 1000, "requests")] = 10
+    fail_threshold: Annotated[int, Integer(0, 1000, "requests")] = 10
     """Number of consecutive requests that fail all their attempts before a forwarder is disabled. 0 means never."""
     overflow: QueueOverflow = QueueOverflow.DROP
     """Action when the job queue is full.
@@ -206,8 +206,11 @@ class AnnouncerStorage(VolumeOptions):
 class AnnouncerSpec(ServiceSpec):
     """Desired state of an Announcer."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (Distinct("clients"), GivenFor("spillRef", "forwarding.overflow", ("spill",)))
-    transitions: ClassVar[tuple[Transition, ...]] = (Kept("spillRef", "pending jobs are stored in that Spill"),)
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Distinct("clients"),
+        RequiredWhen("spillRef", "forwarding.overflow", ("spill",)),
+    )
+    transitions: ClassVar[tuple[Transition, ...]] = (SetOnce("spillRef", "pending jobs are stored in that Spill"),)
 
     listeners: AnnouncerListeners = AnnouncerListeners()
     """Network listeners."""

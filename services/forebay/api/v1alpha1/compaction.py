@@ -7,18 +7,18 @@ from typing import Annotated, ClassVar, Literal
 from pydantic import Field
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Distinct, OnlyFor, Paired, Rule
+from forebay.api.rules import AllowedWhen, DeterminedBy, Distinct, Rule
 from forebay.api.v1alpha1.metadata import WORD, Metadata, Name, Resource
 from forebay.api.v1alpha1.spill import GIBIBYTE
 from forebay.api.v1alpha1.workload import PodOptions
-from forebay.api.values import Flag, Size, Span, Text, Texts, Whole
+from forebay.api.values import Duration, Flag, Integer, PrefixedStringMap, Size, Text
 
 RunName = Annotated[
     str,
     Text(
         "^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$",
         "lower-case letters, digits and '-', starting with a letter and ending with a letter or digit",
-        longest=40,
+        max_length=40,
     ),
 ]
 """Prefix of run names: an RFC 1035 label, short enough for a suffix."""
@@ -43,16 +43,16 @@ Schedule = Annotated[
     Text(
         _SCHEDULE,
         "a cron schedule (minute, hour, day of month, month, day of week), e.g. 30 2 * * * or @daily",
-        longest=200,
+        max_length=200,
     ),
 ]
 Zone = Annotated[
-    str, Text("^[A-Za-z0-9_+-]+(/[A-Za-z0-9_+-]+){0,2}$", "an IANA time zone, e.g. Europe/Berlin", longest=64)
+    str, Text("^[A-Za-z0-9_+-]+(/[A-Za-z0-9_+-]+){0,2}$", "an IANA time zone, e.g. Europe/Berlin", max_length=64)
 ]
 CoreRequest = Annotated[
-    str, Text(r"^([1-9][0-9]{0,5}m|[1-9][0-9]{0,3}(\.[0-9]{1,3})?)$", "a CPU quantity, e.g. 100m or 1.5", longest=8)
+    str, Text(r"^([1-9][0-9]{0,5}m|[1-9][0-9]{0,3}(\.[0-9]{1,3})?)$", "a CPU quantity, e.g. 100m or 1.5", max_length=8)
 ]
-Folder = Annotated[str, Text("^(/[0-9A-Za-z._-]+)+$", "an absolute path, e.g. /mnt/reports")]
+AbsolutePath = Annotated[str, Text("^(/[0-9A-Za-z._-]+)+$", "an absolute path, e.g. /mnt/reports")]
 
 OUTFEED_DATA = "/var/lib/forebay"
 """Mount path of an Outfeed's volume."""
@@ -128,7 +128,7 @@ class Threshold(Model):
 
     size: Annotated[int, Size("1MB", "1TB")]
     """Size of one peer's spilled entries at which a run starts. An entry uses about 70 bytes."""
-    gap: Annotated[timedelta, Span("1m", "30d")] = timedelta(minutes=15)
+    gap: Annotated[timedelta, Duration("1m", "30d")] = timedelta(minutes=15)
     """Minimum time from the start of any run to a size-triggered run.
 
     This prevents continuous runs, since entries that are still needed stay however large they are.
@@ -138,7 +138,7 @@ class Threshold(Model):
 class SpillLimits(Model):
     """Limits that compaction enforces in addition to dropping duplicates."""
 
-    max_age: Annotated[timedelta, Span("1m", "365d")] | None = None
+    max_age: Annotated[timedelta, Duration("1m", "365d")] | None = None
     """Maximum age of an entry, measured from the article's arrival. Older entries are dropped. Unlimited if omitted."""
     max_size: Annotated[int, Size("4KB", "1TB")] | None = None
     """Maximum size of one peer's entries. The oldest entries beyond it are dropped. Unlimited if omitted."""
@@ -147,7 +147,7 @@ class SpillLimits(Model):
 class SparkDriver(Model):
     """Resources of the Spark driver pod."""
 
-    cores: Annotated[int, Whole(1, 64, "cores")] = 1
+    cores: Annotated[int, Integer(1, 64, "cores")] = 1
     """Number of concurrent tasks when the driver runs them itself, as with `engine: Job`."""
     core_request: CoreRequest = "100m"
     """CPU request of the driver pod."""
@@ -158,9 +158,9 @@ class SparkDriver(Model):
 class SparkExecutor(Model):
     """Resources of the Spark executor pods."""
 
-    instances: Annotated[int, Whole(1, 1000, "pods")] = 1
+    instances: Annotated[int, Integer(1, 1000, "pods")] = 1
     """Number of executor pods."""
-    cores: Annotated[int, Whole(1, 64, "cores")] = 1
+    cores: Annotated[int, Integer(1, 64, "cores")] = 1
     """Number of concurrent tasks per executor."""
     core_request: CoreRequest = "100m"
     """CPU request of each executor pod."""
@@ -173,7 +173,7 @@ class ClaimVolume(Model):
 
     claim: Name
     """Name of the PersistentVolumeClaim."""
-    path: Folder
+    path: AbsolutePath
     """Mount path."""
     read_only: Flag = False
     """Whether the volume is mounted read-only."""
@@ -182,11 +182,11 @@ class ClaimVolume(Model):
 class RunHistory(Model):
     """Retention of finished runs and their pods."""
 
-    succeeded: Annotated[int, Whole(0, 100, "runs")] = 3
+    succeeded: Annotated[int, Integer(0, 100, "runs")] = 3
     """Number of successful runs to retain."""
-    failed: Annotated[int, Whole(0, 100, "runs")] = 3
+    failed: Annotated[int, Integer(0, 100, "runs")] = 3
     """Number of failed runs to retain."""
-    keep: Annotated[timedelta, Span("1h", "365d")] = timedelta(days=7)
+    keep: Annotated[timedelta, Duration("1h", "365d")] = timedelta(days=7)
     """Maximum time to retain a finished run."""
 
 
@@ -194,7 +194,7 @@ class CompactionSpec(Model):
     """Desired state of a Compaction."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
-        Paired(
+        DeterminedBy(
             "targetRef.kind",
             "job",
             (
@@ -204,8 +204,8 @@ class CompactionSpec(Model):
                 ("verify-messages", "Outfeed"),
             ),
         ),
-        OnlyFor("threshold", "job", ("compact-spill",)),
-        OnlyFor("limits", "job", ("compact-spill",)),
+        AllowedWhen("threshold", "job", ("compact-spill",)),
+        AllowedWhen("limits", "job", ("compact-spill",)),
         Distinct("volumes", key="path"),
     )
 
@@ -233,7 +233,7 @@ class CompactionSpec(Model):
     """Backlog size that triggers a run, in addition to the schedule. Only for `compact-spill`."""
     limits: SpillLimits | None = None
     """Age and size limits to enforce. Only for `compact-spill`. If omitted, only duplicates are dropped."""
-    output: Folder = f"{OUTFEED_DATA}/reports"
+    output: AbsolutePath = f"{OUTFEED_DATA}/reports"
     """Directory for the Parquet files and the report of jobs on an Outfeed.
 
     The default is on the Outfeed's volume; it can also be on one of `volumes`.
@@ -247,10 +247,10 @@ class CompactionSpec(Model):
     """Resource that runs the job: `SparkApplication`, which requires a Spark operator, or `Job`, a single-pod
     Kubernetes Job.
     """
-    image: Annotated[str, Text(WORD, "a container image name", longest=512)] | None = None
+    image: Annotated[str, Text(WORD, "a container image name", max_length=512)] | None = None
     """Container image with Spark and Forebay's jobs. Defaults to the operator's setting."""
     spark_version: (
-        Annotated[str, Text(r"^[0-9]+\.[0-9]+\.[0-9]+$", "a three-part version, e.g. 4.3.0", longest=20)] | None
+        Annotated[str, Text(r"^[0-9]+\.[0-9]+\.[0-9]+$", "a three-part version, e.g. 4.3.0", max_length=20)] | None
     ) = None
     """Spark version of the image. Defaults to the operator's setting."""
     driver: SparkDriver = SparkDriver()
@@ -260,11 +260,13 @@ class CompactionSpec(Model):
     pod: PodOptions | None = None
     """Metadata, placement and identity of the driver and executors. A job on an Outfeed takes `tolerations` and
     `securityContext` from the Outfeed's `spec.pod` unless they are set here."""
-    spark_conf: Annotated[dict[str, str], Texts("spark.", DENIED_KEYS, 100, 4096)] = Field(default_factory=dict)
+    spark_conf: Annotated[dict[str, str], PrefixedStringMap("spark.", DENIED_KEYS, 100, 4096)] = Field(
+        default_factory=dict
+    )
     """Additional Spark configuration properties."""
-    retries: Annotated[int, Whole(0, 20, "retries")] = 2
+    retries: Annotated[int, Integer(0, 20, "retries")] = 2
     """Number of times a failed run is retried, with increasing delays."""
-    deadline: Annotated[timedelta, Span("1m", "7d")] = timedelta(hours=6)
+    deadline: Annotated[timedelta, Duration("1m", "7d")] = timedelta(hours=6)
     """Maximum duration of a run, including its retries."""
     history: RunHistory = RunHistory()
     """Retention of finished runs and their pods."""

@@ -3,17 +3,17 @@
 from typing import Annotated, ClassVar
 
 from forebay.api.model import Model
-from forebay.api.rules import Differ, Rule
+from forebay.api.rules import NotEqual, Rule
 from forebay.api.v1alpha1.service import BindAddress, GrpcListener, HealthListener, Port
 from forebay.api.values import Text
 
 _BYTE = "(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
 GroupAddress = Annotated[
     str,
-    Text(rf"^(22[4-9]|23[0-9])(\.{_BYTE}){{3}}$", "an IPv4 address from 224.0.0.0 to 239.255.255.255", longest=15),
+    Text(rf"^(22[4-9]|23[0-9])(\.{_BYTE}){{3}}$", "an IPv4 address from 224.0.0.0 to 239.255.255.255", max_length=15),
 ]
 InterfaceAddress = Annotated[
-    str, Text(rf"^{_BYTE}(\.{_BYTE}){{3}}$", "the IPv4 address of an interface, e.g. 192.0.2.7", longest=15)
+    str, Text(rf"^{_BYTE}(\.{_BYTE}){{3}}$", "the IPv4 address of an interface, e.g. 192.0.2.7", max_length=15)
 ]
 
 
@@ -64,10 +64,10 @@ class ConduitListeners(Model):
     """Network listeners of a ConduitNode."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
-        Differ("health.port", "grpc.port"),
-        Differ("tcp.port", "grpc.port"),
-        Differ("tcp.port", "health.port"),
-        Differ("multicast.port", "udp.port"),
+        NotEqual("health.port", "grpc.port"),
+        NotEqual("tcp.port", "grpc.port"),
+        NotEqual("tcp.port", "health.port"),
+        NotEqual("multicast.port", "udp.port"),
     )
 
     udp: DatagramListener = DatagramListener()

@@ -7,9 +7,9 @@ from typing import Annotated, ClassVar, Literal
 from pydantic import Field
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Distinct, GivenFor, Kept, NotAbove, Rule, Transition
+from forebay.api.rules import Distinct, NotAbove, RequiredWhen, Rule, SetOnce, Transition
 from forebay.api.v1alpha1.conduitlisteners import ConduitListeners
-from forebay.api.v1alpha1.conduits import Conduit, Extras, NumberLength, PeerConduit, UnicastConduit
+from forebay.api.v1alpha1.conduits import Conduit, Extras, PeerConduit, SequenceNumberWidth, UnicastConduit
 from forebay.api.v1alpha1.metadata import Reference, Resource, SecretReference, ServiceMetadata
 from forebay.api.v1alpha1.service import (
     Access,
@@ -18,23 +18,23 @@ from forebay.api.v1alpha1.service import (
 )
 from forebay.api.v1alpha1.spill import GIBIBYTE, MEBIBYTE
 from forebay.api.v1alpha1.workload import ServiceOptions, ServiceSpec
-from forebay.api.values import Flag, Size, Span, Text, Whole
+from forebay.api.values import Duration, Flag, Integer, Size, Text
 
 MOST_NODES = 16
 """Maximum number of replicas of one ConduitNode, which form a full mesh."""
-MOST_CONDUITS = 32
-MOST_KEYS = 8
+MAX_CONDUITS = 32
+MAX_KEYS = 8
 _PORT = "[1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]"
 _LETTERS = "A-Za-z0-9_?*-"
 OwnPeerId = Annotated[
-    str, Text(r"^([0-9a-f]{2}){1,15}$", "1 to 15 bytes as pairs of hexadecimal digits, e.g. 0a1b2c", longest=30)
+    str, Text(r"^([0-9a-f]{2}){1,15}$", "1 to 15 bytes as pairs of hexadecimal digits, e.g. 0a1b2c", max_length=30)
 ]
-PeerPlace = Annotated[
+PeerAddress = Annotated[
     str,
     Text(
         rf"^(udp|tcp)/([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|\[[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*\]):({_PORT})$",
         "udp/HOST:PORT or tcp/HOST:PORT, e.g. udp/press.example.com:7448 or tcp/[2001:db8::7]:7448",
-        longest=300,
+        max_length=300,
     ),
 ]
 ResourceUri = Annotated[
@@ -43,7 +43,7 @@ ResourceUri = Annotated[
         rf"^(\*\*([{_LETTERS}/]*[{_LETTERS}])?|/[{_LETTERS}/]*[{_LETTERS}])$",
         "a URI such as /plant/oven-1/temp: letters, digits, '_', '-' and '/', not ending with '/'; "
         "'?', '*' and '**' are wildcards",
-        longest=256,
+        max_length=256,
     ),
 ]
 
@@ -53,20 +53,20 @@ class Scouting(Model):
 
     enabled: Flag = True
     """Whether the node sends SCOUT messages to discover peers. It always answers those of other nodes."""
-    interval: Annotated[timedelta, Span("100ms", "1h")] = timedelta(seconds=3)
+    interval: Annotated[timedelta, Duration("100ms", "1h")] = timedelta(seconds=3)
     """Interval between SCOUT messages."""
-    count: Annotated[int, Whole(0, 1_000_000, "")] = 0
+    count: Annotated[int, Integer(0, 1_000_000, "")] = 0
     """Number of SCOUT messages after which discovery stops. 0 means never."""
-    resolve_interval: Annotated[timedelta, Span("1s", "1h")] = timedelta(seconds=30)
+    resolve_interval: Annotated[timedelta, Duration("1s", "1h")] = timedelta(seconds=30)
     """Interval between DNS lookups of the host names in `peers`. All addresses of a name are used."""
 
 
-class Opening(Model):
+class SessionOpening(Model):
     """Retry settings for opening a session with a peer."""
 
-    interval: Annotated[timedelta, Span("100ms", "5m")] = timedelta(seconds=1)
+    interval: Annotated[timedelta, Duration("100ms", "5m")] = timedelta(seconds=1)
     """Interval between OPEN messages to a peer that does not respond."""
-    tries: Annotated[int, Whole(1, 1000, "")] = 5
+    tries: Annotated[int, Integer(1, 1000, "")] = 5
     """Number of unanswered OPEN messages after which the node stops trying until it hears from the peer again."""
 
 
@@ -80,7 +80,7 @@ class DatagramKeySource(Model):
 class DatagramKey(Model):
     """A key used to authenticate datagrams."""
 
-    id: Annotated[int, Whole(0, 255, "")]
+    id: Annotated[int, Integer(0, 255, "")]
     """Number that identifies the key on all nodes."""
     key_from: DatagramKeySource
     """Source of the key."""
@@ -91,13 +91,13 @@ class Authentication(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("keys", key="id"),)
 
-    keys: Annotated[Items[DatagramKey], Field(min_length=1, max_length=MOST_KEYS)]
+    keys: Annotated[Items[DatagramKey], Field(min_length=1, max_length=MAX_KEYS)]
     """Authentication keys.
 
     The first signs outgoing datagrams; any is accepted on incoming ones. To rotate keys, append the new key on all
     nodes, then move it to the front on all nodes, then remove the old key.
     """
-    tolerance: Annotated[timedelta, Span("1s", "1h")] = timedelta(seconds=30)
+    tolerance: Annotated[timedelta, Duration("1s", "1h")] = timedelta(seconds=30)
     """Maximum clock skew between two nodes."""
 
 
@@ -123,7 +123,7 @@ class CongestionDefault(Model):
     `block` waits for capacity, `drop` drops and counts the sample, `error` returns an error to the publisher, and
     `spill` queues the sample in the Spill.
     """
-    deadline: Annotated[timedelta, Span("0s", "24h")] = timedelta(0)
+    deadline: Annotated[timedelta, Duration("0s", "24h")] = timedelta(0)
     """Maximum time that `block` waits before the publisher gets an error. `0s` means no limit."""
 
 
@@ -140,7 +140,7 @@ class DeclaredResource(Model):
 
     uri: ResourceUri
     """URI of the resource."""
-    id: Annotated[int, Whole(1, 2_147_483_647, "")] | None = None
+    id: Annotated[int, Integer(1, 2_147_483_647, "")] | None = None
     """Numeric ID that all nodes use for the resource. If omitted, the node picks an unused one."""
     reliable: Flag | None = None
     """Whether samples of the resource are delivered reliably.
@@ -162,31 +162,31 @@ class ConduitLimits(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("pendingDeclarations", "declarations"),)
 
-    peers: Annotated[int, Whole(1, 4096, "peers")] = 256
+    peers: Annotated[int, Integer(1, 4096, "peers")] = 256
     """Maximum number of concurrent peers. Further peers are refused."""
-    conduits: Annotated[int, Whole(1, 255, "conduits")] = 16
+    conduits: Annotated[int, Integer(1, 255, "conduits")] = 16
     """Maximum number of conduits received from each peer. Traffic on other conduits is ignored."""
-    declarations: Annotated[int, Whole(16, 1_000_000, "declarations")] = 16_384
+    declarations: Annotated[int, Integer(16, 1_000_000, "declarations")] = 16_384
     """Maximum number of declarations stored per peer. Further declarations are refused."""
-    pending_declarations: Annotated[int, Whole(1, 100_000, "declarations")] = 1024
+    pending_declarations: Annotated[int, Integer(1, 100_000, "declarations")] = 1024
     """Maximum number of declarations in one transaction of a peer. Further declarations are refused."""
-    resources: Annotated[int, Whole(1, 1_000_000, "resources")] = 10_000
+    resources: Annotated[int, Integer(1, 1_000_000, "resources")] = 10_000
     """Maximum number of resources and selections that gRPC clients can declare."""
-    publishers: Annotated[int, Whole(1, 1_000_000, "publishers")] = 10_000
+    publishers: Annotated[int, Integer(1, 1_000_000, "publishers")] = 10_000
     """Maximum number of publishers that gRPC clients can declare."""
-    subscribers: Annotated[int, Whole(1, 1_000_000, "subscribers")] = 10_000
+    subscribers: Annotated[int, Integer(1, 1_000_000, "subscribers")] = 10_000
     """Maximum number of subscribers that gRPC clients can declare."""
-    queries: Annotated[int, Whole(1, 100_000, "queries")] = 1024
+    queries: Annotated[int, Integer(1, 100_000, "queries")] = 1024
     """Maximum number of this node's queries that are awaiting replies."""
-    uri_length: Annotated[int, Whole(16, 4096, "characters")] = 256
+    uri_length: Annotated[int, Integer(16, 4096, "characters")] = 256
     """Maximum length of a URI. Programs built on zhe accept 100 characters, or 40 in small configurations."""
-    queued_samples: Annotated[int, Whole(1, 1_000_000, "samples")] = 16_384
+    queued_samples: Annotated[int, Integer(1, 1_000_000, "samples")] = 16_384
     """Maximum number of samples queued for one gRPC subscriber.
 
     Beyond it the subscriber's `slow` option applies: `SLOW_END` (the default) ends its stream, `SLOW_DROP` drops the
     oldest samples, and `SLOW_HOLD` applies backpressure to the senders.
     """
-    pulled_samples: Annotated[int, Whole(1, 100_000, "samples")] = 64
+    pulled_samples: Annotated[int, Integer(1, 100_000, "samples")] = 64
     """Maximum number of samples buffered for each pull or periodic subscriber. Older samples are dropped."""
     history: Annotated[int, Size("1KB", "1GiB")] = MEBIBYTE
     """Maximum total size of the recent samples of one resource that are retained for late-joining subscribers."""
@@ -204,9 +204,9 @@ class ConduitNodeSpec(ServiceSpec):
         Distinct("peers"),
         Distinct("unicastByPeer", key="peerId"),
         Distinct("resources", key="uri"),
-        GivenFor("spillRef", "congestion.policy", ("spill",)),
+        RequiredWhen("spillRef", "congestion.policy", ("spill",)),
     )
-    transitions: ClassVar[tuple[Transition, ...]] = (Kept("spillRef", "spilled samples are stored in that Spill"),)
+    transitions: ClassVar[tuple[Transition, ...]] = (SetOnce("spillRef", "spilled samples are stored in that Spill"),)
 
     peer_id: OwnPeerId | None = None
     """ID by which peers identify the node, including across restarts.
@@ -214,7 +214,7 @@ class ConduitNodeSpec(ServiceSpec):
     In Kubernetes the first pod uses this ID and each other pod appends its ordinal as one more byte. If omitted, it is
     derived from the resource's UID and the pod's ordinal.
     """
-    replicas: Annotated[int, Whole(1, MOST_NODES, "pods")] = 1
+    replicas: Annotated[int, Integer(1, MOST_NODES, "pods")] = 1
     """Number of node pods in Kubernetes, which form a full mesh.
 
     Nodes do not relay samples, so an external peer needs a session with each pod, through that pod's Service. Outside
@@ -229,28 +229,28 @@ class ConduitNodeSpec(ServiceSpec):
     """Network listeners."""
     external_service: ServiceOptions | None = None
     """Settings of the per-pod Kubernetes Services `NAME-conduit-N`, which exist unless `hostNetwork` is set."""
-    peers: Annotated[Items[PeerPlace], Field(max_length=256)] = ()
+    peers: Annotated[Items[PeerAddress], Field(max_length=256)] = ()
     """Addresses of peers to contact directly, in addition to this resource's pods and the multicast group.
 
     Host names are resolved periodically, and all their addresses are used.
     """
     scouting: Scouting = Scouting()
     """Peer discovery settings."""
-    lease: Annotated[timedelta, Span("0s", "24h")] = timedelta(seconds=5)
+    lease: Annotated[timedelta, Duration("0s", "24h")] = timedelta(seconds=5)
     """Time after this node's last datagram for which peers consider it alive, in steps of 100 ms.
 
     The node sends at least four datagrams per lease. `0s` never expires. Each node is held to the lease that it
     advertises.
     """
-    opening: Opening = Opening()
+    opening: SessionOpening = SessionOpening()
     """Retry settings for opening a session with a peer."""
-    numbers: NumberLength = NumberLength.STANDARD
+    numbers: SequenceNumberWidth = SequenceNumberWidth.STANDARD
     """Width of sequence numbers.
 
     `standard` is 14 bits, as in all zhe implementations. `long` is 28 bits, for networks with long delays; peers that
     do not also use `long` are refused.
     """
-    conduits: Annotated[Items[Conduit], Field(min_length=1, max_length=MOST_CONDUITS)] = (Conduit(), Conduit())
+    conduits: Annotated[Items[Conduit], Field(min_length=1, max_length=MAX_CONDUITS)] = (Conduit(), Conduit())
     """Conduits that send to all peers, numbered from 0.
 
     Each publisher selects one. Each conduit has its own send window, so congestion on one does not block another. All

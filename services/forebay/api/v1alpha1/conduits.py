@@ -1,4 +1,4 @@
-"""Conduit and protocol extension settings of a ConduitNode."""
+"""Conduit, protocol extension and listener settings of a ConduitNode."""
 
 from datetime import timedelta
 from enum import StrEnum
@@ -7,21 +7,21 @@ from typing import Annotated, ClassVar
 from forebay.api.model import Model
 from forebay.api.rules import NotAbove, Rule
 from forebay.api.v1alpha1.spill import MEBIBYTE
-from forebay.api.values import Flag, Number, Size, Span, Text, Whole
+from forebay.api.values import Duration, Flag, Integer, Number, Size, Text
 
 PeerId = Annotated[
-    str, Text(r"^([0-9a-f]{2}){1,16}$", "1 to 16 bytes as pairs of hexadecimal digits, e.g. 0a1b2c", longest=32)
+    str, Text(r"^([0-9a-f]{2}){1,16}$", "1 to 16 bytes as pairs of hexadecimal digits, e.g. 0a1b2c", max_length=32)
 ]
 
 
-class SynchPace(Model):
+class SynchTiming(Model):
     """Timing of SYNCH messages, which request acknowledgements from peers."""
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("interval", "longest"),)
 
-    interval: Annotated[timedelta, Span("1ms", "1m")] = timedelta(milliseconds=10)
+    interval: Annotated[timedelta, Duration("1ms", "1m")] = timedelta(milliseconds=10)
     """Time to wait for an acknowledgement before sending a SYNCH message."""
-    longest: Annotated[timedelta, Span("1ms", "5m")] = timedelta(seconds=1)
+    longest: Annotated[timedelta, Duration("1ms", "5m")] = timedelta(seconds=1)
     """Maximum interval. The interval doubles while no acknowledgement arrives."""
 
 
@@ -30,7 +30,7 @@ class Window(Model):
 
     size: Annotated[int, Size("256B", "256MiB")] = 16_384
     """Maximum size of unacknowledged samples, including their headers."""
-    samples: Annotated[int, Whole(1, 1_000_000, "samples")] = 1600
+    samples: Annotated[int, Integer(1, 1_000_000, "samples")] = 1600
     """Maximum number of unacknowledged samples.
 
     Must be below 8,192 with `numbers: standard`, and in a unicast conduit without `extras.longNumbers`.
@@ -44,15 +44,15 @@ class Conduit(Model):
 
     window: Window = Window()
     """Send window: limits on unacknowledged samples. When it is full, the congestion policy applies."""
-    latency_budget: Annotated[timedelta, Span("0s", "1m")] = timedelta(milliseconds=10)
+    latency_budget: Annotated[timedelta, Duration("0s", "1m")] = timedelta(milliseconds=10)
     """Maximum time that a sample waits to be batched with others in one datagram. `0s` sends immediately."""
-    packet_size: Annotated[int, Whole(128, 65_507, "bytes")] = 1472
+    packet_size: Annotated[int, Integer(128, 65_507, "bytes")] = 1472
     """Maximum size of a datagram."""
-    synch: SynchPace = SynchPace()
+    synch: SynchTiming = SynchTiming()
     """Timing of SYNCH messages, which request acknowledgements from peers."""
-    round_trip: Annotated[timedelta, Span("0s", "1m")] = timedelta(milliseconds=1)
+    round_trip: Annotated[timedelta, Duration("0s", "1m")] = timedelta(milliseconds=1)
     """Estimated round-trip time. Retransmission requests and retransmissions are at least this far apart."""
-    reorder_samples: Annotated[int, Whole(0, 8191, "samples")] = 256
+    reorder_samples: Annotated[int, Integer(0, 8191, "samples")] = 256
     """Maximum number of out-of-order samples buffered per peer. With 0, they are discarded and requested again."""
 
 
@@ -77,13 +77,16 @@ class PeerConduit(UnicastConduit):
     """ID of the peer, as shown by `forebay conduit peers`."""
 
 
-class NumberLength(StrEnum):
+class SequenceNumberWidth(StrEnum):
     """Width of sequence numbers."""
 
     STANDARD = "standard"
     """14 bits."""
     LONG = "long"
     """28 bits."""
+
+
+NumberLength = SequenceNumberWidth  # Former name, kept for compatibility.
 
 
 class Fragments(Model):
@@ -97,7 +100,7 @@ class Fragments(Model):
     """Maximum size of a fragmented sample that the node accepts. Advertised to peers."""
     buffer: Annotated[int, Size("1KB", "1GiB")] = 8 * MEBIBYTE
     """Reassembly memory per peer."""
-    timeout: Annotated[timedelta, Span("100ms", "1h")] = timedelta(seconds=10)
+    timeout: Annotated[timedelta, Duration("100ms", "1h")] = timedelta(seconds=10)
     """Reassembly timeout. An unreliable sample is dropped if its next fragment does not arrive within this time."""
 
 

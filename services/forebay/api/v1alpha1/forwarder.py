@@ -7,7 +7,7 @@ from typing import Annotated, ClassVar, Literal
 from forebay.api.model import Model
 from forebay.api.rules import Immutable, Transition
 from forebay.api.v1alpha1.metadata import BLANKS, WORD, Reference, Resource
-from forebay.api.values import Flag, ParsedText, Span, Text, Whole
+from forebay.api.values import Duration, Flag, Integer, ParsedText, Text
 
 _HOST = rf"(\[[0-9A-Fa-f:.]+\]|[^{BLANKS}:@/?#\[\]]+)"
 TrackerUrl = Annotated[
@@ -15,7 +15,7 @@ TrackerUrl = Annotated[
     Text(
         rf"^(https?://{_HOST}(:[0-9]{{1,5}})?|udp://{_HOST}:[0-9]{{1,5}})([/?][^{BLANKS}#]*)?$",
         "http://HOST:PORT/announce, https://HOST/announce or udp://HOST:PORT, with the tracker's path and query",
-        longest=2048,
+        max_length=2048,
         secret=True,
     ),
 ]
@@ -25,7 +25,7 @@ IpAddress = Annotated[
     ParsedText(
         r"^([0-9]{1,3}(\.[0-9]{1,3}){3}|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$",
         "an IP address, e.g. 203.0.113.7 or 2001:db8::7",
-        longest=45,
+        max_length=45,
         parse=ip_address,
     ),
 ]
@@ -34,22 +34,22 @@ IpAddress = Annotated[
 class FailurePolicy(Model):
     """Per-tracker overrides of the Announcer's retry and suspension settings."""
 
-    suspension: Annotated[timedelta, Span("1s", "24h")] | None = None
+    suspension: Annotated[timedelta, Duration("1s", "24h")] | None = None
     """Time for which the forwarder is suspended after an HTTP 429 response that specifies no retry time.
 
     Defaults to the Announcer's setting.
     """
-    attempts: Annotated[int, Whole(1, 20, "requests")] | None = None
+    attempts: Annotated[int, Integer(1, 20, "requests")] | None = None
     """Maximum number of attempts for a request that fails with a transient error.
 
     Defaults to the Announcer's setting.
     """
-    retry_base: Annotated[timedelta, Span("10ms", "1m")] | None = None
+    retry_base: Annotated[timedelta, Duration("10ms", "1m")] | None = None
     """Base of the exponential backoff: retry n waits this long multiplied by 2^n.
 
     Defaults to the Announcer's setting.
     """
-    fail_threshold: Annotated[int, Whole(0, 1000, "requests")] | None = None
+    fail_threshold: Annotated[int, Integer(0, 1000, "requests")] | None = None
     """Number of consecutive failed requests before the forwarder is disabled. 0 means never.
 
     Defaults to the Announcer's setting.
@@ -67,11 +67,11 @@ class ForwarderSpec(Model):
     """Announcer that forwards announces to this tracker."""
     url: TrackerUrl
     """Announce URL of the tracker (http, https or udp), including its path and query."""
-    host_header: Annotated[str, Text(WORD, "a host name with an optional port", longest=255)] | None = None
+    host_header: Annotated[str, Text(WORD, "a host name with an optional port", max_length=255)] | None = None
     """Value of the HTTP Host header. Defaults to the URL's host, which is always the host that is connected to."""
     external_ip: IpAddress | None = None
     """IP address that the tracker is asked to advertise to peers. If omitted, it uses the request's source address."""
-    timeout: Annotated[timedelta, Span("1s", "5m")] = timedelta(seconds=30)
+    timeout: Annotated[timedelta, Duration("1s", "5m")] = timedelta(seconds=30)
     """Timeout of one request, up to the end of the response."""
     pause: Flag = False
     """Whether forwarding to this tracker is paused. Its pending jobs are retained for up to 3 hours."""

@@ -5,7 +5,7 @@ from typing import Annotated, Any, ClassVar, Literal
 from pydantic import Field, model_validator
 
 from forebay.api.model import Items, Model
-from forebay.api.values import Text, Whole
+from forebay.api.values import Integer, Text
 
 ApiVersion = Literal["forebay.dev/v1alpha1"]
 API_VERSION: ApiVersion = "forebay.dev/v1alpha1"
@@ -24,7 +24,7 @@ Name = Annotated[
 """An RFC 1123 subdomain name."""
 ServiceName = Annotated[
     str,
-    Text(f"^{LABEL}$", "lower-case letters, digits and '-', starting and ending with a letter or digit", longest=40),
+    Text(f"^{LABEL}$", "lower-case letters, digits and '-', starting and ending with a letter or digit", max_length=40),
 ]
 """Prefix of Pod and Service names: an RFC 1123 label, short enough for a suffix."""
 
@@ -50,9 +50,9 @@ class Metadata(Model):
     """Name of the resource, unique within its kind and namespace."""
     namespace: Annotated[str, Text(f"^{LABEL}$", "an RFC 1123 label, e.g. default")] = "default"
     """Namespace of the resource."""
-    uid: Annotated[str, Text(r"^[0-9A-Za-z-]*$", "letters, digits and '-'", longest=64)] = ""
+    uid: Annotated[str, Text(r"^[0-9A-Za-z-]*$", "letters, digits and '-'", max_length=64)] = ""
     """Unique ID of the resource; generated if omitted. Stored messages belong to the name, not to the UID."""
-    generation: Annotated[int, Whole(0, 2**63 - 1, "")] = 0
+    generation: Annotated[int, Integer(0, 2**63 - 1, "")] = 0
     """Sequence number of the spec, incremented by Kubernetes on each change."""
     labels: dict[str, str] = Field(default_factory=dict)
     """Labels. Forebay's services ignore them."""
@@ -63,7 +63,7 @@ class Metadata(Model):
     @classmethod
     def drop_server_fields(cls, value: Any) -> Any:
         """Remove the fields that the API server adds."""
-        return without(value, SERVER_FIELDS)
+        return without_keys(value, SERVER_FIELDS)
 
 
 class ServiceMetadata(Metadata):
@@ -96,7 +96,7 @@ class SecretReference(Model):
     """Key within the Secret's data."""
 
 
-LONGEST_ACCESS = 100
+MAX_ACCESS_RULES = 100
 """Maximum number of rules in an access list, and of methods in one rule."""
 Method = Annotated[str, Text(r"^[A-Za-z0-9_.*?/]+$", "a method name or glob, e.g. Offer or OutfeedService/*")]
 
@@ -106,7 +106,7 @@ class AccessRule(Model):
 
     principal: Annotated[str, Text(WORD, "a name or glob, e.g. *.feeds.example")]
     """Name or glob matched against the DNS and URI subject alternative names of the caller's certificate."""
-    methods: Annotated[Items[Method], Field(min_length=1, max_length=LONGEST_ACCESS)] = ("*",)
+    methods: Annotated[Items[Method], Field(min_length=1, max_length=MAX_ACCESS_RULES)] = ("*",)
     """Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`."""
 
 
@@ -132,7 +132,7 @@ class Resource(Model):
     @classmethod
     def drop_status(cls, value: Any) -> Any:
         """Remove the `status` field."""
-        return without(value, {"status"})
+        return without_keys(value, {"status"})
 
     def manifest(self) -> dict[str, Any]:
         """Return the resource as JSON-compatible data, with all defaults filled in."""
@@ -144,6 +144,6 @@ class Resource(Model):
         return self.kind, self.metadata.namespace, self.metadata.name
 
 
-def without(value: Any, names: frozenset[str] | set[str]) -> Any:
+def without_keys(value: Any, names: frozenset[str] | set[str]) -> Any:
     """Return a copy of a dict without the given keys, or any other value unchanged."""
     return {key: item for key, item in value.items() if key not in names} if isinstance(value, dict) else value

@@ -6,7 +6,7 @@ from typing import Annotated, Any, ClassVar, Literal
 from pydantic import Field
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Differ, Distinct, Immutable, NotAbove, NotWith, Rule, Transition
+from forebay.api.rules import ConflictsWith, Distinct, Immutable, NotAbove, NotEqual, Rule, Transition
 from forebay.api.v1alpha1.metadata import Reference, Resource, ServiceMetadata
 from forebay.api.v1alpha1.peer_settings import Pattern, PeerDefaults
 from forebay.api.v1alpha1.service import (
@@ -20,7 +20,7 @@ from forebay.api.v1alpha1.service import (
 )
 from forebay.api.v1alpha1.spill import GIBIBYTE
 from forebay.api.v1alpha1.workload import ServiceSpec, VolumeOptions
-from forebay.api.values import Flag, Size, Span, Text
+from forebay.api.values import Duration, Flag, Size, Text
 
 
 class NntpListener(Model):
@@ -40,9 +40,9 @@ class OutfeedListeners(Model):
     """Network listeners of an Outfeed."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
-        Differ("nntp.port", "grpc.port"),
-        Differ("health.port", "grpc.port"),
-        Differ("health.port", "nntp.port"),
+        NotEqual("nntp.port", "grpc.port"),
+        NotEqual("health.port", "grpc.port"),
+        NotEqual("health.port", "nntp.port"),
     )
 
     grpc: GrpcListener = GrpcListener()
@@ -63,7 +63,7 @@ class OutfeedStorage(VolumeOptions):
 
     If the log reaches it while the Spill is unavailable, the service stops accepting articles.
     """
-    detached_retention: Annotated[timedelta, Span("1s", "365d")] = timedelta(days=7)
+    detached_retention: Annotated[timedelta, Duration("1s", "365d")] = timedelta(days=7)
     """Retention period for the articles of a Peerfeed that was removed from the configuration.
 
     Only time during which the service runs is counted.
@@ -73,7 +73,7 @@ class OutfeedStorage(VolumeOptions):
 class History(Model):
     """Duplicate detection by message-id."""
 
-    remember: Annotated[timedelta, Span("1h", "365d")] = timedelta(days=10)
+    remember: Annotated[timedelta, Duration("1h", "365d")] = timedelta(days=10)
     """Time for which a message-id is remembered."""
     reject_old: Flag = True
     """Whether to reject articles dated earlier than the `remember` period, which cannot be checked for duplicates."""
@@ -94,7 +94,7 @@ class NamedPatterns(Model):
     """A named list of newsgroup patterns."""
 
     name: Annotated[
-        str, Text(r"^[A-Za-z][A-Za-z0-9_]*$", "letters, digits and '_', starting with a letter", longest=63)
+        str, Text(r"^[A-Za-z][A-Za-z0-9_]*$", "letters, digits and '_', starting with a letter", max_length=63)
     ]
     """Name of the list."""
     groups: Annotated[Items[Pattern], Field(min_length=1, max_length=100)]
@@ -107,7 +107,7 @@ class OutfeedSpec(ServiceSpec):
     rules: ClassVar[tuple[Rule, ...]] = (
         Distinct("clients"),
         Distinct("patterns", "name"),
-        NotWith("service.type", ("NodePort", "LoadBalancer"), "listeners.nntp", "NNTP has no authentication"),
+        ConflictsWith("service.type", ("NodePort", "LoadBalancer"), "listeners.nntp", "NNTP has no authentication"),
     )
     transitions: ClassVar[tuple[Transition, ...]] = (
         Immutable("spillRef", "the peers' backlogs are stored in that Spill"),

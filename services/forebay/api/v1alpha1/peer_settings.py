@@ -1,4 +1,4 @@
-"""Article filters of a Peerfeed: newsgroups, distributions, article types, originators and hash ranges."""
+"""Settings of a Peerfeed: article filters, connections, queueing and schedule."""
 
 from datetime import timedelta
 from enum import StrEnum
@@ -7,10 +7,10 @@ from typing import Annotated, ClassVar
 from pydantic import Field
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Distinct, NotAbove, Rule, SomePositive
+from forebay.api.rules import Distinct, HasPositivePattern, NotAbove, Rule
 from forebay.api.v1alpha1.metadata import BLANKS, WORD, SecretReference
 from forebay.api.v1alpha1.service import Port
-from forebay.api.values import Flag, Number, Size, Span, Text, Whole
+from forebay.api.values import Duration, Flag, Integer, Number, Size, Text
 
 Pattern = Annotated[
     str,
@@ -18,7 +18,7 @@ Pattern = Annotated[
         # The alternatives must not overlap, or a long input could backtrack exponentially.
         rf"^[!@]?(\\[^{BLANKS}]|\[\^?(\]|[^\]{BLANKS},^])[^\]{BLANKS},]*\]|[^{BLANKS},\\\[!@])+$",
         "one pattern per item, with balanced brackets, e.g. misc.*, !misc.jobs or @*.binaries",
-        longest=512,
+        max_length=512,
     ),
 ]
 Distribution = Annotated[str, Text(rf"^!?[^{BLANKS},!@/]+$", "one distribution per item, e.g. world or !local")]
@@ -36,7 +36,7 @@ PathIdentity = Annotated[str, Text(r"^[0-9A-Za-z._:-]+$", "a path identity, e.g.
 class Originators(Model):
     """Filter on the site that injected an article: the first word of Injection-Info, or else of X-Trace."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (SomePositive("patterns"),)
+    rules: ClassVar[tuple[Rule, ...]] = (HasPositivePattern("patterns"),)
 
     patterns: Annotated[Items[Pattern], Field(min_length=1)]
     """Uwildmat patterns matched against the first word of the Injection-Info header, or else of X-Trace.
@@ -61,13 +61,13 @@ class HashShare(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("first", "last"), NotAbove("last", "modulus"))
 
-    first: Annotated[int, Whole(1, 1_000_000, "")]
+    first: Annotated[int, Integer(1, 1_000_000, "")]
     """First bucket of the range. An article's bucket is its message-id hash modulo `modulus`, plus one."""
-    last: Annotated[int, Whole(1, 1_000_000, "")]
+    last: Annotated[int, Integer(1, 1_000_000, "")]
     """Last bucket of the range, inclusive."""
-    modulus: Annotated[int, Whole(1, 1_000_000, "")]
+    modulus: Annotated[int, Integer(1, 1_000_000, "")]
     """Total number of buckets."""
-    offset: Annotated[int, Whole(0, 12, "bytes")] = 0
+    offset: Annotated[int, Integer(0, 12, "bytes")] = 0
     """Byte offset of the 32 bits taken from the MD5 digest, counted from the least significant end."""
     method: HashMethod = HashMethod.MD5
     """Hash function.
@@ -110,7 +110,7 @@ class PasswordSource(Model):
 class Auth(Model):
     """Credentials for the peer, sent with AUTHINFO USER and PASS (RFC 4643)."""
 
-    username: Annotated[str, Text(WORD, "a user name without spaces", longest=128)]
+    username: Annotated[str, Text(WORD, "a user name without spaces", max_length=128)]
     """User name."""
     password_from: PasswordSource
     """Source of the password."""
@@ -148,7 +148,7 @@ class PeerTls(Model):
     """Whether to verify the peer's certificate. Without verification, anyone can impersonate the peer."""
 
 
-class Growth(StrEnum):
+class ConnectionScaling(StrEnum):
     """Method of scaling the number of connections up to `max`."""
 
     FREE = "free"
@@ -167,14 +167,14 @@ class Connections(Model):
     inherits: ClassVar[bool] = True
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("low", "high"),)
 
-    max: Annotated[int, Whole(1, 100, "connections")] = 2
+    max: Annotated[int, Integer(1, 100, "connections")] = 2
     """Maximum number of connections. While all are busy and articles are waiting, one is added per second."""
-    initial: Annotated[int, Whole(0, 100, "connections")] = 1
+    initial: Annotated[int, Integer(0, 100, "connections")] = 1
     """Number of connections opened at startup even if no articles are waiting, up to the current limit.
 
     They are closed when idle, like any other. With 0, none is opened until there is an article to send.
     """
-    growth: Growth = Growth.FREE
+    growth: ConnectionScaling = ConnectionScaling.FREE
     """Method of scaling up to `max`.
 
     `free` adds connections on demand, `rate` only while they increase throughput, and `queue` by the utilization of the
@@ -189,7 +189,7 @@ class Connections(Model):
 
     Higher values react more slowly.
     """
-    start_delay: Annotated[timedelta, Span("0s", "1h")] = timedelta(0)
+    start_delay: Annotated[timedelta, Duration("0s", "1h")] = timedelta(0)
     """Delay before the first connection after the service starts or the peer is added."""
 
 
@@ -215,22 +215,22 @@ class Reconnect(Model):
     inherits: ClassVar[bool] = True
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("initial", "maximum"),)
 
-    initial: Annotated[timedelta, Span("100ms", "1h")] = timedelta(seconds=2)
+    initial: Annotated[timedelta, Duration("100ms", "1h")] = timedelta(seconds=2)
     """Delay before the first retry. It doubles after each failure and is randomly shortened."""
-    maximum: Annotated[timedelta, Span("100ms", "1d")] = timedelta(minutes=5)
+    maximum: Annotated[timedelta, Duration("100ms", "1d")] = timedelta(minutes=5)
     """Maximum delay between retries."""
 
 
 class Timeouts(Model):
     """Connection timeouts."""
 
-    connect: Annotated[timedelta, Span("100ms", "10m")] = timedelta(seconds=10)
+    connect: Annotated[timedelta, Duration("100ms", "10m")] = timedelta(seconds=10)
     """Timeout for connecting and receiving the greeting."""
-    response: Annotated[timedelta, Span("100ms", "1h")] = timedelta(minutes=5)
+    response: Annotated[timedelta, Duration("100ms", "1h")] = timedelta(minutes=5)
     """Timeout for the next response while a command is outstanding."""
-    idle: Annotated[timedelta, Span("1s", "1d")] = timedelta(minutes=10)
+    idle: Annotated[timedelta, Duration("1s", "1d")] = timedelta(minutes=10)
     """Time after which an idle connection is closed."""
-    lifetime: Annotated[timedelta, Span("1m", "365d")] = timedelta(days=1)
+    lifetime: Annotated[timedelta, Duration("1m", "365d")] = timedelta(days=1)
     """Maximum age of a connection. The host name is resolved again for its replacement."""
 
 
@@ -260,10 +260,10 @@ class Network(Model):
     pacing_rate: Annotated[int, Size("1KB", "4GB")] | None = None
     """Maximum bytes per second on each connection, paced by the kernel. Unlimited if omitted."""
     congestion_control: (
-        Annotated[str, Text(r"^[a-z][a-z0-9_]*$", "an algorithm name, e.g. bbr or cubic", longest=15)] | None
+        Annotated[str, Text(r"^[a-z][a-z0-9_]*$", "an algorithm name, e.g. bbr or cubic", max_length=15)] | None
     ) = None
     """TCP congestion control algorithm, which the kernel must provide. Defaults to the kernel's setting."""
-    dscp: Annotated[int, Whole(0, 63, "")] | None = None
+    dscp: Annotated[int, Integer(0, 63, "")] | None = None
     """DSCP value of outgoing packets (RFC 2474); 8 marks low-priority bulk traffic.
 
     If omitted, packets are not marked.
@@ -275,7 +275,7 @@ class Network(Model):
 class Queue(Model):
     """In-memory queue of articles for a peer."""
 
-    size: Annotated[int, Whole(10, 1_000_000, "articles")] = 2000
+    size: Annotated[int, Integer(10, 1_000_000, "articles")] = 2000
     """Maximum number of articles in the queue."""
     spill_fraction: Annotated[float, Number(0.05, 1, "")] = 0.5
     """Fraction of a full queue that is moved to the backlog at once, oldest first."""
@@ -297,14 +297,14 @@ class PeerBacklog(Model):
     """
     rotate_bytes: Annotated[int, Size("1KB", "1GB")] = 10_000_000
     """Size at which a backlog stream is closed and a new one started, provided that it is older than `rotateAge`."""
-    rotate_age: Annotated[timedelta, Span("1s", "1d")] = timedelta(minutes=5)
+    rotate_age: Annotated[timedelta, Duration("1s", "1d")] = timedelta(minutes=5)
     """Minimum time for which a backlog stream stays open."""
     max_bytes: Annotated[int, Size("4KB", "1TB")] | None = None
     """Maximum total size of the backlog, at about 70 bytes per entry.
 
     The oldest entries beyond it are dropped. No limit if omitted.
     """
-    max_age: Annotated[timedelta, Span("1m", "365d")] | None = None
+    max_age: Annotated[timedelta, Duration("1m", "365d")] | None = None
     """Maximum age of an article in the backlog. Older articles are not sent. No limit if omitted."""
 
 
@@ -314,26 +314,26 @@ class Deferral(Model):
     inherits: ClassVar[bool] = True
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("minAge", "longest"),)
 
-    min_age: Annotated[timedelta, Span("1s", "1d")] = timedelta(seconds=30)
+    min_age: Annotated[timedelta, Duration("1s", "1d")] = timedelta(seconds=30)
     """Delay before deferred articles are offered again."""
     factor: Annotated[float, Number(1, 100, "")] = 1.0
     """Multiplier applied to the delay each time the same articles are deferred again and no others are."""
-    longest: Annotated[timedelta, Span("1s", "1d")] = timedelta(hours=1)
+    longest: Annotated[timedelta, Duration("1s", "1d")] = timedelta(hours=1)
     """Maximum delay that `factor` can produce."""
-    max_tries: Annotated[int, Whole(1, 65_535, "attempts")] | None = None
+    max_tries: Annotated[int, Integer(1, 65_535, "attempts")] | None = None
     """Number of deferrals after which an article is dead-lettered. No limit if omitted."""
-    max_age: Annotated[timedelta, Span("1m", "365d")] | None = None
+    max_age: Annotated[timedelta, Duration("1m", "365d")] | None = None
     """Age after which an article is dead-lettered on its next deferral. No limit if omitted."""
 
 
 class DeadLetter(Model):
     """Retry limit for articles that the peer answers with an error."""
 
-    max_tries: Annotated[int, Whole(1, 1000, "attempts")] = 3
+    max_tries: Annotated[int, Integer(1, 1000, "attempts")] = 3
     """Number of error responses after which an article is dead-lettered."""
 
 
-TimeOfDay = Annotated[str, Text(r"^([01][0-9]|2[0-3]):[0-5][0-9]$", "a quoted time of day, e.g. '22:30'", longest=5)]
+TimeOfDay = Annotated[str, Text(r"^([01][0-9]|2[0-3]):[0-5][0-9]$", "a quoted time of day, e.g. '22:30'", max_length=5)]
 
 
 class Weekday(StrEnum):
@@ -365,31 +365,31 @@ class FeedHours(Model):
     windows: Annotated[Items[FeedWindow], Field(min_length=1, max_length=50)]
     """Time windows during which the peer is fed."""
     zone: Annotated[
-        str, Text(r"^[A-Za-z][A-Za-z0-9_+-]*(/[A-Za-z0-9_+-]+)*$", "a time zone, e.g. UTC or Europe/Berlin", longest=64)
+        str, Text(r"^[A-Za-z][A-Za-z0-9_+-]*(/[A-Za-z0-9_+-]+)*$", "a time zone, e.g. UTC or Europe/Berlin", max_length=64)
     ] = "UTC"
     """Time zone of the windows."""
 
 
-TRAIT_RULES: tuple[Rule, ...] = (
+PEER_SETTINGS_RULES: tuple[Rule, ...] = (
     NotAbove("minSize", "maxSize"),
     NotAbove("minCrossposts", "maxCrossposts"),
     NotAbove("minHops", "maxHops"),
-    SomePositive("groups"),
-    SomePositive("requiredGroups"),
+    HasPositivePattern("groups"),
+    HasPositivePattern("requiredGroups"),
     Distinct("distributions"),
     Distinct("excludePath"),
     Distinct("articleTypes"),
 )
 
 
-class PeerTraits(Model):
+class PeerSettings(Model):
     """Inheritable filter and delivery settings of a peer.
 
     An unset field takes its value from the Outfeed's `defaults`, and otherwise from the default declared here.
     """
 
     inherits: ClassVar[bool] = True
-    rules: ClassVar[tuple[Rule, ...]] = TRAIT_RULES
+    rules: ClassVar[tuple[Rule, ...]] = PEER_SETTINGS_RULES
 
     port: Port = 119
     """Port of the peer's hosts. Ignored with `target`, whose own NNTP port is used."""
@@ -399,7 +399,7 @@ class PeerTraits(Model):
     """Credentials for the peer (AUTHINFO USER and PASS). If omitted, none are sent."""
     connections: Connections = Connections()
     """Number and scaling of connections to the peer."""
-    window: Annotated[int, Whole(1, 10_000, "commands")] = 400
+    window: Annotated[int, Integer(1, 10_000, "commands")] = 400
     """Maximum number of unanswered commands per connection."""
     compress: Flag = False
     """Whether to use COMPRESS DEFLATE if the peer offers it. Compression costs CPU time on both sides."""
@@ -433,23 +433,23 @@ class PeerTraits(Model):
     """Minimum size of an article to send. No limit if omitted."""
     max_size: Annotated[int, Size("1B", "64MiB")] | None = None
     """Maximum size of an article to send. No limit if omitted."""
-    min_crossposts: Annotated[int, Whole(1, 1000, "newsgroups")] | None = None
+    min_crossposts: Annotated[int, Integer(1, 1000, "newsgroups")] | None = None
     """Minimum number of newsgroups that an article must be posted to. No limit if omitted."""
-    max_crossposts: Annotated[int, Whole(1, 1000, "newsgroups")] | None = None
+    max_crossposts: Annotated[int, Integer(1, 1000, "newsgroups")] | None = None
     """Maximum number of newsgroups that an article may be posted to. No limit if omitted."""
-    max_followups: Annotated[int, Whole(0, 1000, "newsgroups")] | None = None
+    max_followups: Annotated[int, Integer(0, 1000, "newsgroups")] | None = None
     """Maximum number of followup newsgroups: those in Followup-To, or the article's own if it has no such header.
 
     No limit if omitted.
     """
-    max_spread: Annotated[int, Whole(1, 1_000_000, "")] | None = None
+    max_spread: Annotated[int, Integer(1, 1_000_000, "")] | None = None
     """Maximum of the number of newsgroups plus the square of the number of followup newsgroups.
 
     For example, 30 allows 5 newsgroups without Followup-To, or 29 with followups to one newsgroup. No limit if omitted.
     """
-    min_hops: Annotated[int, Whole(1, 1000, "sites")] | None = None
+    min_hops: Annotated[int, Integer(1, 1000, "sites")] | None = None
     """Minimum number of sites in an article's Path header. No limit if omitted."""
-    max_hops: Annotated[int, Whole(1, 1000, "sites")] | None = None
+    max_hops: Annotated[int, Integer(1, 1000, "sites")] | None = None
     """Maximum number of sites in an article's Path header. No limit if omitted."""
     article_types: Items[ArticleType] = ()
     """Article types to send.
@@ -460,7 +460,7 @@ class PeerTraits(Model):
     """
     originators: Originators | None = None
     """Filter on the site that injected an article. If omitted, all originators are allowed."""
-    delay: Annotated[timedelta, Span("0s", "30d")] = timedelta(0)
+    delay: Annotated[timedelta, Duration("0s", "30d")] = timedelta(0)
     """Time to hold an article after its arrival, during which the peer may receive it from elsewhere.
 
     Held articles stay in the Outfeed's feed log and count against its `storage.logLimit`.
@@ -488,5 +488,5 @@ class PeerTraits(Model):
     """
 
 
-class PeerDefaults(PeerTraits):
+class PeerDefaults(PeerSettings):
     """Default settings for all Peerfeeds of an Outfeed."""

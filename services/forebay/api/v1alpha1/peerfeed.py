@@ -3,13 +3,13 @@
 from typing import Any, ClassVar, Literal
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Differ, Distinct, ExactlyOne, Immutable, Rule, Transition
+from forebay.api.rules import Distinct, ExactlyOne, Immutable, NotEqual, Rule, Transition
 from forebay.api.v1alpha1.metadata import Reference, Resource
-from forebay.api.v1alpha1.peer_settings import TRAIT_RULES, HashRange, Host, PathIdentity, PeerTraits
+from forebay.api.v1alpha1.peer_settings import PEER_SETTINGS_RULES, HashRange, Host, PathIdentity, PeerSettings
 from forebay.api.values import Flag
 
 
-class PeerPlace(Model):
+class PeerIdentity(Model):
     """Fields that identify a peer and cannot be inherited from the Outfeed's defaults."""
 
     outfeed_ref: Reference
@@ -29,14 +29,14 @@ class PeerPlace(Model):
     """Whether the feed is paused. No connections are opened, and articles accumulate in the backlog."""
 
 
-class PeerfeedSpec(PeerTraits, PeerPlace):
+class PeerfeedSpec(PeerSettings, PeerIdentity):
     """Desired state of a Peerfeed."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
         ExactlyOne(("hosts", "target")),
-        Differ("target.name", "outfeedRef.name"),
+        NotEqual("target.name", "outfeedRef.name"),
         Distinct("pathIdentity"),
-        *TRAIT_RULES,
+        *PEER_SETTINGS_RULES,
     )
     transitions: ClassVar[tuple[Transition, ...]] = (Immutable("outfeedRef", "its backlog belongs to that Outfeed"),)
 

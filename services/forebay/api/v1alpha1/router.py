@@ -6,7 +6,7 @@ from typing import Annotated, ClassVar, Literal
 from pydantic import Field
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Differ, Distinct, Kept, NotAbove, Rule, Transition
+from forebay.api.rules import Distinct, NotAbove, NotEqual, Rule, SetOnce, Transition
 from forebay.api.v1alpha1.metadata import WORD, Reference, Resource, SecretReference, ServiceMetadata
 from forebay.api.v1alpha1.service import (
     Access,
@@ -19,11 +19,11 @@ from forebay.api.v1alpha1.service import (
 )
 from forebay.api.v1alpha1.spill import GIBIBYTE, MEBIBYTE
 from forebay.api.v1alpha1.workload import ServiceOptions, ServiceSpec
-from forebay.api.values import Size, Span, Text, Whole
+from forebay.api.values import Duration, Integer, Size, Text
 
-MOST_PEERS = 64
+MAX_PEERS = 64
 """Maximum number of routers in one domain, which form a full mesh."""
-MOST_RULES, MOST_NAMES = 200, 20
+MAX_RULES, MAX_NAMES = 200, 20
 """Maximum rules per access list and names per rule, to stay within the API server's CEL cost budget."""
 _PORT = "[1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]"
 Domain = Annotated[
@@ -31,7 +31,7 @@ Domain = Annotated[
     Text(
         r"^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$",
         "lower-case letters, digits, '.' and '-', starting and ending with a letter or digit",
-        longest=63,
+        max_length=63,
     ),
 ]
 RouterAddress = Annotated[
@@ -39,12 +39,12 @@ RouterAddress = Annotated[
     Text(
         rf"^([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|\[[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*\]):({_PORT})$",
         "HOST:PORT of a router, e.g. chat.example.com:7720 or [2001:db8::7]:7720",
-        longest=300,
+        max_length=300,
     ),
 ]
 Principal = Annotated[str, Text(WORD, "a name or glob, e.g. *.chat.example")]
 ThreadGlob = Annotated[str, Text(r"^[A-Za-z0-9_.:/+*?\[\]!-]+$", "a thread name or glob, e.g. chat.*")]
-DomainGlob = Annotated[str, Text(r"^[a-z0-9.*?\[\]!-]+$", "a domain or glob, e.g. *.example", longest=63)]
+DomainGlob = Annotated[str, Text(r"^[a-z0-9.*?\[\]!-]+$", "a domain or glob, e.g. *.example", max_length=63)]
 
 
 class RouterGrpcListener(GrpcListener):
@@ -82,7 +82,7 @@ class UdpListener(Model):
 class RouterListeners(Model):
     """Network listeners of a Router."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (Differ("health.port", "grpc.port"),)
+    rules: ClassVar[tuple[Rule, ...]] = (NotEqual("health.port", "grpc.port"),)
 
     grpc: RouterGrpcListener = RouterGrpcListener()
     """gRPC listener for processes and for links from other routers."""
@@ -95,9 +95,9 @@ class RouterListeners(Model):
 class Heartbeat(Model):
     """Failure detection for processes and linked routers."""
 
-    interval: Annotated[timedelta, Span("100ms", "1m")] = timedelta(seconds=1)
+    interval: Annotated[timedelta, Duration("100ms", "1m")] = timedelta(seconds=1)
     """Interval between heartbeats, in both directions. Processes receive this value when they attach."""
-    missed: Annotated[int, Whole(2, 100, "heartbeats")] = 3
+    missed: Annotated[int, Integer(2, 100, "heartbeats")] = 3
     """Number of missed heartbeats after which a process is considered crashed.
 
     All domains are then notified of its threads' names.
@@ -124,12 +124,12 @@ class RouterQueues(Model):
 class LinkRetry(Model):
     """Retransmission settings of a link."""
 
-    attempts: Annotated[int, Whole(1, 100, "attempts")] = 5
+    attempts: Annotated[int, Integer(1, 100, "attempts")] = 5
     """Number of retransmissions of an unacknowledged message before it is rerouted.
 
     If there is no other route, it is dropped with the notice `skal-drop-no-network`.
     """
-    interval: Annotated[timedelta, Span("10ms", "1m")] = timedelta(milliseconds=500)
+    interval: Annotated[timedelta, Duration("10ms", "1m")] = timedelta(milliseconds=500)
     """Interval between attempts. A broken link has `attempts` times `interval` to recover."""
 
 
@@ -141,7 +141,7 @@ class NameAccess(Model):
 
     `*` also matches processes without a certificate.
     """
-    names: Annotated[Items[ThreadGlob], Field(min_length=1, max_length=MOST_NAMES)]
+    names: Annotated[Items[ThreadGlob], Field(min_length=1, max_length=MAX_NAMES)]
     """Allowed thread names or globs, without the domain."""
 
 
@@ -150,7 +150,7 @@ class DomainAccess(Model):
 
     domain: DomainGlob
     """Domain or glob matched against the domain that the remote router claims."""
-    principals: Annotated[Items[Principal], Field(min_length=1, max_length=MOST_NAMES)] = ("*",)
+    principals: Annotated[Items[Principal], Field(min_length=1, max_length=MAX_NAMES)] = ("*",)
     """Names or globs matched against the remote router's certificate.
 
     `*` also matches routers without a certificate, which includes all that link over UDP.
@@ -161,16 +161,16 @@ class RouterSpec(ServiceSpec):
     """Desired state of a Router."""
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("clients"), Distinct("peers"))
-    transitions: ClassVar[tuple[Transition, ...]] = (Kept("spillRef", "spilled messages are stored in that Spill"),)
+    transitions: ClassVar[tuple[Transition, ...]] = (SetOnce("spillRef", "spilled messages are stored in that Spill"),)
 
     domain: Domain = "local"
     """Domain name: the part after `@` in thread names. A change requires a restart, which the operator performs."""
-    replicas: Annotated[int, Whole(1, 32, "pods")] = 1
+    replicas: Annotated[int, Integer(1, 32, "pods")] = 1
     """Number of router pods in Kubernetes, which form a full mesh.
 
     A process can attach to any of them. Outside Kubernetes one router runs, and `peers` lists the others.
     """
-    peers: Annotated[Items[RouterAddress], Field(max_length=MOST_PEERS)] = ()
+    peers: Annotated[Items[RouterAddress], Field(max_length=MAX_PEERS)] = ()
     """Addresses of other routers of the same domain, in addition to this resource's pods.
 
     The list may include the router's own address, so that all routers can share it.
@@ -193,15 +193,15 @@ class RouterSpec(ServiceSpec):
     """Spill that stores messages beyond `queues.limit` and returns them in order. If omitted, see `queues.limit`."""
     memory: Annotated[int, Size("128MiB", "1TiB")] = GIBIBYTE
     """Memory limit of the container in Kubernetes."""
-    max_processes: Annotated[int, Whole(1, 100_000, "processes")] = 10_000
+    max_processes: Annotated[int, Integer(1, 100_000, "processes")] = 10_000
     """Maximum number of processes attached to one router. Further processes are asked to attach to another."""
-    max_threads: Annotated[int, Whole(1, 10_000_000, "threads")] = 1_000_000
+    max_threads: Annotated[int, Integer(1, 10_000_000, "threads")] = 1_000_000
     """Maximum number of threads in the domain, at about 500 bytes of memory each."""
     retry: LinkRetry = LinkRetry()
     """Retransmission settings for links within the domain and for incoming links."""
-    names: Annotated[Items[NameAccess], Field(max_length=MOST_RULES)] = ()
+    names: Annotated[Items[NameAccess], Field(max_length=MAX_RULES)] = ()
     """Rules that restrict which thread names each principal can register. If empty, all names are allowed."""
-    domains: Annotated[Items[DomainAccess], Field(max_length=MOST_RULES)] = ()
+    domains: Annotated[Items[DomainAccess], Field(max_length=MAX_RULES)] = ()
     """Rules that restrict which routers can link to this one, by domain, including its own.
 
     If empty, any router with a valid certificate can link.

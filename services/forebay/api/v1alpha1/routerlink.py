@@ -6,10 +6,10 @@ from typing import Annotated, ClassVar, Literal
 from pydantic import Field
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Distinct, Immutable, OnlyFor, Rule, Transition
+from forebay.api.rules import AllowedWhen, Distinct, Immutable, Rule, Transition
 from forebay.api.v1alpha1.metadata import Reference, Resource
 from forebay.api.v1alpha1.router import Domain, LinkRetry, RouterAddress
-from forebay.api.values import Flag, Text, Whole
+from forebay.api.values import Flag, Integer, Text
 
 
 class LinkTransport(StrEnum):
@@ -24,14 +24,14 @@ class LinkTransport(StrEnum):
 class LinkTls(Model):
     """TLS overrides for a link."""
 
-    server_name: Annotated[str, Text(r"^[0-9A-Za-z]([0-9A-Za-z.-]*[0-9A-Za-z])?$", "a host name", longest=253)]
+    server_name: Annotated[str, Text(r"^[0-9A-Za-z]([0-9A-Za-z.-]*[0-9A-Za-z])?$", "a host name", max_length=253)]
     """Name expected in the remote router's certificate, if it differs from the host in its address."""
 
 
 class RouterLinkSpec(Model):
     """Desired state of a RouterLink."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (Distinct("addresses"), OnlyFor("tls", "transport", ("grpc",)))
+    rules: ClassVar[tuple[Rule, ...]] = (Distinct("addresses"), AllowedWhen("tls", "transport", ("grpc",)))
     transitions: ClassVar[tuple[Transition, ...]] = (Immutable("routerRef", "its messages are queued in that Router"),)
 
     router_ref: Reference
@@ -51,7 +51,7 @@ class RouterLinkSpec(Model):
     """
     retry: LinkRetry = LinkRetry()
     """Retransmission settings of the link."""
-    cost: Annotated[int, Whole(1, 1_000_000, "")] = 1
+    cost: Annotated[int, Integer(1, 1_000_000, "")] = 1
     """Routing cost. Messages take the available route with the lowest total cost."""
     tls: LinkTls | None = None
     """TLS overrides for this link. The trusted CAs are those in `ca.crt` of the Router's certificate."""

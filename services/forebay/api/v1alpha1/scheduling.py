@@ -4,13 +4,13 @@ from enum import StrEnum
 from typing import Annotated
 
 from forebay.api.model import Items, Model
-from forebay.api.values import PlainText, StringMap, Whole
+from forebay.api.values import Integer, PlainText, StringMap
 
 Key = Annotated[str, PlainText(317)]
 """A label key: a prefix of up to 253 characters, a slash and a name."""
 Word = Annotated[str, PlainText(253)]
-Weight = Annotated[int, Whole(1, 100, "")]
-Count = Annotated[int, Whole(1, 2**31 - 1, "")]
+Weight = Annotated[int, Integer(1, 100, "")]
+Count = Annotated[int, Integer(1, 2**31 - 1, "")]
 Labels = Annotated[dict[str, str], StringMap()]
 
 
@@ -172,7 +172,7 @@ class Toleration(Model):
     """The value of the taint."""
     effect: TaintEffect | None = None
     """The effect of the taint. Default: any."""
-    toleration_seconds: Annotated[int, Whole(0, 2**31 - 1, "seconds")] | None = None
+    toleration_seconds: Annotated[int, Integer(0, 2**31 - 1, "seconds")] | None = None
     """Time for which the pod stays on a node with a `NoExecute` taint. Default: forever."""
 
 

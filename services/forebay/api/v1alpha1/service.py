@@ -5,10 +5,10 @@ from typing import Annotated
 from pydantic import Field
 
 from forebay.api.model import Items, Model
-from forebay.api.v1alpha1.metadata import LABEL, LONGEST_ACCESS, AccessRule, NamedSecret
-from forebay.api.values import Text, Whole
+from forebay.api.v1alpha1.metadata import LABEL, MAX_ACCESS_RULES, AccessRule, NamedSecret
+from forebay.api.values import Integer, Text
 
-Port = Annotated[int, Whole(1, 65535, "")]
+Port = Annotated[int, Integer(1, 65535, "")]
 BindAddress = Annotated[
     str,
     Text(
@@ -16,11 +16,11 @@ BindAddress = Annotated[
         "an IP address or host name without a port, e.g. 127.0.0.1 or ::",
     ),
 ]
-Access = Annotated[Items[AccessRule], Field(max_length=LONGEST_ACCESS)]
+Access = Annotated[Items[AccessRule], Field(max_length=MAX_ACCESS_RULES)]
 """Authorization rules for gRPC calls over TLS."""
 ClientName = Annotated[
     str,
-    Text(f"^{LABEL}$", "lower-case letters, digits and '-', starting and ending with a letter or digit", longest=63),
+    Text(f"^{LABEL}$", "lower-case letters, digits and '-', starting and ending with a letter or digit", max_length=63),
 ]
 """A name for which the operator issues a client certificate."""
 

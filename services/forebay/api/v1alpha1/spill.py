@@ -5,10 +5,10 @@ from enum import StrEnum
 from typing import Annotated, ClassVar, Literal
 
 from forebay.api.model import Model
-from forebay.api.rules import ExactlyOne, Paired, Rule, Settled, Transition
+from forebay.api.rules import DeterminedBy, ExactlyOne, FixedPresence, Rule, Transition
 from forebay.api.v1alpha1.metadata import BLANKS, WORD, Resource, SecretReference, ServiceMetadata
 from forebay.api.v1alpha1.workload import PodOptions, VolumeOptions
-from forebay.api.values import Size, Span, Text
+from forebay.api.values import Duration, Size, Text
 
 MEBIBYTE = 1024**2
 GIBIBYTE = 1024**3
@@ -18,7 +18,7 @@ URL_PATTERN = (
     rf"^(rediss?://{HOST}(/[0-9]*)?|rediss?\+sentinel://{HOSTS}/{HOST}(/[0-9]*)?|rediss?\+cluster://{HOSTS}/?"
     rf"|unix:///[^{BLANKS}@]+)$"
 )
-URL_FORM = (
+URL_FORMAT = (
     "redis://HOST:PORT/DB, redis+sentinel://HOST:PORT,HOST:PORT/SERVICE/DB, redis+cluster://HOST:PORT,HOST:PORT, each "
     "with rediss for TLS, or unix:///PATH; put a URL with a password or options in a Secret and set urlFrom"
 )
@@ -84,7 +84,7 @@ class ManagedSpill(VolumeOptions):
 
     When it is full, appends fail and the services keep the entries on their own disks.
     """
-    image: Annotated[str, Text(WORD, "a container image name", longest=512)] | None = None
+    image: Annotated[str, Text(WORD, "a container image name", max_length=512)] | None = None
     """Container image of the server in Kubernetes. Defaults to Forebay's image."""
     pod: PodOptions | None = None
     """Metadata, placement and identity of the server's pod in Kubernetes. A change restarts the pod."""
@@ -95,11 +95,13 @@ class SpillSpec(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = (
         ExactlyOne(("managed", "url", "urlFrom")),
-        Paired("durability", "persistence", (("optional", "everysec"),)),
+        DeterminedBy("durability", "persistence", (("optional", "everysec"),)),
     )
-    transitions: ClassVar[tuple[Transition, ...]] = (Settled("managed", "the backlogs would remain on the old server"),)
+    transitions: ClassVar[tuple[Transition, ...]] = (
+        FixedPresence("managed", "the backlogs would remain on the old server"),
+    )
 
-    url: Annotated[str, Text(URL_PATTERN, URL_FORM, longest=2048, secret=True)] | None = None
+    url: Annotated[str, Text(URL_PATTERN, URL_FORMAT, max_length=2048, secret=True)] | None = None
     """URL of an existing Redis or Valkey server, version 7.2 or later. Must not contain a password."""
     url_from: UrlSource | None = None
     """Source of the URL of an existing server. Use it instead of `url` if the URL contains a password or options."""
@@ -116,7 +118,7 @@ class SpillSpec(Model):
     Outfeed rebuilds its backlogs from disk, but other services lose what was stored only there."""
     tls: SpillTls | None = None
     """A private CA and a client certificate. Requires a URL whose scheme starts with `rediss`."""
-    detached_retention: Annotated[timedelta, Span("0s", "365d")] = timedelta(days=7)
+    detached_retention: Annotated[timedelta, Duration("0s", "365d")] = timedelta(days=7)
     """Retention period for the keys of a deleted service, after which a Job purges them. Only used in Kubernetes."""
 
 

@@ -7,14 +7,14 @@ from pydantic import Field
 from forebay.api.model import Items, Model
 from forebay.api.rules import Distinct, Rule
 from forebay.api.v1alpha1.metadata import Name
-from forebay.api.values import Facts, Text, Whole
+from forebay.api.values import Integer, JsonObject, Text
 
-Count = Annotated[int, Whole(0, 2**53, "")]
-Kind = Annotated[str, Text(r"^[A-Z][A-Za-z]*$", "a word that starts with a capital letter", longest=63)]
+Count = Annotated[int, Integer(0, 2**53, "")]
+Kind = Annotated[str, Text(r"^[A-Z][A-Za-z]*$", "a word that starts with a capital letter", max_length=63)]
 
 
-Failure = Annotated[str, Text(r"^[^\x00]*$", "text", longest=4096)]
-Moment = Annotated[str, Text(r"^[0-9-]{10}T[0-9:.]{8,15}Z$", "a UTC timestamp, e.g. 2026-01-31T12:00:00Z")]
+Failure = Annotated[str, Text(r"^[^\x00]*$", "text", max_length=4096)]
+Timestamp = Annotated[str, Text(r"^[0-9-]{10}T[0-9:.]{8,15}Z$", "a UTC timestamp, e.g. 2026-01-31T12:00:00Z")]
 
 
 class Condition(Model):
@@ -26,11 +26,11 @@ class Condition(Model):
     """Status of the condition: True, False or Unknown."""
     observed_generation: Count | None = None
     """Generation of the resource that the condition is based on."""
-    last_transition_time: Moment
+    last_transition_time: Timestamp
     """Time at which the status last changed."""
-    reason: Annotated[str, Text(r"^[A-Z][A-Za-z0-9]*$", "a word that starts with a capital letter", longest=256)]
+    reason: Annotated[str, Text(r"^[A-Z][A-Za-z0-9]*$", "a word that starts with a capital letter", max_length=256)]
     """Machine-readable reason for the status, in CamelCase."""
-    message: Annotated[str, Text(r"^[^\x00]*$", "text", longest=4096)]
+    message: Annotated[str, Text(r"^[^\x00]*$", "text", max_length=4096)]
     """Human-readable explanation, with a remedy if there is one."""
 
 
@@ -52,9 +52,9 @@ class SpillUser(Model):
     """Kind of the service."""
     name: Name
     """Name of the service."""
-    uid: Annotated[str, Text(r"^[0-9A-Za-z-]+$", "letters, digits and '-'", longest=64)]
+    uid: Annotated[str, Text(r"^[0-9A-Za-z-]+$", "letters, digits and '-'", max_length=64)]
     """UID of the service, which is part of its Redis keys."""
-    detached_at: Moment | None = None
+    detached_at: Timestamp | None = None
     """Time at which the service was found to be deleted. Its keys are purged `spec.detachedRetention` later."""
 
 
@@ -74,7 +74,7 @@ class SpillStatus(Status):
 class OutfeedStatus(Status):
     """Observed state of an Outfeed."""
 
-    peers: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "connected/total, e.g. 2/3", longest=32)] | None = None
+    peers: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "connected/total, e.g. 2/3", max_length=32)] | None = None
     """Connected peers and total peers, e.g. 2/3."""
     backlog: Count | None = None
     """Number of articles queued for all peers."""
@@ -94,7 +94,7 @@ class PeerfeedStatus(Status):
 class StoreStatus(Status):
     """Observed state of a Store."""
 
-    queues: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "running/total, e.g. 2/3", longest=32)] | None = None
+    queues: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "running/total, e.g. 2/3", max_length=32)] | None = None
     """Running queues and total queues, e.g. 2/3."""
     messages: Count | None = None
     """Number of messages in all queues, including unacknowledged ones."""
@@ -102,7 +102,7 @@ class StoreStatus(Status):
     """The primary pod of a Store with mirrors; absent while there is none."""
     members: Annotated[Items[Name], Field(max_length=16)] = ()
     """The in-sync replicas, the primary first. Each holds every confirmed message and can take over."""
-    in_sync: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "in-sync/total, e.g. 2/3", longest=32)] | None = None
+    in_sync: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "in-sync/total, e.g. 2/3", max_length=32)] | None = None
     """In-sync replicas and total pods, e.g. 2/3."""
     revision: Count | None = None
     """Revision of the most recently written service configuration."""
@@ -126,11 +126,11 @@ class AnnouncerStatus(Status):
     """Number of peers across all torrents."""
     torrents: Count | None = None
     """Number of torrents with at least one peer."""
-    forwarders: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "enabled/total, e.g. 2/3", longest=32)] | None = None
+    forwarders: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "enabled/total, e.g. 2/3", max_length=32)] | None = None
     """Enabled Forwarders and total Forwarders, e.g. 2/3."""
     queued: Count | None = None
     """Number of jobs waiting for a worker."""
-    fill: Annotated[int, Whole(0, 100, "%")] | None = None
+    fill: Annotated[int, Integer(0, 100, "%")] | None = None
     """Utilization of the job queue, in percent."""
     revision: Count | None = None
     """Revision of the most recently written service configuration."""
@@ -158,7 +158,7 @@ class RouterStatus(Status):
     """Number of threads in the domain."""
     processes: Count | None = None
     """Number of processes attached to all pods."""
-    links: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "up/total, e.g. 2/3", longest=32)] | None = None
+    links: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "up/total, e.g. 2/3", max_length=32)] | None = None
     """Connected RouterLinks and total RouterLinks, e.g. 2/3."""
     alarms: Count | None = None
     """Number of active alarms."""
@@ -171,7 +171,7 @@ class RouterLinkStatus(Status):
 
     state: Literal["Up", "Down", "Suspended"] | None = None
     """State of the link. A `Down` link is retried periodically; a `Suspended` link is not."""
-    router: Annotated[str, Text(r"^[^\x00]*$", "text", longest=300)] | None = None
+    router: Annotated[str, Text(r"^[^\x00]*$", "text", max_length=300)] | None = None
     """Name of the remote router."""
     waiting: Count | None = None
     """Number of bytes queued for the link."""
@@ -199,9 +199,9 @@ class RunStatus(Model):
     """Cause of the run: the schedule, the size threshold, or a change of the spec."""
     generation: Count
     """Generation of the spec that started the run."""
-    due: Moment
+    due: Timestamp
     """Scheduled time of the run, or the time at which it was triggered if it was not scheduled."""
-    state: Annotated[str, Text("^[A-Z][A-Za-z]*$", "a word that starts with a capital letter", longest=63)]
+    state: Annotated[str, Text("^[A-Z][A-Za-z]*$", "a word that starts with a capital letter", max_length=63)]
     """State of the run.
 
     Active states are Pending, Starting, Running, Retrying, SubmissionFailed, Suspended and Unknown. Final states are
@@ -209,15 +209,15 @@ class RunStatus(Model):
     """
     attempts: Count = 0
     """Number of attempts so far."""
-    created: Moment
+    created: Timestamp
     """Time at which the run was created."""
-    started: Moment | None = None
+    started: Timestamp | None = None
     """Time at which the run started."""
-    ended: Moment | None = None
+    ended: Timestamp | None = None
     """Time at which the run finished."""
-    message: Annotated[str, Text(r"^[^\x00]*$", "text", longest=4096)] = ""
+    message: Annotated[str, Text(r"^[^\x00]*$", "text", max_length=4096)] = ""
     """Reason that the run failed or is blocked."""
-    figures: Annotated[dict[str, Any], Facts()] = Field(default_factory=dict)
+    figures: Annotated[dict[str, Any], JsonObject()] = Field(default_factory=dict)
     """Statistics reported by the job: entries and bytes read and written, drops by reason, and duration."""
     failures: Annotated[Items[Failure], Field(max_length=100)] = ()
     """Errors of a partially failed job. The list may be truncated."""
@@ -232,9 +232,9 @@ class CompactionStatus(Status):
     """Most recent run."""
     earlier_runs: Annotated[Items[RunStatus], Field(max_length=10)] = ()
     """Previous runs, newest first."""
-    next_run: Moment | None = None
+    next_run: Timestamp | None = None
     """Start time of the next scheduled run."""
-    schedule: Annotated[str, Text(r"^[^\x00]*$", "text", longest=300)] | None = None
+    schedule: Annotated[str, Text(r"^[^\x00]*$", "text", max_length=300)] | None = None
     """Schedule currently applied, with its time zone."""
-    scheduled_until: Moment | None = None
+    scheduled_until: Timestamp | None = None
     """Time up to which the schedule has been processed."""

@@ -5,12 +5,12 @@ from enum import StrEnum
 from typing import Annotated, ClassVar, Literal
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Differ, Distinct, NotAbove, Rule, StaysPositive, Transition
+from forebay.api.rules import Distinct, NotAbove, NotEqual, Rule, StaysPositive, Transition
 from forebay.api.v1alpha1.metadata import Resource, ServiceMetadata
 from forebay.api.v1alpha1.service import Access, ClientName, GrpcListener, HealthListener, Port, ServerTls
 from forebay.api.v1alpha1.spill import GIBIBYTE, MEBIBYTE
 from forebay.api.v1alpha1.workload import ServiceSpec, VolumeOptions
-from forebay.api.values import Number, Size, Span, Whole
+from forebay.api.values import Duration, Integer, Number, Size
 
 
 class StoreGrpcListener(GrpcListener):
@@ -30,7 +30,7 @@ class StoreHealthListener(HealthListener):
 class StoreListeners(Model):
     """Network listeners of a Store."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (Differ("health.port", "grpc.port"),)
+    rules: ClassVar[tuple[Rule, ...]] = (NotEqual("health.port", "grpc.port"),)
 
     grpc: StoreGrpcListener = StoreGrpcListener()
     """gRPC API listener."""
@@ -47,7 +47,7 @@ class StoreStorage(VolumeOptions):
     """Size of the volume in Kubernetes."""
     free_limit: Annotated[int, Size("64MiB", "1TiB")] = 512 * MEBIBYTE
     """Free disk space below which an alarm is raised and publishers are blocked. Consumers are not affected."""
-    detached_retention: Annotated[timedelta, Span("1s", "365d")] = timedelta(days=7)
+    detached_retention: Annotated[timedelta, Duration("1s", "365d")] = timedelta(days=7)
     """Retention period for the messages of a StoreQueue that was removed from the configuration.
 
     Only time during which the service runs is counted.
@@ -74,7 +74,7 @@ class Fsync(Model):
     `interval` confirms after the write and syncs periodically. `none` confirms after the write and leaves syncing to
     the operating system. In every mode, confirmed messages survive a process crash.
     """
-    interval: Annotated[timedelta, Span("1ms", "1m")] = timedelta(milliseconds=200)
+    interval: Annotated[timedelta, Duration("1ms", "1m")] = timedelta(milliseconds=200)
     """Interval between syncs with `mode: interval`."""
 
 
@@ -97,11 +97,14 @@ class MessageLimits(Model):
     """Maximum size of a message, including its headers. Larger messages are refused."""
 
 
-class IndexPlace(StrEnum):
+class IndexStorage(StrEnum):
     """Storage of the index that maps messages to their locations on disk."""
 
     MEMORY = "memory"
     DISK = "disk"
+
+
+IndexPlace = IndexStorage  # Former name, kept for compatibility.
 
 
 class StoreSpec(ServiceSpec):
@@ -125,13 +128,13 @@ class StoreSpec(ServiceSpec):
     """Memory limits."""
     messages: MessageLimits = MessageLimits()
     """Size limits of messages."""
-    index: IndexPlace = IndexPlace.MEMORY
+    index: IndexStorage = IndexStorage.MEMORY
     """Storage of the message location index.
 
     `disk` is slower than `memory` but supports more messages than fit in memory. A change requires a restart, which the
     operator performs.
     """
-    mirrors: Annotated[int, Whole(0, 4, "pods")] = 0
+    mirrors: Annotated[int, Integer(0, 4, "pods")] = 0
     """Additional pods that replicate the Store, one of which takes over when the primary stops. A message is confirmed
     once every in-sync replica has stored it. Requires Kubernetes."""
     access: Access = ()

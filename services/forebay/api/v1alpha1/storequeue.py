@@ -5,9 +5,9 @@ from enum import StrEnum
 from typing import Annotated, ClassVar, Literal
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Distinct, GivenFor, Immutable, NotAbove, Rule, Transition
+from forebay.api.rules import Distinct, Immutable, NotAbove, RequiredWhen, Rule, Transition
 from forebay.api.v1alpha1.metadata import BLANKS, Reference, Resource
-from forebay.api.values import Flag, Size, Span, Text, Whole
+from forebay.api.values import Duration, Flag, Integer, Size, Text
 
 ADDRESS_WORD = rf"[^{BLANKS}.*#]+"
 BINDING_WORD = rf"({ADDRESS_WORD}|\*|#)"
@@ -25,7 +25,7 @@ Binding = Annotated[
 """A pattern of addresses."""
 Implementation = Annotated[
     str,
-    Text(r"^[a-z]([-a-z0-9]*[a-z0-9])?$", "lower-case letters, digits and '-', starting with a letter", longest=63),
+    Text(r"^[a-z]([-a-z0-9]*[a-z0-9])?$", "lower-case letters, digits and '-', starting with a letter", max_length=63),
 ]
 
 
@@ -52,9 +52,9 @@ class Redelivery(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("delay", "maxDelay"),)
 
-    delay: Annotated[timedelta, Span("10ms", "1d")] = timedelta(seconds=1)
+    delay: Annotated[timedelta, Duration("10ms", "1d")] = timedelta(seconds=1)
     """Delay after the first failed delivery. It doubles with each further failure."""
-    max_delay: Annotated[timedelta, Span("10ms", "1d")] = timedelta(hours=1)
+    max_delay: Annotated[timedelta, Duration("10ms", "1d")] = timedelta(hours=1)
     """Maximum delay. Set it to `delay` for a constant delay."""
 
 
@@ -63,7 +63,7 @@ class StoreQueueSpec(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Distinct("bindings"),
-        GivenFor("deadLetter", "overflow", (Overflow.REJECT_PUBLISH_DEAD_LETTER,)),
+        RequiredWhen("deadLetter", "overflow", (Overflow.REJECT_PUBLISH_DEAD_LETTER,)),
     )
     transitions: ClassVar[tuple[Transition, ...]] = (
         Immutable("storeRef", "its messages are stored in that Store"),
@@ -81,15 +81,15 @@ class StoreQueueSpec(Model):
 
     `*` matches one word and `#` any number of words. If empty, the queue is bound to its own name.
     """
-    ttl: Annotated[timedelta, Span("0s", "3650d")] | None = None
+    ttl: Annotated[timedelta, Duration("0s", "3650d")] | None = None
     """Time to live of a message in the queue.
 
     If the message has its own TTL, the shorter one applies. With `0s`, a message expires unless it can be delivered
     immediately. No limit if omitted.
     """
-    expires: Annotated[timedelta, Span("1s", "3650d")] | None = None
+    expires: Annotated[timedelta, Duration("1s", "3650d")] | None = None
     """Time without a consumer or a Get call after which the queue is emptied. If omitted, it never is."""
-    max_length: Annotated[int, Whole(1, 10**12, "messages")] | None = None
+    max_length: Annotated[int, Integer(1, 10**12, "messages")] | None = None
     """Maximum number of messages. No limit if omitted."""
     max_length_bytes: Annotated[int, Size("1KB", "64TiB")] | None = None
     """Maximum total size of all messages. No limit if omitted."""
@@ -101,19 +101,19 @@ class StoreQueueSpec(Model):
     """
     count_unacknowledged: Flag = False
     """Whether unacknowledged messages count towards the length limits, in addition to ready ones."""
-    max_priority: Annotated[int, Whole(0, 255, "")] = 0
+    max_priority: Annotated[int, Integer(0, 255, "")] = 0
     """Highest priority level. Higher message priorities are treated as this value. 0 disables priorities."""
     dead_letter: DeadLetterAddress | None = None
     """Destination of messages that expire, are rejected, overflow or exceed `deliveryLimit`.
 
     If omitted, they are discarded.
     """
-    delivery_limit: Annotated[int, Whole(1, 65_535, "deliveries")] | None = None
+    delivery_limit: Annotated[int, Integer(1, 65_535, "deliveries")] | None = None
     """Maximum number of deliveries of a message, after which it is dead-lettered instead of redelivered.
 
     No limit if omitted.
     """
-    ack_timeout: Annotated[timedelta, Span("1s", "7d")] | None = None
+    ack_timeout: Annotated[timedelta, Duration("1s", "7d")] | None = None
     """Time that a consumer has to settle its oldest delivery. After that it is disconnected and its messages return to
     the queue. Default: no timeout."""
     redelivery: Redelivery | None = None

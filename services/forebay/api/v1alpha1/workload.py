@@ -6,7 +6,7 @@ from typing import Annotated
 from forebay.api.model import Items, Model
 from forebay.api.v1alpha1.metadata import Name
 from forebay.api.v1alpha1.scheduling import Affinity, Labels, Toleration, TopologySpreadConstraint
-from forebay.api.values import StringMap, Whole
+from forebay.api.values import Integer, StringMap
 
 RESERVED_PREFIX = "forebay.dev/"
 RESERVED_LABELS = (
@@ -18,13 +18,13 @@ RESERVED_LABELS = (
 )
 """Labels by which the operator and Kubernetes select pods."""
 Annotations = Annotated[dict[str, str], StringMap((RESERVED_PREFIX,), labels=False)]
-GroupId = Annotated[int, Whole(0, 2**31 - 1, "")]
+GroupId = Annotated[int, Integer(0, 2**31 - 1, "")]
 
 
 class PodSecurityContext(Model):
     """The user and groups of a pod. The platform or the image decides those that are omitted."""
 
-    run_as_user: Annotated[int, Whole(1, 2**31 - 1, "")] | None = None
+    run_as_user: Annotated[int, Integer(1, 2**31 - 1, "")] | None = None
     """The user ID; root is not allowed."""
     run_as_group: GroupId | None = None
     """The primary group ID."""

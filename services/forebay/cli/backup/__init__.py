@@ -1,1 +1,1 @@
-"""`forebay backup` and `forebay restore`."""
+"""The `forebay backup` and `forebay restore` commands."""

@@ -1,4 +1,4 @@
-"""`forebay backup` and `forebay restore`."""
+"""Command-line definitions of `forebay backup` and `forebay restore`."""
 
 from pathlib import Path
 from typing import Annotated

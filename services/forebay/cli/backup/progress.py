@@ -12,7 +12,7 @@ LINE_SECONDS = 5.0
 
 
 class TransferProgress:
-    """Shown within a `with` block."""
+    """A context manager that displays the progress of a transfer."""
 
     def __init__(self, action: str, total: int = 0) -> None:
         self.total = total

@@ -48,7 +48,7 @@ def parse_name(text: str, default_namespace: str) -> ServiceMetadata:
 
 
 def print_result(action: str, archive: ArchiveReader, location: str, output: Output) -> None:
-    """Print what an archive holds, and where it is now."""
+    """Print a summary of an archive and its location."""
     info = archive.info
     if output is Output.JSON:
         counts = {"files": archive.files, "bytes": archive.bytes_read}

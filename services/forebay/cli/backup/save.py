@@ -51,7 +51,7 @@ async def _download(kind: str, address: str, tls: Path | None, sink: BinaryIO) -
             async with BackupClient.connect(address, tls) as client:
                 await client.backup(receive, kind)
     except UnimplementedError as error:
-        remedy = "Only Stores and Outfeeds do. Check the address, or upgrade the service."
+        remedy = "Only Stores and Outfeeds support backups. Check the address, or upgrade the service."
         raise CliError(f"the service at {address} does not support backups", remedy) from error
     sink.flush()
 

@@ -1,1 +1,1 @@
-"""`forebay detached`."""
+"""The `forebay detached` commands."""

@@ -16,9 +16,9 @@ AddressOption = Annotated[
         help=f"gRPC address of the Store (usually {DEFAULT_STORE}) or Outfeed (usually {DEFAULT_ADDRESS}).",
     ),
 ]
-SourceArgument = Annotated[str, typer.Argument(metavar="NAME|ID", help="The detached data, as `list` shows it.")]
+SourceArgument = Annotated[str, typer.Argument(metavar="NAME|ID", help="Name or ID of the data, as shown by `list`.")]
 TargetOption = Annotated[
-    str, typer.Option("--to", metavar="NAME", help="The StoreQueue or Peerfeed that gets it. Default: its former name.")
+    str, typer.Option("--to", metavar="NAME", help="StoreQueue or Peerfeed to attach it to. Default: its former name.")
 ]
 SwapOption = Annotated[
     bool, typer.Option("--swap", help="Allow a target that holds messages. Those are detached in exchange.")
@@ -45,7 +45,7 @@ def reattach(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Give detached data to a StoreQueue or Peerfeed. One that is not configured yet adopts it when it is applied."""
+    """Attach detached data to a StoreQueue or Peerfeed. A target that does not exist yet adopts it when applied."""
     from forebay.cli import calling
     from forebay.cli.detached import views
 

@@ -1,4 +1,4 @@
-"""What `forebay detached` and `kubectl forebay detached` do and print."""
+"""Implementation of `forebay detached` and `kubectl forebay detached`."""
 
 from pathlib import Path
 
@@ -23,7 +23,7 @@ async def list_detached(address: str, tls: Path | None, output: Output) -> None:
 
 
 async def reattach(source: str, target: str, swap: bool, address: str, tls: Path | None, output: Output) -> None:
-    """Give detached data to a queue or peer."""
+    """Attach detached data to a queue or peer, and print the result."""
     async with LifecycleClient.connect(address, tls) as client:
         response = await client.reattach(source, target, swap=swap)
     data = response.data

@@ -1,4 +1,4 @@
-"""Where services of this machine reach each other."""
+"""Computes the addresses at which services on this host reach each other."""
 
 from collections.abc import Iterable
 
@@ -6,19 +6,19 @@ from forebay.api.v1alpha1 import ConduitNode, Outfeed, Router
 from forebay.api.v1alpha1 import Service as ServiceResource
 
 LOOPBACK = {"0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 nothing is bound here
-"""What reaches a server that listens on all addresses."""
+"""Loopback address for each wildcard address."""
 
 
 def nntp_host(outfeed: Outfeed) -> str:
-    """The host on which an Outfeed of this machine takes NNTP."""
+    """Return the host of a local Outfeed's NNTP listener."""
     listener = outfeed.spec.listeners.nntp
-    return reachable(listener.address or "" if listener else "")
+    return connect_address(listener.address or "" if listener else "")
 
 
 def grpc_address(resource: ServiceResource) -> str:
-    """`host:port` on which a service of this machine serves gRPC."""
+    """Return `host:port` of a local service's gRPC listener."""
     listener = resource.spec.listeners.grpc
-    return joined(reachable(listener.address or ""), listener.port)
+    return join_host_port(connect_address(listener.address or ""), listener.port)
 
 
 def service_aliases(resources: Iterable[ServiceResource], namespace: str) -> dict[str, str]:
@@ -26,17 +26,17 @@ def service_aliases(resources: Iterable[ServiceResource], namespace: str) -> dic
     aliases = {}
     for each in (resource for resource in resources if resource.metadata.namespace == namespace):
         if isinstance(each, Router):
-            aliases[f"{each.metadata.name}-router"] = reachable(each.spec.listeners.grpc.address or "")
+            aliases[f"{each.metadata.name}-router"] = connect_address(each.spec.listeners.grpc.address or "")
         elif isinstance(each, ConduitNode):
-            aliases[f"{each.metadata.name}-conduitnode-pods"] = reachable(each.spec.listeners.udp.address or "")
+            aliases[f"{each.metadata.name}-conduitnode-pods"] = connect_address(each.spec.listeners.udp.address or "")
     return aliases
 
 
-def reachable(address: str) -> str:
-    """Where to connect to what listens on an address; empty is the default address."""
+def connect_address(address: str) -> str:
+    """Return the address to connect to for a listen address. An empty one means the default."""
     return LOOPBACK.get(address, address) or "127.0.0.1"
 
 
-def joined(host: str, port: int) -> str:
-    """`host:port`, or `[host]:port` for IPv6."""
+def join_host_port(host: str, port: int) -> str:
+    """Return `host:port`, or `[host]:port` for IPv6."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

@@ -1,4 +1,4 @@
-"""`forebay up`."""
+"""Command-line definitions of `forebay up` and `forebay serve`."""
 
 import inspect
 from pathlib import Path
@@ -21,7 +21,7 @@ from forebay.cli.options import (
 )
 
 if TYPE_CHECKING:
-    from forebay.cli.hosting.host_settings import Hosting
+    from forebay.cli.hosting.host_options import HostOptions
     from forebay.cli.hosting.service_kind import ServiceKind
 
 
@@ -33,8 +33,8 @@ def up(
         Path | None,
         typer.Option(
             "--offer",
-            metavar="FOLDER",
-            help="Offer the files of a folder, each one article, to the Outfeed that has peers, and show how it goes.",
+            metavar="DIR",
+            help="Offer the article files in this directory to the Outfeed that has peers, and show the progress.",
         ),
     ] = None,
     start_later: Annotated[
@@ -42,19 +42,19 @@ def up(
         typer.Option(
             "--start-later",
             metavar="NAME=SECONDS",
-            help="Start one service only after so many seconds. May be repeated.",
+            help="Delay the start of a service. May be repeated.",
         ),
     ] = None,
     until_delivered: Annotated[
         bool,
         typer.Option(
             "--until-delivered",
-            help="With --offer: end once every article reached every peer that wants it, and print the accounts; exit "
-            "status 1 if one did not.",
+            help="With --offer: exit once all articles are delivered to their peers, and print a delivery report. The "
+            "exit status is 1 if any was not delivered.",
         ),
     ] = False,
     deadline: Annotated[
-        float, typer.Option("--deadline", metavar="SECONDS", min=0, help="With --until-delivered: longest wait.")
+        float, typer.Option("--deadline", metavar="SECONDS", min=0, help="Timeout for --until-delivered.")
     ] = 300.0,
     pace: Annotated[
         float | None,
@@ -62,17 +62,16 @@ def up(
             "--pace",
             metavar="RATE",
             min=0.01,
-            help="With --offer: offer at most so many articles a second, as a feed would. Left out: as fast as they "
-            "are taken.",
+            help="With --offer: maximum articles to offer per second. Default: no limit.",
         ),
     ] = None,
     compact: Annotated[
         bool,
         typer.Option(
             "--compact",
-            help="With --until-delivered: once all is offered, compact on this machine by Spark what waits on Redis, "
-            "as `forebay spark compact` does; an Outfeed of --start-later starts only then. Needs the spark extra; "
-            "if it fails, that is told, and the delivery goes on.",
+            help="With --until-delivered: after offering, compact the backlogs with local Spark, like `forebay spark "
+            "compact`. Services delayed by --start-later wait for it. Requires the spark extra. A failure is reported "
+            "and delivery continues.",
         ),
     ] = False,
     tls: TlsOption = None,
@@ -81,58 +80,61 @@ def up(
     traces: TracesOption = "",
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Run everything that manifests describe in one process: each service, and a Valkey for each managed Spill.
+    """Run all services in the manifests in one process, with an embedded Valkey for each managed Spill.
 
-    SIGHUP (or `forebay apply`) reads the files again and applies what changed. SIGTERM or Ctrl-C drains and ends.
+    Send SIGHUP or run `forebay apply` to apply changes to the files. SIGTERM or Ctrl-C shuts down gracefully.
     """
-    from forebay.cli.hosting.host_settings import Hosting
-    from forebay.cli.hosting.run import Wish, run_up
-    from forebay.cli.hosting.selection import delays
-    from forebay.cli.hosting.service_group import Gathering
+    from forebay.cli.hosting.host_options import HostOptions
+    from forebay.cli.hosting.run import UpOptions, run_up
+    from forebay.cli.hosting.selection import parse_delays
+    from forebay.cli.hosting.service_group import ServiceGroupConfig
 
-    hosting = Hosting(data, tls, insecure, operator, traces)
-    gathering = Gathering(hosting, files, redis, delays(start_later or ()))
-    run_up(gathering, Wish(offer, until_delivered, deadline, output, pace, compact))
+    hosting = HostOptions(data, tls, insecure, operator, traces)
+    config = ServiceGroupConfig(hosting, files, redis, parse_delays(start_later or ()))
+    run_up(config, UpOptions(offer, until_delivered, deadline, output, pace, compact))
 
 
-serve = typer.Typer(no_args_is_help=True, help="Run one service as this process.")
+serve = typer.Typer(no_args_is_help=True, help="Run a single service in the foreground.")
 
 ConfigOption = Annotated[
     Path | None,
     typer.Option(
         "--config",
-        metavar="FOLDER",
-        help="Begin with the configuration in the files `revision` and `document` of a folder, as the operator "
-        "writes them, instead of manifests (-f). It is read at the start alone; Apply brings each later one.",
+        metavar="DIR",
+        help="Instead of -f, read the initial configuration from the files `revision` and `document` that the "
+        "operator mounts in this directory. Later configurations arrive through the Apply call.",
     ),
 ]
 HttpOption = Annotated[
     str,
-    typer.Option("--http", metavar="HOST:PORT", help="Where health and metrics are shown, instead of the files'."),
+    typer.Option("--http", metavar="HOST:PORT", help="Override the address for health checks and metrics."),
 ]
 EndpointsOption = Annotated[
     float,
     typer.Option(
-        "--drain-endpoints", metavar="SECONDS", min=0, help="At the end: wait so long for load balancers to turn away."
+        "--drain-endpoints",
+        metavar="SECONDS",
+        min=0,
+        help="At shutdown: time to keep serving while load balancers remove this endpoint.",
     ),
 ]
 CallsOption = Annotated[
     float,
-    typer.Option("--drain-calls", metavar="SECONDS", min=0, help="At the end: wait so long for calls in progress."),
+    typer.Option("--drain-calls", metavar="SECONDS", min=0, help="At shutdown: time to wait for active calls."),
 ]
 TotalOption = Annotated[
-    float, typer.Option("--drain-total", metavar="SECONDS", min=0, help="At the end: longest time for all of it.")
+    float, typer.Option("--drain-total", metavar="SECONDS", min=0, help="Timeout for the whole shutdown.")
 ]
 
 
 @serve.callback()
 def group() -> None:
-    """Run one service as this process."""
+    """Run a single service in the foreground."""
 
 
-def _add(title: str, example: str, *, on_redis: bool = True) -> None:
-    """Make the command of a kind of service. on_redis: what it is given may lie on Redis."""
-    name_help = f"Which {title}, if the files have several; NAMESPACE/NAME where needed, as with --config."
+def _add(title: str, example: str, *, uses_redis: bool = True) -> None:
+    """Register the `serve` subcommand of a service kind. Without `uses_redis` it has no --redis option."""
+    name_help = f"Name of the {title}, if there are several. Use NAMESPACE/NAME if it is ambiguous or with --config."
 
     def run(
         files: AnyFilesOption = None,
@@ -149,44 +151,44 @@ def _add(title: str, example: str, *, on_redis: bool = True) -> None:
         drain_calls: CallsOption = 10.0,
         drain_total: TotalOption = 25.0,
     ) -> None:
-        from forebay.cli.hosting.host_settings import Hosting
+        from forebay.cli.hosting.host_options import HostOptions
         from forebay.cli.hosting.service_kind import KINDS
         from forebay.runtime import DrainSettings
 
         drain = DrainSettings(drain_endpoints, drain_calls, drain_total)
-        hosting = Hosting(data, tls, insecure, operator, traces, drain, http)
+        hosting = HostOptions(data, tls, insecure, operator, traces, drain, http)
         _serve(KINDS[title], hosting, files, config, name, redis)
 
-    if not on_redis:
-        # Typer makes the options from what the signature says.
+    if not uses_redis:
+        # Typer derives the options from the signature.
         signature = inspect.signature(run)
         options = [option for option in signature.parameters.values() if option.name != "redis"]
         run.__signature__ = signature.replace(parameters=options)  # type: ignore[attr-defined]
-    about = f"""Run one {title} of the manifests, or of the configuration that a pod is given.
+    description = f"""Run one {title} from manifest files or from a pod's mounted configuration.
 
-    SIGHUP (or `forebay apply`) reads the files again and applies what changed. SIGTERM or Ctrl-C drains and ends.
+    Send SIGHUP or run `forebay apply` to apply changes to the files. SIGTERM or Ctrl-C shuts down gracefully.
     """
     epilog = f"Example: `forebay serve {title.lower()} -f /etc/forebay --name {example} --data /var/lib/forebay`"
-    serve.command(title.lower(), help=inspect.cleandoc(about), epilog=epilog)(run)
+    serve.command(title.lower(), help=inspect.cleandoc(description), epilog=epilog)(run)
 
 
 _add("Outfeed", "hub")
-_add("Store", "main", on_redis=False)
+_add("Store", "main", uses_redis=False)
 _add("Announcer", "lan")
 _add("Router", "chat")
 _add("ConduitNode", "press")
 
 
 def _serve(
-    kind: "ServiceKind", hosting: "Hosting", files: list[Path] | None, config: Path | None, name: str, redis: str
+    kind: "ServiceKind", hosting: "HostOptions", files: list[Path] | None, config: Path | None, name: str, redis: str
 ) -> None:
     from forebay.cli.hosting.pod import run_pod
     from forebay.cli.hosting.run import run_serve
-    from forebay.cli.hosting.service_group import Gathering
+    from forebay.cli.hosting.service_group import ServiceGroupConfig
 
     if files and not config:
-        run_serve(Gathering(hosting, files, redis), kind, name)
+        run_serve(ServiceGroupConfig(hosting, files, redis), kind, name)
     elif config and not files:
         run_pod(hosting, kind, config, name)
     else:
-        raise InputError("give manifests by -f or a configuration by --config, one of them and not both")
+        raise InputError("specify exactly one of -f and --config")

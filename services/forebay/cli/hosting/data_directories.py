@@ -21,7 +21,7 @@ def siblings(directory: Path) -> list[Path]:
 async def adopt_volume(directory: Path) -> None:
     """Take over the data that a pod's volume holds under another namespace or name, as a restored volume does.
 
-    Raises `ConfigurationError` if there are several candidates, and `SettingsError` if the one is in use.
+    Raises `ConfigurationError` if there are several candidates, and `SettingsError` if the candidate is in use.
     """
     if former := _former(directory):
         lock = DataFolder(former)

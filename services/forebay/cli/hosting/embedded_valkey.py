@@ -1,4 +1,4 @@
-"""The embedded Valkey: one server for each managed Spill, run by us and started again when it ends."""
+"""Runs and supervises an embedded Valkey process for each managed Spill."""
 
 import asyncio
 import contextlib
@@ -26,15 +26,15 @@ from forebay.runtime import Backoff, BackoffSettings, SystemClock
 from forebay.runtime.aofrepair import STRICT_LOADING, repair_command
 
 START_SECONDS = 60.0
-"""For a server to answer; it may have to load its data."""
+"""Timeout for a server to respond after it starts, which includes loading its data."""
 STOP_SECONDS = 15.0
-"""For a server to write what it has and end."""
+"""Timeout for a server to flush its data and exit."""
 PROBE_SECONDS = 2.0
-"""Between two probes of a server."""
+"""Interval between health probes."""
 HANG_SECONDS = 30.0
-"""For the answer to a probe."""
+"""Timeout of a health probe."""
 STEADY_SECONDS = 60.0
-"""Of service, after which an end counts as the first."""
+"""Uptime after which the restart backoff is reset."""
 BACKOFF = BackoffSettings(0.1, 5.0)
 LOG, LOCK = "log", "lock"
 OWNER = "owner"
@@ -48,45 +48,45 @@ class _StartError(ValkeyError):
     """The server exited before it answered."""
 
 
-class Valkey:
-    """One server: its data lie in a folder, and only this user can reach it, over a Unix socket.
+class EmbeddedValkey:
+    """A Valkey process that is restarted when it exits. Only this user can reach its Unix socket.
 
-    The socket has a folder of its own, for its path may not have more than about a hundred octets.
+    The socket is in a temporary directory, because socket paths are limited to about 100 bytes.
     """
 
-    def __init__(self, folder: Path, limits: Mapping[str, str]) -> None:
-        """`limits` are settings of the server that may change while it runs."""
-        self.folder = folder
+    def __init__(self, directory: Path, limits: Mapping[str, str]) -> None:
+        """`limits` are server settings that can be changed at run time."""
+        self.directory = directory
         self.limits = limits
-        self.answering = asyncio.Event()
+        self.ready = asyncio.Event()
         """Set while the server is up."""
         self._sockets = Path(tempfile.mkdtemp(prefix="forebay-"))
-        self._backoff = Backoff(BACKOFF, SystemClock(), Random())  # noqa: S311 spreads restarts, guards nothing
+        self._backoff = Backoff(BACKOFF, SystemClock(), Random())  # noqa: S311 jitter, not security
         self._failed: asyncio.Future[ValkeyError] = asyncio.get_running_loop().create_future()
-        self._running = asyncio.ensure_future(self._keep())
+        self._running = asyncio.ensure_future(self._supervise())
 
     @property
     def socket(self) -> Path:
-        """Where it listens."""
+        """Path of the Unix socket."""
         return self._sockets / "valkey"
 
     @property
     def url(self) -> str:
-        """Where it listens, for clients."""
+        """Redis URL of the server."""
         return f"unix://{self.socket}"
 
-    async def answers(self) -> None:
-        """Wait until it is up. Raises `ValkeyError` when the first try to start it failed."""
-        up: asyncio.Future[Any] = asyncio.ensure_future(self.answering.wait())
+    async def wait_ready(self) -> None:
+        """Wait until the server responds. Raises `ValkeyError` if the first start failed."""
+        up: asyncio.Future[Any] = asyncio.ensure_future(self.ready.wait())
         try:
             await asyncio.wait({up, self._failed}, return_when=asyncio.FIRST_COMPLETED)
         finally:
             up.cancel()
-        if not self.answering.is_set():
+        if not self.ready.is_set():
             raise self._failed.result()
 
-    async def limit(self, limits: Mapping[str, str]) -> None:
-        """Change settings; a server that is not up gets them when it starts."""
+    async def set_limits(self, limits: Mapping[str, str]) -> None:
+        """Change the server's settings. If it is down, they apply at its next start."""
         self.limits = limits
         with contextlib.suppress(RedisError, OSError):
             async with self._client() as client:
@@ -94,32 +94,34 @@ class Valkey:
                     await client.config_set(name, value)
 
     async def stop(self) -> None:
-        """Let it write what it has, and end it."""
+        """Stop the server gracefully."""
         self._running.cancel()
         await asyncio.gather(self._running, return_exceptions=True)
         shutil.rmtree(self._sockets, ignore_errors=True)
 
-    async def _keep(self) -> None:
+    async def _supervise(self) -> None:
         loop = asyncio.get_running_loop()
         while True:
             started = loop.time()
             try:
                 await self._run()
             except (ValkeyError, OSError, ValkeyServerError) as error:
-                failure = error if isinstance(error, ValkeyError) else ValkeyError(f"the embedded Valkey: {error}")
+                failure = (
+                    error if isinstance(error, ValkeyError) else ValkeyError(f"the embedded Valkey failed: {error}")
+                )
                 if not self._failed.done():
                     self._failed.set_result(failure)
-                log.error("valkey is started again", problem=failure.message, log=str(self.folder / LOG))
+                log.error("restarting valkey", problem=failure.message, log=str(self.directory / LOG))
             if loop.time() - started > STEADY_SECONDS:
                 self._backoff.reset()
             await asyncio.sleep(self._backoff.fail())
 
     async def _run(self) -> None:
-        """One server from its start to its end, which is always an error."""
-        self.folder.mkdir(parents=True, exist_ok=True)
-        with _open_lock(self.folder / LOCK) as lock:
-            await _take_over(lock, self.folder)
-            (self._sockets / OWNER).write_text(_identity(self.folder))
+        """Run the server until it exits, which always raises an error."""
+        self.directory.mkdir(parents=True, exist_ok=True)
+        with _open_lock(self.directory / LOCK) as lock:
+            await _take_over(lock, self.directory)
+            (self._sockets / OWNER).write_text(_identity(self.directory))
             try:
                 await self._serve(lock)
             except _StartError:
@@ -133,17 +135,17 @@ class Valkey:
             os.pwrite(lock, f"{process.pid} {self._sockets}\n".encode(), 0)
             await self._until_up(process)
             log.info("valkey is up", socket=str(self.socket))
-            self.answering.set()
+            self.ready.set()
             await self._until_down(process)
         finally:
-            self.answering.clear()
-            await _end(process)
+            self.ready.clear()
+            await _terminate(process)
             os.ftruncate(lock, 0)
 
     async def _repair(self, lock: int) -> bool:
         """Repair a damaged append-only file. Returns whether there was one and it was repaired."""
         process = await asyncio.create_subprocess_exec(
-            *repair_command(str(get_binary_path()), str(self.folder.resolve())),
+            *repair_command(str(get_binary_path()), str(self.directory.resolve())),
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.STDOUT,
             pass_fds=[lock],
@@ -156,7 +158,7 @@ class Valkey:
 
     async def _launch(self, lock: int) -> asyncio.subprocess.Process:
         options = {
-            "dir": self.folder.resolve(),
+            "dir": self.directory.resolve(),
             "port": 0,
             "unixsocket": self.socket,
             "unixsocketperm": 700,
@@ -168,16 +170,16 @@ class Valkey:
             **self.limits,
         }
         arguments = [text for name, value in options.items() for text in (f"--{name}", str(value))]
-        with (self.folder / LOG).open("ab") as output:
+        with (self.directory / LOG).open("ab") as output:
             return await asyncio.create_subprocess_exec(
                 str(get_binary_path()),
                 *arguments,
                 stdin=asyncio.subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,
-                # It inherits the lock, which so tells for as long as it lives that the folder is in use.
+                # The server inherits the lock, so the directory stays locked for as long as it runs.
                 pass_fds=[lock],
-                # Ctrl-C goes to the whole group of the terminal, and our services still need it to end well.
+                # Ctrl-C signals the whole process group, but the services need the server while they shut down.
                 start_new_session=True,
             )
 
@@ -191,67 +193,69 @@ class Valkey:
                             return
                     await asyncio.sleep(0.02)
         except TimeoutError:
-            raise ValkeyError(f"the embedded Valkey did not answer within {START_SECONDS:g} s") from None
-        remedy = f"See {self.folder / LOG}; an existing server can be used with --redis URL."
-        raise _StartError(f"the embedded Valkey ended with {process.returncode}: {self._last_words()}", remedy)
+            raise ValkeyError(f"the embedded Valkey did not respond within {START_SECONDS:g} s") from None
+        remedy = f"See {self.directory / LOG}, or use an existing server with --redis URL."
+        raise _StartError(
+            f"the embedded Valkey exited with status {process.returncode}: {self._last_log_line()}", remedy
+        )
 
     async def _until_down(self, process: asyncio.subprocess.Process) -> None:
-        ended = asyncio.ensure_future(process.wait())
+        exited = asyncio.ensure_future(process.wait())
         try:
             async with self._client() as client:
-                while not (await asyncio.wait({ended}, timeout=PROBE_SECONDS))[0]:
+                while not (await asyncio.wait({exited}, timeout=PROBE_SECONDS))[0]:
                     async with asyncio.timeout(HANG_SECONDS):
                         with contextlib.suppress(RedisError, OSError):
                             await client.ping()
         except TimeoutError:
             process.kill()
-            raise ValkeyError(f"the embedded Valkey gave no answer for {HANG_SECONDS:g} s and was killed") from None
+            raise ValkeyError(f"the embedded Valkey did not respond for {HANG_SECONDS:g} s and was killed") from None
         finally:
-            ended.cancel()
-        raise ValkeyError(f"the embedded Valkey ended with {process.returncode}")
+            exited.cancel()
+        raise ValkeyError(f"the embedded Valkey exited with status {process.returncode}")
 
     def _client(self) -> "Redis":
-        once = Retry(NoBackoff(), 0)
-        return Redis(unix_socket_path=str(self.socket), protocol=2, socket_timeout=HANG_SECONDS + 1, retry=once)
+        no_retry = Retry(NoBackoff(), 0)
+        return Redis(unix_socket_path=str(self.socket), protocol=2, socket_timeout=HANG_SECONDS + 1, retry=no_retry)
 
-    def _last_words(self) -> str:
-        lines = (self.folder / LOG).read_text(errors="replace").splitlines()
-        return next((line.strip() for line in reversed(lines) if line.strip()), "it said nothing")
+    def _last_log_line(self) -> str:
+        lines = (self.directory / LOG).read_text(errors="replace").splitlines()
+        return next((line.strip() for line in reversed(lines) if line.strip()), "its log is empty")
 
 
-class Valkeys:
-    """The servers of all managed Spills. They are started when they are first asked for."""
+class EmbeddedValkeys:
+    """The embedded servers of all managed Spills, each started on first use."""
 
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
-        self._servers: dict[str, Valkey] = {}
-        self._limiting: set[asyncio.Task[None]] = set()
+    def __init__(self, directory: Path) -> None:
+        self._folder = directory
+        self._servers: dict[str, EmbeddedValkey] = {}
+        self._limit_updates: set[asyncio.Task[None]] = set()
 
     def url(self, spill: Spill) -> str:
-        """Where the server of a managed Spill listens, or will listen soon."""
+        """Return the URL of a managed Spill's server, which may still be starting."""
         return self._server(spill).url
 
     async def start(self, spills: Iterable[Spill]) -> None:
-        """Have the servers of Spills up. Raises `ValkeyError`."""
+        """Start the servers of the managed Spills and wait until they respond. Raises `ValkeyError`."""
         for server in [self._server(spill) for spill in spills if spill.spec.managed]:
-            await server.answers()
+            await server.wait_ready()
 
     async def stop(self) -> None:
-        """End all servers."""
-        await asyncio.gather(*self._limiting, *(server.stop() for server in self._servers.values()))
+        """Stop all servers."""
+        await asyncio.gather(*self._limit_updates, *(server.stop() for server in self._servers.values()))
 
-    def _server(self, spill: Spill) -> Valkey:
+    def _server(self, spill: Spill) -> EmbeddedValkey:
         managed = spill.spec.managed
         if managed is None:
             raise ValueError(f"Spill {spill.metadata.name} is not managed")
         name = f"{spill.metadata.namespace}.{spill.metadata.name}"
         limits = {"maxmemory": str(managed.memory), "appendfsync": spill.spec.durability.value}
         if name not in self._servers:
-            self._servers[name] = Valkey(self._folder / name, limits)
+            self._servers[name] = EmbeddedValkey(self._folder / name, limits)
         if self._servers[name].limits != limits:
-            task = asyncio.get_running_loop().create_task(self._servers[name].limit(limits))
-            self._limiting.add(task)
-            task.add_done_callback(self._limiting.discard)
+            task = asyncio.get_running_loop().create_task(self._servers[name].set_limits(limits))
+            self._limit_updates.add(task)
+            task.add_done_callback(self._limit_updates.discard)
         return self._servers[name]
 
 
@@ -278,14 +282,14 @@ def owns_sockets(directory: Path, sockets: str) -> bool | None:
 
 
 async def _take_over(lock: int, directory: Path) -> None:
-    """Lock the folder, and remove what a killed `forebay` left behind: the server, which holds the lock, and sockets.
+    """Lock the directory, stopping any server and removing any sockets that a killed `forebay` left behind.
 
-    Whoever holds the lock is alive, so its process id in the file is no other process's.
+    The lock holder is alive, so the process ID in the lock file cannot have been reused.
     """
     process, _, sockets = os.pread(lock, CONTENT_LIMIT, 0).decode(errors="replace").strip("\0\n").partition(" ")
     owned = owns_sockets(directory, sockets)
     deadline = asyncio.get_running_loop().time() + 2 * STOP_SECONDS
-    while not _locked(lock):
+    while not _try_lock(lock):
         if owned is False:
             raise ValkeyError(
                 f"{directory} shares its files with a running Valkey", "Copy the data directory without hard links."
@@ -293,14 +297,16 @@ async def _take_over(lock: int, directory: Path) -> None:
         with contextlib.suppress(ValueError, ProcessLookupError):
             os.kill(int(process), signal.SIGTERM)
         if asyncio.get_running_loop().time() > deadline:
-            raise ValkeyError("another Valkey uses the same folder and does not end", "End it, or use another --data.")
+            raise ValkeyError(
+                "another Valkey is using the data directory and does not exit", "Stop it, or use another --data."
+            )
         await asyncio.sleep(0.2)
     if owned:
         shutil.rmtree(sockets, ignore_errors=True)
     os.ftruncate(lock, 0)
 
 
-def _locked(lock: int) -> bool:
+def _try_lock(lock: int) -> bool:
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -308,7 +314,7 @@ def _locked(lock: int) -> bool:
     return True
 
 
-async def _end(process: asyncio.subprocess.Process) -> None:
+async def _terminate(process: asyncio.subprocess.Process) -> None:
     if process.returncode is not None:
         return
     process.terminate()

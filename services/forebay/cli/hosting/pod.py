@@ -1,4 +1,7 @@
-"""One service as a pod runs it: the first configuration lies in a mounted Secret, each later one comes by Apply."""
+"""Runs one service in a Kubernetes pod.
+
+The initial configuration comes from a mounted Secret. The operator sends later ones with the Apply call.
+"""
 
 import asyncio
 import dataclasses
@@ -9,13 +12,13 @@ from pathlib import Path
 import structlog
 import uvloop
 
-from forebay.api import Reading, read_objects
+from forebay.api import ParsedManifest, read_objects
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.cli.errors import ConfigurationError, InputError
 from forebay.cli.hosting.data_directories import adopt_volume, warn_of_unused
-from forebay.cli.hosting.host_settings import Hosting
-from forebay.cli.hosting.run import to_the_end
-from forebay.cli.hosting.service_kind import ServiceKind, kind_of, make_pod
+from forebay.cli.hosting.host_options import HostOptions
+from forebay.cli.hosting.run import exit_on_drain_timeout
+from forebay.cli.hosting.service_kind import ServiceKind, make_pod, service_kind
 from forebay.msgstore import RealDisk, replace
 from forebay.outfeed import Surroundings
 from forebay.runtime import (
@@ -32,121 +35,123 @@ from forebay.runtime.document import decode
 from forebay.runtime.dualstack import EVERYWHERE
 
 REVISION, DOCUMENT = "revision", "document"
-"""Files of the folder: a decimal number, and what `forebay.runtime.document.encode` writes."""
-REMEDY = "The operator writes it, and the pod is started again until it is there."
+"""Files of the mounted configuration: a decimal number, and the output of `forebay.runtime.document.encode`."""
+REMEDY = "The operator writes the configuration. The pod restarts until it is valid."
 APPLIED = "revision"
-"""File of the data folder: the revision that was in force last."""
-LOOK_SECONDS = 5.0
-"""Between two looks whether the mounted configuration was renewed; Kubernetes takes up to two minutes."""
+"""File in the data directory that records the last applied revision."""
+POLL_SECONDS = 5.0
+"""Interval between checks of the mounted configuration. Kubernetes can take two minutes to update it."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class PodHost(Host):
-    """Notes which revision is in force, so that no start falls behind it.
+    """A host that persists the applied revision, so that a restart never reverts to an older one.
 
-    A container that is started again may find an older configuration mounted than it had by Apply. One that lacks a new
-    child would detach it, and confirm messages without keeping them for it.
+    A restarted container may find a mounted configuration that is older than the last Apply. If that lacked a new queue
+    or peer, the service would detach it and confirm messages without storing them for it.
     """
 
-    def __init__(self, service: Service, settings: HostSettings, folder: Path, document: ConfigDocument) -> None:
-        """`folder` has the data of the service; a document that is older than what was in force is not begun with."""
-        self._folder = folder
-        self.least = noted(folder)
-        """No revision below this one may come into force."""
-        self.overtaken = document.revision < self.least
-        super().__init__(service, settings, None if self.overtaken else document)
+    def __init__(self, service: Service, settings: HostSettings, directory: Path, document: ConfigDocument) -> None:
+        """`directory` is the service's data directory. A document older than the last applied one is ignored."""
+        self._folder = directory
+        self.min_revision = last_applied_revision(directory)
+        """Lowest revision that may be applied."""
+        self.stale = document.revision < self.min_revision
+        super().__init__(service, settings, None if self.stale else document)
 
     async def _apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
         try:
             await asyncio.to_thread(replace, RealDisk(self._folder), APPLIED, str(document.revision).encode())
         except OSError as error:
-            # A full disk is no reason to refuse what may free it.
-            log.warning("the revision cannot be noted", revision=document.revision, reason=error.strerror)
+            # A full disk must not block a change that may free it.
+            log.warning("cannot record the applied revision", revision=document.revision, reason=error.strerror)
         return await self.service.apply(dataclasses.replace(document, from_kubernetes=True))
 
 
-def noted(folder: Path) -> int:
-    """The revision that was in force last; 0 when there was none."""
+def last_applied_revision(directory: Path) -> int:
+    """Return the last applied revision, or 0 if there is none."""
     with suppress(FileNotFoundError, ValueError):
-        return int((folder / APPLIED).read_text())
+        return int((directory / APPLIED).read_text())
     return 0
 
 
-def run_pod(hosting: Hosting, kind: ServiceKind, folder: Path, name: str) -> None:
-    """Run one service until a signal ends it. Raises `ConfigurationError`, `InputError`, and what `serve` raises."""
+def run_pod(hosting: HostOptions, kind: ServiceKind, directory: Path, name: str) -> None:
+    """Run one service until it is signalled. Raises `ConfigurationError`, `InputError` and the errors of `serve`."""
     configure_logs("info")
-    document = read_document(folder)
-    resource = resource_of(document, kind, name)
-    uvloop.run(to_the_end(run(hosting, resource, folder, document)))
+    document = read_document(directory)
+    resource = find_resource(document, kind, name)
+    uvloop.run(exit_on_drain_timeout(run(hosting, resource, directory, document)))
 
 
-async def run(hosting: Hosting, resource: ServiceResource, folder: Path, document: ConfigDocument) -> None:
-    """Host one service, whose document lies in a folder; one that is older than what was in force has to be renewed."""
-    data, surroundings = hosting.folder(resource), Surroundings(None, service_host, EVERYWHERE)
+async def run(hosting: HostOptions, resource: ServiceResource, directory: Path, document: ConfigDocument) -> None:
+    """Host one service. If the document mounted at `directory` is stale, wait for a newer one."""
+    data, environment = hosting.directory(resource), Surroundings(None, service_host, EVERYWHERE)
     await adopt_volume(data)
     warn_of_unused([data])
-    service = make_pod(resource, service_host(resource), data, surroundings, hosting.tls)
+    service = make_pod(resource, service_host(resource), data, environment, hosting.tls)
     host = PodHost(service, hosting.settings(resource), data, document)
-    if host.overtaken:
-        last = host.least
-        log.warning("the mounted configuration is older than the last one", revision=document.revision, last=last)
-        host.tasks.spawn("renewal of the configuration", lambda: renewal(host, folder, last))
+    if host.stale:
+        last = host.min_revision
+        log.warning(
+            "the mounted configuration is older than the last applied one", revision=document.revision, last=last
+        )
+        host.tasks.spawn("mounted configuration watcher", lambda: watch_mounted_config(host, directory, last))
     await serve([host])
 
 
-async def renewal(host: Host, folder: Path, least: int) -> None:
-    """Apply the mounted configuration once it has a revision of at least that, unless Apply is faster."""
+async def watch_mounted_config(host: Host, directory: Path, min_revision: int) -> None:
+    """Apply the mounted configuration once it reaches `min_revision`, unless an Apply call arrives first."""
     while not host.configuration.revisions.current:
-        await asyncio.sleep(LOOK_SECONDS)
+        await asyncio.sleep(POLL_SECONDS)
         with suppress(ConfigurationError):
-            document = await asyncio.to_thread(read_document, folder)
-            if host.state.ready and document.revision >= least:
+            document = await asyncio.to_thread(read_document, directory)
+            if host.state.ready and document.revision >= min_revision:
                 await host.configuration.apply(document)
 
 
 def service_host(resource: ServiceResource) -> str:
-    """The Service by which the pods of another service are reached."""
-    return f"{resource.metadata.name}-{kind_of(resource).word}.{resource.metadata.namespace}.svc"
+    """Return the DNS name of a service's Kubernetes Service."""
+    return f"{resource.metadata.name}-{service_kind(resource).lower_name}.{resource.metadata.namespace}.svc"
 
 
-def read_document(folder: Path) -> ConfigDocument:
-    """The configuration in a folder. Raises `ConfigurationError` when there is none, or it can't be read."""
+def read_document(directory: Path) -> ConfigDocument:
+    """Read the mounted configuration. Raises `ConfigurationError` if it is missing or invalid."""
     try:
-        # Kubernetes replaces both files at once, by another folder behind the links: read them from one and the same.
-        place = (folder / REVISION).resolve(strict=True).parent
-        revision, data = (place / REVISION).read_text(), (place / DOCUMENT).read_bytes()
+        # Kubernetes updates both files by swapping a symlink. Resolve it once so that both are of the same version.
+        resolved = (directory / REVISION).resolve(strict=True).parent
+        revision, data = (resolved / REVISION).read_text(), (resolved / DOCUMENT).read_bytes()
     except (OSError, UnicodeDecodeError) as error:
-        problem = error.strerror if isinstance(error, OSError) else f"{REVISION} is no text"
-        raise ConfigurationError(f"{folder} holds no configuration: {problem}", REMEDY) from error
+        problem = error.strerror if isinstance(error, OSError) else f"{REVISION} is not valid text"
+        raise ConfigurationError(f"{directory} contains no configuration: {problem}", REMEDY) from error
     if not (revision.strip().isascii() and revision.strip().isdigit()):
-        raise ConfigurationError(f"{folder / REVISION} is no number", REMEDY)
+        raise ConfigurationError(f"{directory / REVISION} is not a number", REMEDY)
     try:
         return decode(int(revision), data)
     except InvalidArgumentError as error:
-        raise ConfigurationError(f"{folder}: {error.message}", REMEDY) from error
+        raise ConfigurationError(f"{directory}: {error.message}", REMEDY) from error
 
 
-def resource_of(document: ConfigDocument, kind: ServiceKind, name: str) -> ServiceResource:
-    """The one of a kind and name, which is NAMESPACE/NAME.
+def find_resource(document: ConfigDocument, kind: ServiceKind, name: str) -> ServiceResource:
+    """Return the resource of a kind whose NAMESPACE/NAME is `name`.
 
-    Raises `InputError`, or `ConfigurationError` if it has faults.
+    Raises `InputError` if it is not in the document, and `ConfigurationError` if it is invalid.
     """
-    readings = [reading for reading in read_objects(document.manifests) if reading.kind == kind.title]
-    found = next((reading for reading in readings if _title(reading) == name), None)
+    candidates = [parsed for parsed in read_objects(document.manifests) if parsed.kind == kind.title]
+    found = next((parsed for parsed in candidates if _namespaced_name(parsed) == name), None)
     if found is None:
-        titles = ", ".join(map(_title, readings)) or "none"
+        names = ", ".join(map(_namespaced_name, candidates)) or "none"
         wanted = f"{kind.title} {name or 'without a name'}"
-        raise InputError(f"the configuration has no {wanted}", f"By --name, give: {titles}.")
-    # What it lacks around it, as its Spill, is no reason not to listen: Apply brings it.
+        raise InputError(f"the configuration has no {wanted}", f"Set --name to one of: {names}.")
+    # A missing dependency, such as a Spill, must not prevent listening: a later Apply can supply it.
     if not isinstance(found.resource, kind.model):
-        raise ConfigurationError(f"the {kind.title} {name} has faults: {_listed(found.violations)}", REMEDY)
+        raise ConfigurationError(f"the {kind.title} {name} is invalid: {_join(found.violations)}", REMEDY)
     return found.resource
 
 
-def _title(reading: Reading) -> str:
-    return f"{reading.namespace}/{reading.name}"
+def _namespaced_name(parsed: ParsedManifest) -> str:
+    return f"{parsed.namespace}/{parsed.name}"
 
 
-def _listed(violations: Iterable[object]) -> str:
+def _join(violations: Iterable[object]) -> str:
     return "; ".join(map(str, violations))

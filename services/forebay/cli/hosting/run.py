@@ -1,4 +1,4 @@
-"""Running services as this process: `forebay up` and `forebay serve`."""
+"""Implements `forebay up`, and `forebay serve` with manifest files."""
 
 import asyncio
 import os
@@ -13,11 +13,11 @@ import uvloop
 from forebay.api import Manifests
 from forebay.api.v1alpha1 import Outfeed
 from forebay.api.v1alpha1 import Service as ServiceResource
-from forebay.cli.errors import InputError, UndoneError, report
+from forebay.cli.errors import InputError, UndoneError, report_error
 from forebay.cli.hosting.addresses import grpc_address
-from forebay.cli.hosting.compaction import Compacting
-from forebay.cli.hosting.selection import all_of, check_names, fed_one, one_of, title
-from forebay.cli.hosting.service_group import Ensemble, Gathering, gathered
+from forebay.cli.hosting.compaction import BacklogCompaction
+from forebay.cli.hosting.selection import all_services, check_delayed_names, fed_one, namespaced_name, one_of
+from forebay.cli.hosting.service_group import ServiceGroup, ServiceGroupConfig, open_service_group
 from forebay.cli.hosting.service_kind import ServiceKind
 from forebay.cli.options import Output
 from forebay.cli.outfeed.articlefiles import article_files
@@ -32,114 +32,121 @@ STOPPED = "the services were stopped"
 
 
 @dataclass(frozen=True)
-class Wish:
-    """What `forebay up` does beside running services."""
+class UpOptions:
+    """Options of `forebay up` for offering articles and reporting on their delivery."""
 
     offer: Path | None
-    """Folder of articles to offer."""
+    """Directory of articles to offer."""
     until_delivered: bool
     deadline: float
-    """Seconds that the delivery may take."""
+    """Timeout for delivery, in seconds."""
     output: Output
     pace: float | None = None
-    """Most articles to offer a second; None: no limit."""
+    """Maximum articles to offer per second, or None for no limit."""
     compact: bool = False
-    """Whether to compact the backlogs once all was offered, before what starts later starts."""
+    """Whether to compact the backlogs after offering and before the delayed services start."""
 
 
-def run_serve(gathering: Gathering, kind: ServiceKind, name: str) -> None:
-    """Run one service of a kind until a signal ends it."""
+def run_serve(config: ServiceGroupConfig, kind: ServiceKind, name: str) -> None:
+    """Run one service until it is signalled."""
     configure_logs("info")
 
-    def choice(manifests: Manifests) -> Sequence[ServiceResource]:
+    def select(manifests: Manifests) -> Sequence[ServiceResource]:
         return [one_of(manifests, kind.model, name)]
 
-    async def served() -> None:
-        async with gathered(gathering, choice) as ensemble:
-            await ensemble.run()
+    async def serve_group() -> None:
+        async with open_service_group(config, select) as group:
+            await group.run()
 
-    uvloop.run(to_the_end(served()))
+    uvloop.run(exit_on_drain_timeout(serve_group()))
 
 
-def run_up(gathering: Gathering, wish: Wish) -> None:
-    """Run all services until a signal ends them, or until all is delivered."""
-    if wish.until_delivered and not wish.offer:
-        raise InputError("--until-delivered needs something to deliver", "Give a folder of articles by --offer.")
-    if wish.compact and not wish.until_delivered:
+def run_up(config: ServiceGroupConfig, options: UpOptions) -> None:
+    """Run all services until they are signalled or, if requested, until all articles are delivered."""
+    if options.until_delivered and not options.offer:
+        raise InputError("--until-delivered requires --offer", "Specify a directory of articles with --offer.")
+    if options.compact and not options.until_delivered:
         raise InputError(
-            "--compact needs --until-delivered", "To compact at any time there is `forebay spark compact`."
+            "--compact requires --until-delivered", "To compact a running service, use `forebay spark compact`."
         )
-    configure_logs("info" if wish.offer is None else "warning")
-    uvloop.run(to_the_end(up(gathering, wish)))
+    configure_logs("info" if options.offer is None else "warning")
+    uvloop.run(exit_on_drain_timeout(up(config, options)))
 
 
-async def to_the_end(work: Coroutine[Any, Any, None]) -> None:
-    """Run what serves. When a service was not drained in time, the process ends here and at once.
+async def exit_on_drain_timeout(work: Coroutine[Any, Any, None]) -> None:
+    """Run services, and exit the process immediately if one does not drain in time.
 
-    Otherwise a thread that hangs, say in a disk that does not answer, would keep the interpreter from ending.
+    Otherwise a hung thread, such as one blocked on an unresponsive disk, would keep the interpreter from exiting.
     """
     try:
         await work
     except DrainTimeoutError as error:
-        status = report(error)
+        status = report_error(error)
         sys.stdout.flush()
         os._exit(status)
 
 
-async def up(gathering: Gathering, wish: Wish) -> None:
-    """Run services, and feed them if that is wished.
+async def up(config: ServiceGroupConfig, options: UpOptions) -> None:
+    """Run the services and, if requested, offer articles to one of them.
 
-    Raises `UndoneError` when not everything was delivered, and what keeps services from running.
+    Raises `IncompleteError` if not all articles were delivered, and any error that stops a service from running.
     """
 
-    def choice(manifests: Manifests) -> Sequence[ServiceResource]:
-        services = all_of(manifests)
-        check_names([*gathering.later], services)
+    def select(manifests: Manifests) -> Sequence[ServiceResource]:
+        services = all_services(manifests)
+        check_delayed_names([*config.delays], services)
         return services
 
-    files = article_files([wish.offer] if wish.offer else [])
-    async with gathered(gathering, choice) as ensemble:
-        if wish.offer is None:
-            await ensemble.run(wish.output)
+    files = article_files([options.offer] if options.offer else [])
+    async with open_service_group(config, select) as group:
+        if options.offer is None:
+            await group.run(options.output)
             return
-        fed = fed_one(ensemble.manifests)
-        feeding = Feeding(files, grpc_address(fed), gathering.hosting.tls, Report(files), wish.pace)
-        compacting = compaction(gathering, ensemble, fed) if wish.compact else None
-        ended = await feed(ensemble, fed.identity, feeding, compacting, wish)
-    if wish.until_delivered:
-        conclude(feeding, compacting, ended, wish)
+        outfeed = fed_one(group.manifests)
+        feeding = Feeding(files, grpc_address(outfeed), config.hosting.tls, Report(files), options.pace)
+        compacting = prepare_compaction(config, group, outfeed) if options.compact else None
+        stop_reason = await feed(group, outfeed.identity, feeding, compacting, options)
+    if options.until_delivered:
+        report_delivery(feeding, compacting, stop_reason, options)
 
 
-def compaction(gathering: Gathering, ensemble: Ensemble, fed: Outfeed) -> Compacting:
-    """The compaction of the backlogs of the fed Outfeed, which what starts later waits for."""
-    ensemble.hold_late(fed.identity)
-    place = place_of(gathering.files, gathering.hosting.data, title(fed), gathering.redis)
-    return Compacting(place, ensemble.release)
+def prepare_compaction(config: ServiceGroupConfig, group: ServiceGroup, outfeed: Outfeed) -> BacklogCompaction:
+    """Prepare the compaction of an Outfeed's backlogs, and hold the delayed services until it finishes."""
+    group.hold_delayed(outfeed.identity)
+    location = place_of(config.files, config.hosting.data, namespaced_name(outfeed), config.redis)
+    return BacklogCompaction(location, group.release)
 
 
 async def feed(
-    ensemble: Ensemble, identity: tuple[str, str, str], feeding: Feeding, compacting: Compacting | None, wish: Wish
+    group: ServiceGroup,
+    identity: tuple[str, str, str],
+    feeding: Feeding,
+    compacting: BacklogCompaction | None,
+    options: UpOptions,
 ) -> str:
-    """Run services and feed one of them; why that ended, if too early. At the end the services are drained."""
-    with display(wish.output) as shown:
-        # Again, for a display may have put itself in the place of standard error, so that entries go above its table.
+    """Run the services while offering articles to one, then drain them.
+
+    Returns the reason for stopping early, or an empty string.
+    """
+    with display(options.output) as progress:
+        # The display may have replaced standard error, so that log entries appear above its table.
         configure_logs("warning")
-        # JSON output is one document, the accounts.
-        serving = asyncio.ensure_future(ensemble.run(None if wish.output is Output.JSON else wish.output))
-        started = ensemble.started, ensemble.hosts[identity].started
-        work = asyncio.ensure_future(fed_and_compacted(feeding, compacting, started, shown, wish))
-        deadline = wish.deadline if wish.until_delivered else None
+        # JSON output must be a single document, the delivery report.
+        serving = asyncio.ensure_future(group.run(None if options.output is Output.JSON else options.output))
+        started = group.started, group.hosts[identity].started
+        work = asyncio.ensure_future(feed_and_compact(feeding, compacting, started, progress, options))
+        deadline = options.deadline if options.until_delivered else None
         try:
             await asyncio.wait({serving, work}, timeout=deadline, return_when=asyncio.FIRST_COMPLETED)
             if serving.done():
                 serving.result()
                 return STOPPED
             if not work.done():
-                return f"{wish.deadline:g} s were over"
+                return f"the deadline of {options.deadline:g} s passed"
             work.result()
             return ""
         except UnavailableError:
-            # The services drain, and have ended our calls.
+            # The services are draining and have closed the calls.
             return STOPPED
         finally:
             for task in (work, serving):
@@ -147,32 +154,38 @@ async def feed(
                 await asyncio.gather(task, return_exceptions=True)
 
 
-async def fed_and_compacted(
-    feeding: Feeding, compacting: Compacting | None, started: Sequence[asyncio.Event], shown: Display, wish: Wish
+async def feed_and_compact(
+    feeding: Feeding,
+    compacting: BacklogCompaction | None,
+    started: Sequence[asyncio.Event],
+    progress: Display,
+    options: UpOptions,
 ) -> None:
-    """Feed, and compact meanwhile if that is wished."""
-    aside = asyncio.ensure_future(compacting.run(feeding.offered, shown.step)) if compacting else None
+    """Offer the articles and, if requested, run the compaction concurrently."""
+    compaction_task = asyncio.ensure_future(compacting.run(feeding.offered, progress.step)) if compacting else None
     try:
         for event in started:
             await event.wait()
-        await feeding.run(shown, wish.until_delivered)
-        if aside:
-            await aside
+        await feeding.run(progress, options.until_delivered)
+        if compaction_task:
+            await compaction_task
     finally:
-        if aside:
-            aside.cancel()
-            await asyncio.gather(aside, return_exceptions=True)
+        if compaction_task:
+            compaction_task.cancel()
+            await asyncio.gather(compaction_task, return_exceptions=True)
 
 
-def conclude(feeding: Feeding, compacting: Compacting | None, ended: str, wish: Wish) -> None:
-    """Print the accounts. Raises `UndoneError` when something is missing."""
+def report_delivery(
+    feeding: Feeding, compacting: BacklogCompaction | None, stop_reason: str, options: UpOptions
+) -> None:
+    """Print the delivery report. Raises `IncompleteError` if delivery is incomplete."""
     accounts = feeding.accounts
-    if wish.output is Output.JSON:
-        print_json(accounts.plain() | ({"compaction": compacting.plain()} if compacting else {}))
+    if options.output is Output.JSON:
+        print_json(accounts.plain() | ({"compaction": compacting.to_dict()} if compacting else {}))
     else:
         accounts.print()
         if compacting:
             compacting.print()
-    if ended or accounts.problems():
-        reason = f": {ended}" if ended else ""
-        raise UndoneError(f"not every article reached every peer that wants it{reason}")
+    if stop_reason or accounts.problems():
+        reason = f": {stop_reason}" if stop_reason else ""
+        raise UndoneError(f"not all articles were delivered to their peers{reason}")

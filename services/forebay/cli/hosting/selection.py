@@ -1,4 +1,4 @@
-"""Which of the services in the files are meant."""
+"""Selects services from the manifests according to command-line options."""
 
 from collections.abc import Sequence
 from difflib import get_close_matches
@@ -8,40 +8,42 @@ from forebay.api import Manifests
 from forebay.api.v1alpha1 import Outfeed, Peerfeed
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.cli.errors import InputError
-from forebay.cli.hosting.service_kind import KINDS, services_of
+from forebay.cli.hosting.service_kind import KINDS, service_resources
 
 R = TypeVar("R", bound=ServiceResource)
 
 
-def all_of(manifests: Manifests) -> Sequence[ServiceResource]:
-    """All services. Raises `InputError` when there is none."""
-    found = services_of(manifests)
+def all_services(manifests: Manifests) -> Sequence[ServiceResource]:
+    """Return all service resources. Raises `InputError` if there are none."""
+    found = service_resources(manifests)
     if not found:
-        raise _nothing_to_run(" and no ".join(KINDS))
+        raise _nothing_to_run(" or ".join(KINDS))
     return found
 
 
 def one_of(manifests: Manifests, model: type[R], name: str) -> R:
-    """The one of a kind and name, which may be NAMESPACE/NAME; without a name the only one. Raises `InputError`."""
+    """Return the service of a kind with this NAME or NAMESPACE/NAME, or the only one. Raises `InputError`."""
     resources = manifests.of(model)
     kind = model.__name__
     if not resources:
         raise _nothing_to_run(kind)
-    found = [resource for resource in resources if not name or name in (resource.metadata.name, title(resource))]
+    found = [
+        resource for resource in resources if not name or name in (resource.metadata.name, namespaced_name(resource))
+    ]
     if len(found) == 1:
         return found[0]
-    names = ", ".join(title(resource) for resource in found or resources)
+    names = ", ".join(namespaced_name(resource) for resource in found or resources)
     if found:
-        raise InputError(f"the files have several {kind}s that fit", f"Name one by --name: {names}.")
-    raise InputError(f"the files have no {kind} {name}", f"They have {names}.")
+        raise InputError(f"the manifests contain several matching {kind}s", f"Set --name to one of: {names}.")
+    raise InputError(f"the manifests contain no {kind} {name}", f"Available: {names}.")
 
 
 def _nothing_to_run(kinds: str) -> InputError:
-    return InputError(f"the files have no {kinds}, so there is nothing to run", "Add one, or name other files by -f.")
+    return InputError(f"the manifests contain no {kinds} to run", "Add one, or specify other files with -f.")
 
 
 def fed_one(manifests: Manifests) -> Outfeed:
-    """The Outfeed that has peers. Raises `InputError` when none or several have."""
+    """Return the only Outfeed that has Peerfeeds. Raises `InputError` if there are none or several."""
     parents = {(peer.metadata.namespace, peer.spec.outfeed_ref.name) for peer in manifests.of(Peerfeed)}
     found = [
         outfeed for outfeed in manifests.of(Outfeed) if (outfeed.metadata.namespace, outfeed.metadata.name) in parents
@@ -49,13 +51,13 @@ def fed_one(manifests: Manifests) -> Outfeed:
     if len(found) == 1:
         return found[0]
     if not found:
-        raise InputError("no Outfeed has peers, so there is none to offer to", "Add a Peerfeed.")
-    names = ", ".join(title(outfeed) for outfeed in found)
-    raise InputError(f"several Outfeeds have peers: {names}", "Offer by `forebay outfeed offer --address HOST:PORT`.")
+        raise InputError("cannot offer articles: no Outfeed has peers", "Add a Peerfeed.")
+    names = ", ".join(namespaced_name(outfeed) for outfeed in found)
+    raise InputError(f"several Outfeeds have peers: {names}", "Use `forebay outfeed offer --address HOST:PORT`.")
 
 
-def delays(texts: Sequence[str]) -> dict[str, float]:
-    """Seconds by name, from texts such as `west=5`. Raises `InputError`."""
+def parse_delays(texts: Sequence[str]) -> dict[str, float]:
+    """Parse `--start-later` values such as `west=5` into seconds by service name. Raises `InputError`."""
     return dict(_delay(text) for text in texts)
 
 
@@ -66,19 +68,19 @@ def _delay(text: str) -> tuple[str, float]:
     except ValueError:
         delay = -1
     if not name or not 0 <= delay < float("inf"):
-        raise InputError(f"--start-later {text}: give NAME=SECONDS, as west=5")
+        raise InputError(f"--start-later {text}: expected NAME=SECONDS, e.g. west=5")
     return name, delay
 
 
-def check_names(names: Sequence[str], services: Sequence[ServiceResource]) -> None:
-    """See that services of all names are there. Raises `InputError`."""
+def check_delayed_names(names: Sequence[str], services: Sequence[ServiceResource]) -> None:
+    """Raise `InputError` if a name passed to `--start-later` is not that of a service."""
     known = [service.metadata.name for service in services]
     for name in names:
         if name not in known:
             near = get_close_matches(name, known, 1) or known
-            raise InputError(f"--start-later: there is no {' or '.join(KINDS)} {name}", f"Is {near[0]} meant?")
+            raise InputError(f"--start-later: there is no {' or '.join(KINDS)} {name}", f"Did you mean {near[0]}?")
 
 
-def title(resource: ServiceResource) -> str:
-    """Namespace and name in one text."""
+def namespaced_name(resource: ServiceResource) -> str:
+    """Return `namespace/name`."""
     return f"{resource.metadata.namespace}/{resource.metadata.name}"

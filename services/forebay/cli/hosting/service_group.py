@@ -1,4 +1,4 @@
-"""Services run together in one process from the same manifests, with the Valkey that they need."""
+"""Runs several services in one process from the same manifests, together with their embedded Valkey servers."""
 
 import asyncio
 import os
@@ -15,11 +15,11 @@ from forebay.api.v1alpha1 import Spill, Store
 from forebay.cli.errors import InputError
 from forebay.cli.hosting.addresses import nntp_host, service_aliases
 from forebay.cli.hosting.data_directories import warn_of_unused
-from forebay.cli.hosting.embedded_valkey import Valkeys
-from forebay.cli.hosting.host_settings import Hosting
-from forebay.cli.hosting.service_kind import kind_of, services_of
+from forebay.cli.hosting.embedded_valkey import EmbeddedValkeys
+from forebay.cli.hosting.host_options import HostOptions
+from forebay.cli.hosting.service_kind import service_kind, service_resources
 from forebay.cli.hosting.summary import print_summary
-from forebay.cli.manifests.documents import document_of, next_revision
+from forebay.cli.manifests.documents import build_document, next_revision
 from forebay.cli.options import Output
 from forebay.outfeed import Surroundings
 from forebay.runtime import ConfigDocument, FileLease, Host, HostSettings, Service, serve
@@ -27,67 +27,67 @@ from forebay.spill.address import parse_url
 
 Identity = tuple[str, str, str]
 """Kind, namespace and name."""
-Choice = Callable[[Manifests], Sequence[ServiceResource]]
-"""Which services of the manifests are run. Raises `InputError` when it can't be told."""
+ServiceSelector = Callable[[Manifests], Sequence[ServiceResource]]
+"""Selects the services to run from the manifests. Raises `InputError` if that is not possible."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 @dataclass(frozen=True)
-class Gathering:
-    """What is run out of files, and how."""
+class ServiceGroupConfig:
+    """The manifest files and options of a service group."""
 
-    hosting: Hosting
+    hosting: HostOptions
     files: Sequence[Path]
     redis: str = field(default="", repr=False)
-    """URL of what managed Spills use; empty: an embedded Valkey is run for each."""
-    later: Mapping[str, float] = field(default_factory=dict)
-    """Seconds by the name of a service that is started so much later."""
+    """Redis URL for managed Spills. If empty, each gets an embedded Valkey."""
+    delays: Mapping[str, float] = field(default_factory=dict)
+    """Start delays in seconds, by service name."""
 
 
-class LateHost(Host):
-    """A service that may be started later than the others."""
+class DelayedHost(Host):
+    """A host whose start can be delayed until a given time and held until it is released."""
 
     def __init__(self, service: Service, settings: HostSettings, document: ConfigDocument) -> None:
         super().__init__(service, settings, document)
-        self.due = 0.0
-        """When to start, by the clock of the event loop."""
+        self.start_at = 0.0
+        """Earliest start time, on the event loop's clock."""
         self.released = asyncio.Event()
-        """Set while it may start once it is due."""
+        """Cleared to hold the start beyond `start_at`."""
         self.released.set()
         self.started = asyncio.Event()
         self._newest = document
 
     async def start(self) -> None:
-        """Wait until it is time, then start with the newest configuration."""
-        await asyncio.sleep(self.due - asyncio.get_running_loop().time())
+        """Wait for the start time and the release, then start with the newest configuration."""
+        await asyncio.sleep(self.start_at - asyncio.get_running_loop().time())
         await self.released.wait()
         await super().start()
         await self.configuration.apply(self._newest)
         self.started.set()
 
-    async def renew(self, document: ConfigDocument) -> None:
-        """Apply a newer configuration, or have it applied at the start."""
+    async def reconfigure(self, document: ConfigDocument) -> None:
+        """Apply a newer configuration now or, if the host has not started, when it starts."""
         self._newest = document
         if self.started.is_set():
             await self.configuration.apply(document)
 
 
-class Ensemble:
-    """Services by their identity; made by `gathered`."""
+class ServiceGroup:
+    """The services that run in this process. Use `open_service_group` to create one."""
 
-    def __init__(self, gathering: Gathering, choice: Choice, valkeys: Valkeys) -> None:
+    def __init__(self, config: ServiceGroupConfig, select: ServiceSelector, valkeys: EmbeddedValkeys) -> None:
         """Read the manifests. Raises `ApiError`, `SettingsError`, `CertificateError` or `InputError`."""
-        self._gathering = gathering
-        self._choice = choice
+        self._config = config
+        self._select = select
         self._valkeys = valkeys
         self.started = asyncio.Event()
         """Set once every service that is not delayed has started."""
-        self.manifests = manifests = read_manifests(gathering)
-        self.resources = {resource.identity: resource for resource in choice(manifests)}
-        warn_of_unused([gathering.hosting.folder(service) for service in services_of(manifests)])
-        document = document_of(manifests, next_revision(gathering.hosting.data))
-        self.hosts: dict[Identity, LateHost] = {
+        self.manifests = manifests = read_manifests(config)
+        self.resources = {resource.identity: resource for resource in select(manifests)}
+        warn_of_unused([config.hosting.directory(service) for service in service_resources(manifests)])
+        document = build_document(manifests, next_revision(config.hosting.data))
+        self.hosts: dict[Identity, DelayedHost] = {
             identity: self._host(resource, document) for identity, resource in self.resources.items()
         }
 
@@ -95,9 +95,9 @@ class Ensemble:
         """Run all services until SIGTERM or SIGINT, then drain them. `summary` is the format to list them in."""
         now = asyncio.get_running_loop().time()
         for (*_, name), host in self.hosts.items():
-            host.due = now + self._gathering.later.get(name, 0.0)
-        # They are started one after the other, and what is held may wait for what is not.
-        in_order = sorted(self.hosts.values(), key=lambda host: (not host.released.is_set(), host.due))
+            host.start_at = now + self._config.delays.get(name, 0.0)
+        # Hosts start sequentially. Held ones go last, because their release may depend on the others.
+        in_order = sorted(self.hosts.values(), key=lambda host: (not host.released.is_set(), host.start_at))
         listing = asyncio.ensure_future(self._report_start(summary))
         try:
             await serve(in_order, self.reload)
@@ -105,87 +105,89 @@ class Ensemble:
             listing.cancel()
 
     async def _report_start(self, output: Output | None) -> None:
-        delayed = self._gathering.later
+        delayed = self._config.delays
         for (*_, name), host in self.hosts.items():
             if name not in delayed:
                 await host.started.wait()
         self.started.set()
         if output:
-            print_summary(self.resources.values(), self._gathering.hosting, delayed, output)
+            print_summary(self.resources.values(), self._config.hosting, delayed, output)
 
-    def hold_late(self, fed: Identity) -> None:
-        """Keep what starts later, but for the fed one, from starting before `release`; to be called before `run`."""
+    def hold_delayed(self, exempt: Identity) -> None:
+        """Hold all delayed services except `exempt` until `release` is called. Call this before `run`."""
         for identity, host in self.hosts.items():
-            if identity != fed and identity[-1] in self._gathering.later:
+            if identity != exempt and identity[-1] in self._config.delays:
                 host.released.clear()
 
     def release(self) -> None:
-        """Let start what is held, when it is due."""
+        """Allow the held services to start once their delays have passed."""
         for host in self.hosts.values():
             host.released.set()
 
     async def reload(self) -> None:
-        """Read the files again, and apply what is in them. When they can't be used, that is logged, and all stays."""
+        """Read the files again and apply them. If they are invalid, log the errors and keep the configuration."""
         try:
-            manifests = await asyncio.to_thread(read_manifests, self._gathering)
-            chosen = self._choice(manifests)
-            above = max(host.configuration.revisions.current for host in self.hosts.values())
-            document = document_of(
-                manifests, await asyncio.to_thread(next_revision, self._gathering.hosting.data, above)
+            manifests = await asyncio.to_thread(read_manifests, self._config)
+            chosen = self._select(manifests)
+            current = max(host.configuration.revisions.current for host in self.hosts.values())
+            document = build_document(
+                manifests, await asyncio.to_thread(next_revision, self._config.hosting.data, current)
             )
         except (ApiError, InputError, OSError) as error:
-            log.error("the files cannot be used, the last configuration stays", problems=str(error).splitlines())
+            log.error("reload failed, keeping the current configuration", problems=str(error).splitlines())
             return
-        for problem in unapplied(self.resources, chosen):
+        for problem in restart_warnings(self.resources, chosen):
             log.warning(problem)
         for host in self.hosts.values():
-            await host.renew(document)
+            await host.reconfigure(document)
 
-    def _host(self, resource: ServiceResource, document: ConfigDocument) -> LateHost:
-        hosting = self._gathering.hosting
+    def _host(self, resource: ServiceResource, document: ConfigDocument) -> DelayedHost:
+        hosting = self._config.hosting
         identity = resource.metadata.namespace, resource.metadata.name
         # With TLS the host name is checked against the certificate, so it must stay as written.
         aliases = {} if hosting.tls else service_aliases(self.resources.values(), resource.metadata.namespace)
-        surroundings = Surroundings(self._managed_url, nntp_host, aliases=aliases)
-        service = kind_of(resource).make(identity, hosting.folder(resource), surroundings, hosting.tls)
-        return LateHost(service, hosting.settings(resource), document)
+        environment = Surroundings(self._managed_url, nntp_host, aliases=aliases)
+        service = service_kind(resource).make(identity, hosting.directory(resource), environment, hosting.tls)
+        return DelayedHost(service, hosting.settings(resource), document)
 
     def _managed_url(self, spill: Spill) -> str:
-        return self._gathering.redis or self._valkeys.url(spill)
+        return self._config.redis or self._valkeys.url(spill)
 
 
 @asynccontextmanager
-async def gathered(gathering: Gathering, choice: Choice) -> AsyncIterator[Ensemble]:
-    """Lock the data folder, read the manifests, and have the Valkeys up for as long as this is entered.
+async def open_service_group(config: ServiceGroupConfig, select: ServiceSelector) -> AsyncIterator[ServiceGroup]:
+    """Lock the data directory, read the manifests, and run the embedded Valkey servers for the block.
 
     Raises `ApiError`, `ForebayError` or `CliError`.
     """
-    if gathering.redis:
-        parse_url(gathering.redis)
-    data = gathering.hosting.data
+    if config.redis:
+        parse_url(config.redis)
+    data = config.hosting.data
     data.mkdir(parents=True, exist_ok=True)
     lock = FileLease(data / "lock")
-    valkeys = Valkeys(data / "valkey")
+    valkeys = EmbeddedValkeys(data / "valkey")
     if await lock.take(f"process {os.getpid()}", 0) is None:
         holder = await lock.holder()
-        raise InputError(f"{data} is in use by {holder}", "End that, or give another folder by --data.")
+        raise InputError(
+            f"{data} is in use by {holder}", "Stop that process, or specify another directory with --data."
+        )
     try:
-        ensemble = Ensemble(gathering, choice, valkeys)
-        if not gathering.redis:
-            await valkeys.start(spills_of(ensemble.manifests, ensemble.resources.values()))
-        yield ensemble
+        group = ServiceGroup(config, select, valkeys)
+        if not config.redis:
+            await valkeys.start(referenced_spills(group.manifests, group.resources.values()))
+        yield group
     finally:
         await valkeys.stop()
         await lock.release("")
 
 
-def read_manifests(gathering: Gathering) -> Manifests:
-    """What is in the files, with identities. Raises `ManifestError` or `UidsError`."""
-    return with_uids(read_files(gathering.files), gathering.hosting.data)
+def read_manifests(config: ServiceGroupConfig) -> Manifests:
+    """Read the manifest files and assign UIDs. Raises `ManifestError` or `UidsError`."""
+    return with_uids(read_files(config.files), config.hosting.data)
 
 
-def spills_of(manifests: Manifests, services: Iterable[ServiceResource]) -> list[Spill]:
-    """The Spills that services use."""
+def referenced_spills(manifests: Manifests, services: Iterable[ServiceResource]) -> list[Spill]:
+    """Return the Spills that the services refer to."""
     used = {
         ("Spill", service.metadata.namespace, service.spec.spill_ref.name)
         for service in services
@@ -194,13 +196,13 @@ def spills_of(manifests: Manifests, services: Iterable[ServiceResource]) -> list
     return [spill for spill in manifests.of(Spill) if spill.identity in used]
 
 
-def unapplied(running: Mapping[Identity, ServiceResource], read: Sequence[ServiceResource]) -> Iterator[str]:
-    """What of newly read services does not come about before a restart."""
+def restart_warnings(running: Mapping[Identity, ServiceResource], read: Sequence[ServiceResource]) -> Iterator[str]:
+    """Yield a warning for each change in the reloaded services that requires a restart."""
     for resource in read:
         before, name = running.get(resource.identity), f"{resource.kind} {resource.metadata.name}"
         if before is None:
-            yield f"{name} is not run by this process: start another, or this one again"
+            yield f"{name} is not run by this process: restart it or start another process"
             continue
         old, new = before.spec.listeners, resource.spec.listeners
         if (old.grpc, old.health) != (new.grpc, new.health):
-            yield f"{name}: spec.listeners.grpc and health change with a restart"
+            yield f"{name}: changes to spec.listeners.grpc and spec.listeners.health require a restart"

@@ -1,4 +1,4 @@
-"""The kinds of services, and what differs between them in how they are run."""
+"""Registry of the five service kinds, with the factory and gRPC limits of each."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -9,7 +9,7 @@ from forebay.announcer.service import AnnouncerService
 from forebay.api import Manifests
 from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router, Store
 from forebay.api.v1alpha1 import Service as ServiceResource
-from forebay.cli.hosting.storecluster import cluster_of, conduit_pod, domain_of
+from forebay.cli.hosting.storecluster import conduit_pod, router_pod_environment, store_cluster
 from forebay.conduit import configuration as conduit_configuration
 from forebay.conduit.service import ConduitNodeService
 from forebay.outfeed import OutfeedService, Surroundings
@@ -23,77 +23,77 @@ from forebay.store.service import StoreService
 
 @dataclass(frozen=True)
 class ServiceKind:
-    """A kind of resource that runs a service."""
+    """The factory and gRPC limits of one kind of service."""
 
     title: str
-    """Kind of the resource, as `Outfeed`."""
+    """Resource kind, such as `Outfeed`."""
     model: type[ServiceResource]
     make: Callable[[tuple[str, str], Path, Surroundings, Path | None], ResourceService]
-    """The service of a namespace and name, with its data in a folder, and its certificates in another."""
+    """Creates the service from its namespace and name, data directory, environment and TLS directory."""
     message_limit: int
-    """Octets of a gRPC message."""
+    """Maximum size of a gRPC message, in bytes."""
     concurrent_calls: int = 1000
-    """Calls at once, streams included."""
+    """Maximum number of concurrent calls, including streams."""
 
     @property
-    def word(self) -> str:
-        """As in `forebay serve outfeed`, and in the names of folders and of Services."""
+    def lower_name(self) -> str:
+        """The kind in lower case, as used in `forebay serve`, directory names and Service names."""
         return self.title.lower()
 
 
 def make_outfeed(
-    identity: tuple[str, str], folder: Path, surroundings: Surroundings, _: Path | None
+    identity: tuple[str, str], directory: Path, environment: Surroundings, _: Path | None
 ) -> ResourceService:
-    """An Outfeed."""
-    return OutfeedService(identity, folder, surroundings)
+    """Create an Outfeed service."""
+    return OutfeedService(identity, directory, environment)
 
 
-def make_store(identity: tuple[str, str], folder: Path, _: Surroundings, __: Path | None) -> ResourceService:
-    """A Store; it needs nothing around it."""
-    return StoreService(identity, folder, open_hub)
+def make_store(identity: tuple[str, str], directory: Path, _: Surroundings, __: Path | None) -> ResourceService:
+    """Create an unreplicated Store service."""
+    return StoreService(identity, directory, open_hub)
 
 
 def make_router(
-    identity: tuple[str, str], folder: Path, surroundings: Surroundings, tls: Path | None
+    identity: tuple[str, str], directory: Path, environment: Surroundings, tls: Path | None
 ) -> ResourceService:
-    """A Router; it listens over UDP where an Outfeed takes NNTP, and shows other routers its certificate."""
-    around = router_configuration.Surroundings(
-        surroundings.managed_url, surroundings.nntp_address, tls=tls, aliases=surroundings.aliases
+    """Create a Router service. Its UDP listener has the same default address as an Outfeed's NNTP listener."""
+    service_environment = router_configuration.Surroundings(
+        environment.managed_url, environment.nntp_address, tls=tls, aliases=environment.aliases
     )
-    return RouterService(identity, folder, around)
+    return RouterService(identity, directory, service_environment)
 
 
 def make_announcer(
-    identity: tuple[str, str], folder: Path, surroundings: Surroundings, _: Path | None
+    identity: tuple[str, str], directory: Path, environment: Surroundings, _: Path | None
 ) -> ResourceService:
-    """An Announcer; clients reach it where NNTP peers reach an Outfeed."""
-    around = announcer_configuration.Surroundings(surroundings.managed_url, surroundings.nntp_address)
-    return AnnouncerService(identity, folder, around)
+    """Create an Announcer service. Its listeners have the same default address as an Outfeed's NNTP listener."""
+    service_environment = announcer_configuration.Surroundings(environment.managed_url, environment.nntp_address)
+    return AnnouncerService(identity, directory, service_environment)
 
 
 def make_conduitnode(
-    identity: tuple[str, str], folder: Path, surroundings: Surroundings, _: Path | None
+    identity: tuple[str, str], directory: Path, environment: Surroundings, _: Path | None
 ) -> ResourceService:
-    """A ConduitNode; peers reach it where NNTP peers reach an Outfeed."""
-    around = conduit_configuration.Surroundings(
-        surroundings.managed_url, surroundings.nntp_address, aliases=surroundings.aliases
+    """Create a ConduitNode service. Its listeners have the same default address as an Outfeed's NNTP listener."""
+    service_environment = conduit_configuration.Surroundings(
+        environment.managed_url, environment.nntp_address, aliases=environment.aliases
     )
-    return ConduitNodeService(identity, folder, around)
+    return ConduitNodeService(identity, directory, service_environment)
 
 
 def make_pod(
-    resource: ServiceResource, service: str, folder: Path, surroundings: Surroundings, tls: Path | None
+    resource: ServiceResource, service: str, directory: Path, environment: Surroundings, tls: Path | None
 ) -> ResourceService:
-    """The service of a pod. service: DNS name of its Service. Raises `SettingsError`."""
+    """Create the service of a pod. `service` is the DNS name of its Service. Raises `SettingsError`."""
     identity = resource.metadata.namespace, resource.metadata.name
     if isinstance(resource, Store) and resource.spec.mirrors:
-        return StoreService(identity, folder, open_hub, cluster=cluster_of(resource, service, tls))
+        return StoreService(identity, directory, open_hub, cluster=store_cluster(resource, service, tls))
     if isinstance(resource, Router):
-        around = domain_of(service, surroundings.nntp_address, surroundings.managed_url, tls)
-        return RouterService(identity, folder, around)
+        service_environment = router_pod_environment(service, environment.nntp_address, environment.managed_url, tls)
+        return RouterService(identity, directory, service_environment)
     if isinstance(resource, ConduitNode):
-        return conduit_pod(identity, folder, service, surroundings.nntp_address, surroundings.managed_url)
-    return kind_of(resource).make(identity, folder, surroundings, tls)
+        return conduit_pod(identity, directory, service, environment.nntp_address, environment.managed_url)
+    return service_kind(resource).make(identity, directory, environment, tls)
 
 
 OUTFEED = ServiceKind("Outfeed", Outfeed, make_outfeed, MESSAGE_LIMIT)
@@ -102,14 +102,14 @@ ANNOUNCER = ServiceKind("Announcer", Announcer, make_announcer, MESSAGE_LIMIT)
 ROUTER = ServiceKind("Router", Router, make_router, LARGE_MESSAGE_LIMIT, concurrent_calls=200_000)
 CONDUITNODE = ServiceKind("ConduitNode", ConduitNode, make_conduitnode, LARGE_MESSAGE_LIMIT, concurrent_calls=50_000)
 KINDS = {kind.title: kind for kind in (OUTFEED, STORE, ANNOUNCER, ROUTER, CONDUITNODE)}
-"""By the kind of their resources."""
+"""Service kinds by resource kind."""
 
 
-def kind_of(resource: ServiceResource) -> ServiceKind:
-    """The kind of a resource."""
+def service_kind(resource: ServiceResource) -> ServiceKind:
+    """Return the service kind of a resource."""
     return KINDS[resource.kind]
 
 
-def services_of(manifests: Manifests) -> tuple[ServiceResource, ...]:
-    """All resources that run services."""
+def service_resources(manifests: Manifests) -> tuple[ServiceResource, ...]:
+    """Return the resources that run services."""
     return tuple(resource for kind in KINDS.values() for resource in manifests.of(kind.model))

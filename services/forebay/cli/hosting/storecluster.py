@@ -1,4 +1,4 @@
-"""The pods of a Store in Kubernetes: how they know, find and reach each other."""
+"""Identity and peer addresses of the replicas of a Store, Router or ConduitNode in a Kubernetes StatefulSet."""
 
 import os
 import socket
@@ -17,121 +17,123 @@ from forebay.store.mirroring.lease import StoreLease
 from forebay.store.standby.cluster import Cluster
 
 POD = "FOREBAY_POD"
-"""Variable with the name of the pod, whose host's name may be another."""
+"""Environment variable with the pod's name, which differs from the host name under `hostNetwork`."""
 LEASE_SECONDS = 5.0
-"""Short, since nothing is confirmed from the death of a primary to the end of its lease."""
+"""Kept short, because nothing is confirmed between a primary's failure and the expiry of its lease."""
 
 
-def cluster_of(store: Store, service: str, tls: Path | None) -> Cluster:
-    """The cluster that this pod, whose name is that of its host, is part of.
+def store_cluster(store: Store, service: str, tls: Path | None) -> Cluster:
+    """Return the replication cluster of this Store pod, whose name is the host name.
 
-    service: DNS name of the Service of the store, which the certificates of its pods have. Raises `SettingsError`
-    outside of Kubernetes. Called within a running event loop.
+    `service` is the DNS name of the Store's Service, which the pods' certificates contain. Requires a running event
+    loop. Raises `SettingsError` outside Kubernetes.
     """
-    namespace, title = store.metadata.namespace, service.split(".", 1)[0]
-    pods = StorePods(title, namespace, store.spec.listeners.grpc.port, service if tls else "", tls)
+    namespace, stateful_set = store.metadata.namespace, service.split(".", 1)[0]
+    pods = StorePods(stateful_set, namespace, store.spec.listeners.grpc.port, service if tls else "", tls)
     owner = {
         "apiVersion": store.api_version,
         "kind": store.kind,
         "name": store.metadata.name,
         "uid": store.metadata.uid,
     }
-    lease = StoreLease(in_cluster(), namespace, title, SystemClock(), LEASE_SECONDS, owner)
-    return Cluster(socket.gethostname(), lease, pods.connect, pods.address, pods.others, pods.certified)
+    lease = StoreLease(in_cluster(), namespace, stateful_set, SystemClock(), LEASE_SECONDS, owner)
+    return Cluster(socket.gethostname(), lease, pods.connect, pods.address, pods.others, pods.server_name)
 
 
 class StorePods:
-    """Names and addresses of pods by their ordinals."""
+    """Names, addresses and channels of a Store's pods."""
 
-    def __init__(self, title: str, namespace: str, port: int, certified: str, tls: Path | None) -> None:
-        """title: of the StatefulSet. certified: name that the pods' certificates have; empty: plain text is spoken."""
-        self.certified = certified
-        self._title = title
+    def __init__(self, stateful_set: str, namespace: str, port: int, server_name: str, tls: Path | None) -> None:
+        """`server_name` is the name in the pods' certificates, or empty without TLS."""
+        self.server_name = server_name
+        self._stateful_set = stateful_set
         self._namespace = namespace
         self._port = port
         self._tls = tls
 
     def others(self, mirrors: int) -> list[str]:
-        """Names of all pods but this one."""
-        mine = socket.gethostname()
-        return [name for name in map(self.name, range(mirrors + 1)) if name != mine]
+        """Return the names of all other pods."""
+        own_name = socket.gethostname()
+        return [name for name in map(self.name, range(mirrors + 1)) if name != own_name]
 
     def name(self, ordinal: int) -> str:
-        """The name of a pod."""
-        return f"{self._title}-{ordinal}"
+        """Return the name of a pod."""
+        return f"{self._stateful_set}-{ordinal}"
 
     def address(self, name: str) -> str:
-        """Where a pod of that name is, for clients within Kubernetes."""
-        place = f"{name}.{self._title}-pods.{self._namespace}.svc:{self._port}"
-        return f"{self.certified}@{place}" if self.certified else place
+        """Return the in-cluster gRPC address of a pod."""
+        endpoint = f"{name}.{self._stateful_set}-pods.{self._namespace}.svc:{self._port}"
+        return f"{self.server_name}@{endpoint}" if self.server_name else endpoint
 
     def connect(self, name: str) -> ClientChannel:
-        """A channel to the pod of that name."""
+        """Open a channel to a pod."""
         return open_channel(self.address(name), self._tls, LARGE_MESSAGE_LIMIT)
 
 
-def domain_of(
+def router_pod_environment(
     service: str, address: str, managed_url: ManagedUrl | None, tls: Path | None
 ) -> router_configuration.Surroundings:
-    """What is around this pod, whose name is that of its host.
+    """Return the environment of this Router pod, whose name is the host name.
 
-    service: DNS name of the Service of the Router, which the certificates of its pods have. address: where it listens
-    over UDP.
+    `service` is the DNS name of the Router's Service, which the pods' certificates contain. `address` is the default
+    UDP listen address.
     """
-    title, namespace = service.split(".")[:2]
-    pods = RouterPods(title, namespace)
+    stateful_set, namespace = service.split(".")[:2]
+    pods = RouterPods(stateful_set, namespace)
     return router_configuration.Surroundings(
         managed_url, address, socket.gethostname(), pods.addresses, tls, service if tls else ""
     )
 
 
 class RouterPods:
-    """Addresses of pods by their ordinals."""
+    """Addresses of a Router's pods."""
 
-    def __init__(self, title: str, namespace: str) -> None:
-        """title: of the StatefulSet."""
-        self._title = title
+    def __init__(self, stateful_set: str, namespace: str) -> None:
+        self._stateful_set = stateful_set
         self._namespace = namespace
 
     def addresses(self, router: Router) -> list[str]:
-        """`host:port` of all pods but this one."""
-        spec, mine = router.spec, socket.gethostname()
-        names = [f"{self._title}-{ordinal}" for ordinal in range(spec.replicas)]
-        place = f"{self._title}-pods.{self._namespace}.svc:{spec.listeners.grpc.port}"
-        return [f"{name}.{place}" for name in names if name != mine]
+        """Return `host:port` of all other pods."""
+        spec, own_name = router.spec, socket.gethostname()
+        names = [f"{self._stateful_set}-{ordinal}" for ordinal in range(spec.replicas)]
+        endpoint = f"{self._stateful_set}-pods.{self._namespace}.svc:{spec.listeners.grpc.port}"
+        return [f"{name}.{endpoint}" for name in names if name != own_name]
 
 
 def conduit_pod(
-    identity: tuple[str, str], folder: Path, service: str, address: str, managed_url: ManagedUrl | None
+    identity: tuple[str, str], directory: Path, service: str, address: str, managed_url: ManagedUrl | None
 ) -> ConduitNodeService:
-    """The service of this pod. service: DNS name of its Service; address: where it listens. Raises `SettingsError`."""
-    title, namespace = service.split(".")[:2]
-    pods = ConduitPods(title, namespace, ordinal_of(title))
+    """Create the service of this ConduitNode pod. Raises `SettingsError`.
+
+    `service` is the DNS name of its Service, and `address` is the default listen address.
+    """
+    stateful_set, namespace = service.split(".")[:2]
+    pods = ConduitPods(stateful_set, namespace, pod_ordinal(stateful_set))
     return ConduitNodeService(
-        identity, folder, conduit_configuration.Surroundings(managed_url, address, pods.ordinal, pods.places)
+        identity, directory, conduit_configuration.Surroundings(managed_url, address, pods.ordinal, pods.addresses)
     )
 
 
-def ordinal_of(title: str) -> int:
-    """The number of this pod of a StatefulSet. Raises `SettingsError`."""
+def pod_ordinal(stateful_set: str) -> int:
+    """Return this pod's ordinal in a StatefulSet. Raises `SettingsError`."""
     name = os.environ.get(POD) or socket.gethostname()
-    number = name.removeprefix(f"{title}-")
+    number = name.removeprefix(f"{stateful_set}-")
     if not (number.isascii() and number.isdecimal()):
-        raise SettingsError(f"this pod is {name}, and no {title}-0 or higher: give its name by {POD}")
+        raise SettingsError(f"pod name {name} is not of the form {stateful_set}-N; set {POD} to the pod's name")
     return int(number)
 
 
 class ConduitPods:
-    """Places of pods by their ordinals."""
+    """Addresses of a ConduitNode's pods."""
 
-    def __init__(self, title: str, namespace: str, ordinal: int) -> None:
-        """title: of the StatefulSet; ordinal: of this pod."""
+    def __init__(self, stateful_set: str, namespace: str, ordinal: int) -> None:
+        """`ordinal` is that of this pod."""
         self.ordinal = ordinal
-        self._title = title
+        self._stateful_set = stateful_set
         self._namespace = namespace
 
-    def places(self, node: ConduitNode) -> list[str]:
-        """`udp/host:port` of all pods but this one."""
+    def addresses(self, node: ConduitNode) -> list[str]:
+        """Return `udp/host:port` of all other pods."""
         others = (ordinal for ordinal in range(node.spec.replicas) if ordinal != self.ordinal)
-        place = f"{self._title}-pods.{self._namespace}.svc:{node.spec.listeners.udp.port}"
-        return [f"udp/{self._title}-{ordinal}.{place}" for ordinal in others]
+        endpoint = f"{self._stateful_set}-pods.{self._namespace}.svc:{node.spec.listeners.udp.port}"
+        return [f"udp/{self._stateful_set}-{ordinal}.{endpoint}" for ordinal in others]

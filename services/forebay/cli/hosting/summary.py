@@ -4,34 +4,34 @@ import sys
 from collections.abc import Collection, Iterable
 
 from forebay.api.v1alpha1 import Service
-from forebay.cli.hosting.addresses import joined
-from forebay.cli.hosting.host_settings import Hosting
-from forebay.cli.hosting.selection import title
+from forebay.cli.hosting.addresses import join_host_port
+from forebay.cli.hosting.host_options import HostOptions
+from forebay.cli.hosting.selection import namespaced_name
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 
 
-def listeners_of(resource: Service, hosting: Hosting) -> dict[str, str]:
+def listener_addresses(resource: Service, hosting: HostOptions) -> dict[str, str]:
     """Return `host:port` of each enabled listener."""
     settings = hosting.settings(resource)
     found = {"grpc": settings.grpc.listen, "health": settings.http}
     for name, listener in resource.spec.listeners.model_dump(exclude_none=True).items():
         if listener.get("enabled", True):
             host = listener.get("address") or listener.get("group") or "127.0.0.1"
-            found.setdefault(name, joined(host, listener["port"]))
+            found.setdefault(name, join_host_port(host, listener["port"]))
     return found
 
 
-def print_summary(resources: Iterable[Service], hosting: Hosting, delayed: Collection[str], output: Output) -> None:
+def print_summary(resources: Iterable[Service], hosting: HostOptions, delayed: Collection[str], output: Output) -> None:
     """Print the services and their addresses. `delayed` names those that start later."""
     services, rows = [], []
     for resource in resources:
-        listeners = listeners_of(resource, hosting)
+        listeners = listener_addresses(resource, hosting)
         state = "delayed" if resource.metadata.name in delayed else "started"
         identity = dict(zip(("kind", "namespace", "name"), resource.identity, strict=True))
         services.append({**identity, "state": state, "listeners": listeners})
         others = ", ".join(f"{name} {address}" for name, address in listeners.items() if name not in {"grpc", "health"})
-        name = title(resource).removeprefix("default/")
+        name = namespaced_name(resource).removeprefix("default/")
         rows.append((f"{resource.kind} {name}", state, listeners["grpc"], listeners["health"], others))
     if output is Output.JSON:
         print_json({"data": str(hosting.data), "services": services})

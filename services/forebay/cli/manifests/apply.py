@@ -1,4 +1,4 @@
-"""Sending manifests to running services."""
+"""Implements `forebay apply`: sends manifests to running services and prints the results."""
 
 import asyncio
 import sys
@@ -9,11 +9,11 @@ from typing import NamedTuple
 from uuid import uuid4
 
 from forebay.api import Manifests, read_files, with_uids
-from forebay.api.uids import NAME, identified, read_uids, title
+from forebay.api.uids import NAME, read_uids, title, with_uid
 from forebay.cli.errors import CliError, InputError, UndoneError
 from forebay.cli.hosting.addresses import grpc_address
-from forebay.cli.hosting.service_kind import services_of
-from forebay.cli.manifests.documents import document_of, next_revision
+from forebay.cli.hosting.service_kind import service_resources
+from forebay.cli.manifests.documents import build_document, next_revision
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.plainmessage import plain
@@ -29,8 +29,8 @@ _EFFECTS = {
 }
 
 
-class Answer(NamedTuple):
-    """What one service answered, or would answer."""
+class ServiceResponse(NamedTuple):
+    """The actual or planned response of one service."""
 
     address: str
     response: pb.ApplyResponse
@@ -39,7 +39,7 @@ class Answer(NamedTuple):
 
 @dataclass(frozen=True)
 class ApplyMode:
-    """How files are applied."""
+    """The --merge and --dry-run options."""
 
     merge: bool = False
     dry_run: bool = False
@@ -48,23 +48,25 @@ class ApplyMode:
 async def apply_files(
     files: Sequence[Path], addresses: Sequence[str], data: Path, tls: Path | None, output: Output, mode: ApplyMode
 ) -> None:
-    """Apply files to services, and print what happens to each resource.
+    """Apply manifest files to services, and print the result for each resource.
 
-    Raises `UndoneError` when one was not applied, and `ServiceError` or `ManifestError`.
+    Raises `IncompleteError` if a resource was not applied, and `ServiceError` or `ManifestError`.
     """
     manifests = read_files(files, partial=mode.merge)
-    addresses = addresses or [grpc_address(service) for service in services_of(manifests)]
+    addresses = addresses or [grpc_address(service) for service in service_resources(manifests)]
     if not addresses:
-        raise InputError("the files name no service", "Add its file with -f, or use --merge --address HOST:PORT.")
-    statuses = await asyncio.gather(*(status_of(address, tls) for address in addresses))
+        raise InputError(
+            "the manifests contain no service", "Add its file with -f, or use --merge --address HOST:PORT."
+        )
+    statuses = await asyncio.gather(*(get_status(address, tls) for address in addresses))
     document = prepare(manifests, statuses, data, mode)
-    answers = await asyncio.gather(*(plan(address, tls, document, mode) for address in addresses))
+    responses = await asyncio.gather(*(plan(address, tls, document, mode) for address in addresses))
     if not mode.dry_run:
-        answers = [answer._replace(response=await send(answer.address, tls, document, mode)) for answer in answers]
-    print_answers(answers, output, dry_run=mode.dry_run)
-    results = [result for answer in answers for result in answer.response.results]
-    if refused := {identity_of(result) for result in results if not result.applied}:
-        total = len(set(map(identity_of, results)))
+        responses = [reply._replace(response=await send(reply.address, tls, document, mode)) for reply in responses]
+    print_responses(responses, output, dry_run=mode.dry_run)
+    results = [result for reply in responses for result in reply.response.results]
+    if refused := {result_identity(result) for result in results if not result.applied}:
+        total = len(set(map(result_identity, results)))
         raise UndoneError(
             f"{len(refused)} of {total} resources {'would not be' if mode.dry_run else 'were not'} applied"
         )
@@ -77,25 +79,25 @@ def prepare(
     current = max(status.revision for status in statuses)
     known = read_uids(data / NAME) | known_uids(statuses)
     uids = {title(each): each.metadata.uid or known.get(title(each)) or str(uuid4()) for each in manifests.resources}
-    manifests = replace(manifests, resources=tuple(identified(each, uids) for each in manifests.resources))
+    manifests = replace(manifests, resources=tuple(with_uid(each, uids) for each in manifests.resources))
     revision = current + 1
     if not mode.dry_run and data.is_dir():
         manifests, revision = with_uids(manifests, data), next_revision(data, current)
     if not mode.merge:
-        return document_of(manifests, revision)
+        return build_document(manifests, revision)
     # All Secrets are sent, since resources that only the service knows may refer to them.
     secrets = {name: {key: Secret(value) for key, value in keys.items()} for name, keys in manifests.secrets.items()}
     return ConfigDocument(revision, tuple(each.manifest() for each in manifests.resources), secrets)
 
 
-async def status_of(address: str, tls: Path | None) -> pb.GetStatusResponse:
-    """What a service has now."""
+async def get_status(address: str, tls: Path | None) -> pb.GetStatusResponse:
+    """Return the current configuration status of a service."""
     async with ConfigClient.connect(address, tls) as client:
         return await client.status()
 
 
-async def plan(address: str, tls: Path | None, document: ConfigDocument, mode: ApplyMode) -> Answer:
-    """Return the answer that one service expects to give. Raises `CliError` if it does not support the mode."""
+async def plan(address: str, tls: Path | None, document: ConfigDocument, mode: ApplyMode) -> ServiceResponse:
+    """Return the response that one service expects to give. Raises `CliError` if it does not support the mode."""
     async with ConfigClient.connect(address, tls) as client:
         try:
             planned = await client.plan(document, merge=mode.merge)
@@ -103,43 +105,50 @@ async def plan(address: str, tls: Path | None, document: ConfigDocument, mode: A
             # Such a service would ignore `merge`, and delete everything else.
             if mode.merge or mode.dry_run:
                 raise CliError(f"{address} supports neither --merge nor --dry-run", "Upgrade it first.") from error
-            return Answer(address, pb.ApplyResponse())
+            return ServiceResponse(address, pb.ApplyResponse())
     if not planned.changes:
-        raise InputError(f"the files lack the service at {address}", "Add its file with -f, or use --merge.")
-    return Answer(address, pb.ApplyResponse(revision=planned.revision, results=planned.results), planned.changes)
+        raise InputError(
+            f"the manifests do not contain the service at {address}", "Add its file with -f, or use --merge."
+        )
+    return ServiceResponse(
+        address, pb.ApplyResponse(revision=planned.revision, results=planned.results), planned.changes
+    )
 
 
 async def send(address: str, tls: Path | None, document: ConfigDocument, mode: ApplyMode) -> pb.ApplyResponse:
-    """Apply a document to one service. Raises `AbortedError` when someone else was faster."""
+    """Apply a document to one service. Raises `AbortedError` if a concurrent update came first."""
     async with ConfigClient.connect(address, tls) as client:
         response = await client.apply(document, merge=mode.merge)
     if response.ignored:
-        raise AbortedError(f"{address} has got revision {response.revision} from elsewhere meanwhile; apply again")
+        raise AbortedError(f"{address} was concurrently updated to revision {response.revision}; apply again")
     return response
 
 
 def known_uids(statuses: Iterable[pb.GetStatusResponse]) -> dict[str, str]:
     """Return the UIDs of the services' resources, by `Kind/namespace/name`."""
     return {
-        "/".join(identity_of(result)): result.uid for status in statuses for result in status.resources if result.uid
+        "/".join(result_identity(result)): result.uid
+        for status in statuses
+        for result in status.resources
+        if result.uid
     }
 
 
-def print_answers(answers: Sequence[Answer], output: Output, *, dry_run: bool) -> None:
-    """Print what happens to each resource, and warn of detached data on standard error."""
+def print_responses(responses: Sequence[ServiceResponse], output: Output, *, dry_run: bool) -> None:
+    """Print the result for each resource, and warn about detached data on standard error."""
     if output is Output.JSON:
         print_json(
             [
                 {"address": address, **plain(response), "dry_run": dry_run, "changes": [*map(plain, changes)]}
-                for address, response, changes in answers
+                for address, response, changes in responses
             ]
         )
     else:
-        title = "dry run: nothing was changed" if dry_run else f"revision {answers[0].response.revision}"
+        heading = "dry run: nothing was changed" if dry_run else f"revision {responses[0].response.revision}"
         print_table(
-            title, ("kind", "name", "valid" if dry_run else "applied", "action", "remarks"), result_rows(answers)
+            heading, ("kind", "name", "valid" if dry_run else "applied", "action", "remarks"), result_rows(responses)
         )
-    for address, _, changes in answers:
+    for address, _, changes in responses:
         if not dry_run and (names := [change.name for change in changes if change.action == pb.ACTION_DETACH]):
             print(
                 f"Warning: not in the files, so no longer served: {', '.join(names)}. Apply them again to undo this, "
@@ -148,20 +157,20 @@ def print_answers(answers: Sequence[Answer], output: Output, *, dry_run: bool) -
             )
 
 
-def identity_of(message: pb.ResourceResult | pb.Change) -> Identity:
+def result_identity(message: pb.ResourceResult | pb.Change) -> Identity:
     """Return the kind, namespace and name."""
     return message.kind, message.namespace, message.name
 
 
-def result_rows(answers: Sequence[Answer]) -> list[tuple[str, ...]]:
+def result_rows(responses: Sequence[ServiceResponse]) -> list[tuple[str, ...]]:
     """Return one row for each resource. It counts as applied if every service applied it."""
-    results = [result for answer in answers for result in answer.response.results]
-    changes = {identity_of(change): change for answer in answers for change in answer.changes}
-    refused = {identity_of(result) for result in results if not result.applied}
-    remarks: dict[Identity, list[str]] = {identity: [] for identity in (*map(identity_of, results), *changes)}
+    results = [result for reply in responses for result in reply.response.results]
+    changes = {result_identity(change): change for reply in responses for change in reply.changes}
+    refused = {result_identity(result) for result in results if not result.applied}
+    remarks: dict[Identity, list[str]] = {identity: [] for identity in (*map(result_identity, results), *changes)}
     for result in results:
-        remarks[identity_of(result)] += [f"{each.field}: {each.description}" for each in result.violations]
-        remarks[identity_of(result)] += result.warnings
+        remarks[result_identity(result)] += [f"{each.field}: {each.description}" for each in result.violations]
+        remarks[result_identity(result)] += result.warnings
     for identity, change in changes.items():
         if change.messages and change.action in _EFFECTS:
             remarks[identity].append(_EFFECTS[change.action].format(change.messages))

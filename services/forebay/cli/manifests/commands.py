@@ -1,4 +1,4 @@
-"""`forebay init`."""
+"""Command-line definitions of `forebay init`, `validate`, `apply` and `import`."""
 
 from pathlib import Path
 from typing import Annotated
@@ -26,7 +26,7 @@ def init(
 
 
 def validate(files: FilesOption, output: OutputOption = Output.TABLE) -> None:
-    """Check manifests: every fault of every file, with its line and what to do; exit status 1 if there is any."""
+    """Check manifests and report each error with its file, line and remedy. The exit status is 1 if there are any."""
     from forebay.cli.manifests.validate import validate_files
 
     validate_files(files, output)
@@ -39,23 +39,23 @@ def apply(
         typer.Option(
             "--address",
             metavar="HOST:PORT",
-            help="Where a service serves gRPC. May be repeated. Left out: where the services of the files listen.",
+            help="gRPC address of a service. May be repeated. Default: the addresses in the manifests.",
         ),
     ] = None,
     data: DataOption = Path(".forebay"),
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
     merge: Annotated[
-        bool, typer.Option("--merge", help="Add and change the resources of the files, and keep all others.")
+        bool, typer.Option("--merge", help="Add or update the resources in the files, and keep all others.")
     ] = False,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Show what would change, and change nothing.")] = False,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Show what would change without applying it.")] = False,
 ) -> None:
-    """Send manifests to running services, which change over without a restart.
+    """Apply manifests to running services without restarting them.
 
     The files replace the configuration, unless --merge is given. A queue or peer that they omit is detached: its
     messages are retained, and served again when it returns. A restart reads the files that the service started with.
     If the data directory exists, the UIDs of new resources are recorded there.
-    Exit status 1 if a resource was not applied.
+    The exit status is 1 if a resource was not applied.
     """
     import uvloop
 
@@ -71,23 +71,23 @@ def import_(
             metavar="FILE...",
             exists=True,
             dir_okay=False,
-            help="INN's innfeed.conf and newsfeeds, both for all that can be told; or a retracker's forwarders.yml. "
-            "Known by their names, else by what they hold.",
+            help="INN's innfeed.conf and newsfeeds (specify both for a complete result), or retracker's "
+            "forwarders.yml. The format is detected from the file name or content.",
         ),
     ],
-    to: Annotated[Path, typer.Option("--to", metavar="FOLDER", help="Where the manifests are written.")],
+    to: Annotated[Path, typer.Option("--to", metavar="DIR", help="Directory to write the manifests to.")],
     name: Annotated[
         str,
         typer.Option(
             "--name",
-            help="Name of the Outfeed (left out: hub) or the Announcer (left out: lan) that they become those of.",
+            help="Name of the generated Outfeed (default: hub) or Announcer (default: lan).",
         ),
     ] = "",
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Write the manifests that files of another program amount to, and tell what of them could not be carried over.
+    """Convert INN or retracker configuration files to manifests, and list the settings that were not converted.
 
-    Nothing that is there is overwritten. Passwords go into a file of their own that nobody else can read.
+    Existing files are never overwritten. Passwords are written to a separate file that only you can read.
     """
     from forebay.cli.manifests.importers import import_files
 

@@ -1,4 +1,4 @@
-"""Manifests as the document that services take."""
+"""Builds the configuration document that services accept, and numbers its revisions outside Kubernetes."""
 
 import contextlib
 from pathlib import Path
@@ -7,11 +7,11 @@ from forebay.api import Manifests, references
 from forebay.msgstore import RealDisk, replace
 from forebay.runtime import ConfigDocument, Secret
 
-NAME = "revision"
+REVISION_FILE = "revision"
 
 
-def document_of(manifests: Manifests, revision: int) -> ConfigDocument:
-    """All resources, and of the Secrets what they refer to."""
+def build_document(manifests: Manifests, revision: int) -> ConfigDocument:
+    """Return a document with all resources and the Secret keys that they refer to."""
     secrets: dict[str, dict[str, Secret]] = {}
     for resource in manifests.resources:
         namespace = resource.metadata.namespace
@@ -21,14 +21,14 @@ def document_of(manifests: Manifests, revision: int) -> ConfigDocument:
     return ConfigDocument(revision, tuple(resource.manifest() for resource in manifests.resources), secrets)
 
 
-def next_revision(folder: Path, above: int = 0) -> int:
-    """A revision above all that were given here before, and above another; on disk when this returns."""
-    path = folder / NAME
+def next_revision(directory: Path, above: int = 0) -> int:
+    """Persist and return a revision that exceeds both `above` and all earlier ones of this data directory."""
+    path = directory / REVISION_FILE
     last = 0
-    # What cannot be read was not written by us; running services know their revision, and a fresh one takes any.
+    # An invalid file is safe to ignore: running services report their revision, and a new one accepts any.
     with contextlib.suppress(FileNotFoundError, ValueError):
         last = int(path.read_text())
     revision = max(last, above) + 1
-    folder.mkdir(parents=True, exist_ok=True)
-    replace(RealDisk(folder), NAME, f"{revision}\n".encode())
+    directory.mkdir(parents=True, exist_ok=True)
+    replace(RealDisk(directory), REVISION_FILE, f"{revision}\n".encode())
     return revision

@@ -1,4 +1,4 @@
-"""Importing: files of other programs, each recognised and handed to who can make manifests of it."""
+"""Implements `forebay import`: detects the format of configuration files and converts them to manifests."""
 
 import os
 from collections.abc import Callable, Sequence
@@ -18,44 +18,44 @@ from forebay.outfeed.errors import MigrationError
 from forebay.outfeed.migration.migration import kind_of, migrate
 
 Source = tuple[Path, str]
-"""A file and what is in it."""
+"""A file's path and content."""
 PRIVATE = 0o600
-LARGEST = 16 << 20
-"""Octets of a file that is read."""
+MAX_FILE_BYTES = 16 << 20
+"""Maximum size of an input file, in bytes."""
 
 
 @dataclass(frozen=True)
-class Imported:
-    """What was made of files."""
+class ImportResult:
+    """The manifests generated from configuration files."""
 
     files: dict[str, str]
-    """Manifests as YAML, by the name of the file that they belong into."""
+    """YAML content by output file name."""
     secret: frozenset[str]
-    """Names of those that nobody else may read."""
+    """Names of the files that only the owner may read."""
     resources: list[tuple[str, str]]
     """Kind and name of each resource."""
     notes: list[tuple[str, str, str]]
-    """Where, what, and why it could not be carried over."""
+    """Location, setting and reason of each setting that was not converted exactly."""
 
 
 @dataclass(frozen=True)
 class Importer:
-    """Who makes manifests of some kinds of files."""
+    """A converter for the configuration files of one program."""
 
     files: str
-    """What they are, for messages."""
-    takes: Callable[[Path, str], bool]
-    """Whether a file is one of them, told by its path and what is in it."""
+    """Description of the supported files, for error messages."""
+    accepts: Callable[[Path, str], bool]
+    """Tests whether a file is supported, given its path and content."""
     name: str
-    """Name of the service where none is given."""
-    convert: Callable[[Sequence[Source], str], Imported]
-    """Makes manifests of all of them together; the text names the service that they are for. Raises `InputError`."""
+    """Default name of the service."""
+    convert: Callable[[Sequence[Source], str], ImportResult]
+    """Converts all the files together, given the service's name. Raises `InputError`."""
 
 
 def import_files(paths: Sequence[Path], to: Path, name: str, output: Output) -> None:
-    """Write the manifests that files become into a folder, and print what could not be carried over.
+    """Convert files to manifests in the directory `to`, and print the settings that were not converted.
 
-    Raises `InputError` when a file is of no known kind, or a manifest is there already.
+    Raises `InputError` if a file's format is unknown or an output file already exists.
     """
     sources = [(path, read_text(path)) for path in paths]
     importer = _one_importer(sources)
@@ -69,42 +69,42 @@ def import_files(paths: Sequence[Path], to: Path, name: str, output: Output) -> 
     print_table(f"{len(imported.resources)} resources in {to}", ("kind", "name"), imported.resources)
     if imported.notes:
         print()
-        print_table("Not carried over, or not as it was:", ("where", "what", "why"), imported.notes)
+        print_table("Settings that were dropped or changed:", ("location", "setting", "reason"), imported.notes)
 
 
 def read_text(path: Path) -> str:
-    """What is in a file. Raises `InputError` where it is too large, and `OSError`."""
-    if path.stat().st_size > LARGEST:
-        raise InputError(f"{path} is larger than {LARGEST >> 20} MiB", "Name a file of settings.")
-    octets = path.read_bytes()
+    """Return the content of a file. Raises `InputError` if it is too large, and `OSError`."""
+    if path.stat().st_size > MAX_FILE_BYTES:
+        raise InputError(f"{path} is larger than {MAX_FILE_BYTES >> 20} MiB", "Specify a configuration file.")
+    data = path.read_bytes()
     try:
-        return octets.decode()
+        return data.decode()
     except UnicodeDecodeError:
-        # Files of old servers; any octets are text there.
-        return octets.decode("latin-1")
+        # Files from old servers may use a legacy encoding. Latin-1 accepts any bytes.
+        return data.decode("latin-1")
 
 
 def _one_importer(sources: Sequence[Source]) -> Importer:
-    found = [_importer_of(source) for source in sources]
+    found = [_detect_importer(source) for source in sources]
     if any(importer is not found[0] for importer in found):
-        raise InputError("the files are of different programs", "Import those of one program at a time.")
+        raise InputError("the files belong to different programs", "Import the files of one program at a time.")
     return found[0]
 
 
-def _importer_of(source: Source) -> Importer:
-    importer = next((each for each in IMPORTERS if each.takes(*source)), None)
+def _detect_importer(source: Source) -> Importer:
+    importer = next((each for each in IMPORTERS if each.accepts(*source)), None)
     if importer is None:
         known = ", ".join(each.files for each in IMPORTERS)
-        raise InputError(f"{source[0]} is no file that can be imported", f"Known are: {known}.")
+        raise InputError(f"{source[0]} has an unsupported format", f"Supported files: {known}.")
     return importer
 
 
-def _write(imported: Imported, to: Path) -> list[str]:
+def _write(imported: ImportResult, to: Path) -> list[str]:
     to.mkdir(parents=True, exist_ok=True)
     files = {to / name: text for name, text in imported.files.items() if text}
     for file in files:
         if file.exists():
-            raise InputError(f"{file} is there already", "Remove it, or name another folder by --to.")
+            raise InputError(f"{file} already exists", "Remove it, or specify another directory with --to.")
     for file, text in files.items():
         mode = PRIVATE if file.name in imported.secret else 0o666
         with os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "w", encoding="utf-8") as stream:
@@ -112,7 +112,7 @@ def _write(imported: Imported, to: Path) -> list[str]:
     return [str(file) for file in files]
 
 
-def _convert_inn(sources: Sequence[Source], name: str) -> Imported:
+def _convert_inn(sources: Sequence[Source], name: str) -> ImportResult:
     try:
         found = migrate(sources, name, read_text)
     except MigrationError as error:
@@ -120,7 +120,7 @@ def _convert_inn(sources: Sequence[Source], name: str) -> Imported:
     secrets = "secrets.yaml"
     files = {"outfeed.yaml": found.service_yaml(), "peers.yaml": found.peers_yaml(), secrets: found.secrets_yaml()}
     manifests = [*found.service, *(peer.manifest for peer in found.peers)]
-    return Imported(
+    return ImportResult(
         files,
         frozenset({secrets}),
         [(manifest["kind"], manifest["metadata"]["name"]) for manifest in manifests],
@@ -128,11 +128,11 @@ def _convert_inn(sources: Sequence[Source], name: str) -> Imported:
     )
 
 
-def _takes_forwarders(path: Path, text: str) -> bool:
+def _is_forwarders_file(path: Path, text: str) -> bool:
     return path.suffix in (".yml", ".yaml") or text.lstrip().startswith("- uri:")
 
 
-def _convert_forwarders(sources: Sequence[Source], name: str) -> Imported:
+def _convert_forwarders(sources: Sequence[Source], name: str) -> ImportResult:
     forwarders: list[dict[str, Any]] = []
     for path, text in sources:
         try:
@@ -146,9 +146,9 @@ def _convert_forwarders(sources: Sequence[Source], name: str) -> Imported:
         "spec": {},
     }
     files = {"announcer.yaml": [announcer], "forwarders.yaml": forwarders}
-    return Imported(
+    return ImportResult(
         {file: yaml.safe_dump_all(manifests, sort_keys=False) for file, manifests in files.items()},
-        # URLs may hold keys.
+        # The URLs may contain passkeys.
         frozenset(files),
         [(each["kind"], each["metadata"]["name"]) for each in (announcer, *forwarders)],
         [],
@@ -157,5 +157,5 @@ def _convert_forwarders(sources: Sequence[Source], name: str) -> Imported:
 
 IMPORTERS = (
     Importer("INN's innfeed.conf and newsfeeds", lambda path, text: bool(kind_of(path, text)), "hub", _convert_inn),
-    Importer("a retracker's forwarders.yml", _takes_forwarders, "lan", _convert_forwarders),
+    Importer("retracker's forwarders.yml", _is_forwarders_file, "lan", _convert_forwarders),
 )

@@ -1,4 +1,4 @@
-"""Checking manifests."""
+"""Implements `forebay validate`: checks manifests against the schema and against each service's own rules."""
 
 import asyncio
 import re
@@ -8,8 +8,8 @@ from pathlib import Path
 
 from forebay.api import ManifestError, Manifests, Violation, read_files
 from forebay.cli.hosting.addresses import nntp_host
-from forebay.cli.hosting.service_kind import kind_of, services_of
-from forebay.cli.manifests.documents import document_of
+from forebay.cli.hosting.service_kind import service_kind, service_resources
+from forebay.cli.manifests.documents import build_document
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.outfeed import Surroundings
@@ -19,9 +19,9 @@ from forebay.spill.planning import placeholder_url
 
 
 def validate_files(files: Sequence[Path], output: Output) -> None:
-    """Print what is in files. Raises `ManifestError` with all that is wrong in them."""
+    """Print the resources in the files and any warnings. Raises `ManifestError` with all errors."""
     try:
-        manifests = read_files(files, check=lambda manifests: asyncio.run(refusals(manifests)))
+        manifests = read_files(files, check=lambda manifests: asyncio.run(service_violations(manifests)))
     except ManifestError as error:
         if output is Output.JSON:
             print_json({"valid": False, "problems": error.problems, "warnings": [], "resources": []})
@@ -29,25 +29,25 @@ def validate_files(files: Sequence[Path], output: Output) -> None:
     identities = [resource.identity for resource in manifests.resources]
     warnings = [
         f"{service.kind}/{service.metadata.name}: {warning}"
-        for service in services_of(manifests)
+        for service in service_resources(manifests)
         for warning in loopback_listeners(service)
     ]
     if output is Output.JSON:
         resources = [{"kind": kind, "namespace": namespace, "name": name} for kind, namespace, name in identities]
         print_json({"valid": True, "problems": [], "warnings": warnings, "resources": resources})
     else:
-        print_table(f"{len(identities)} resources, no fault", ("kind", "namespace", "name"), identities)
+        print_table(f"{len(identities)} resources, no errors", ("kind", "namespace", "name"), identities)
         for warning in warnings:
             print(f"Warning: {warning}", file=sys.stderr)
 
 
-async def refusals(manifests: Manifests) -> dict[Identity, list[Violation]]:
-    """Return what the services would refuse although the schema allows it. No service is started."""
-    document = document_of(manifests, 1)
-    surroundings = Surroundings(placeholder_url, nntp_host)
+async def service_violations(manifests: Manifests) -> dict[Identity, list[Violation]]:
+    """Return the violations that the services find in schema-valid manifests. No service is started."""
+    document = build_document(manifests, 1)
+    environment = Surroundings(placeholder_url, nntp_host)
     found: dict[Identity, dict[Violation, None]] = {}
-    for resource in services_of(manifests):
-        service = kind_of(resource).make(resource.identity[1:], Path(), surroundings, None)
+    for resource in service_resources(manifests):
+        service = service_kind(resource).make(resource.identity[1:], Path(), environment, None)
         for result in (await service.plan(document)).results:
             for field, description in result.violations:
                 path = tuple(int(part) if part.isdecimal() else part for part in re.findall(r"[^.\[\]]+", field))

@@ -8,7 +8,7 @@ from pydantic import Field
 
 from forebay.api.model import Items, Model
 from forebay.api.rules import Distinct, Rule
-from forebay.api.values import Flag, Number, Size, Span, Text, Whole
+from forebay.api.values import Duration, Flag, Integer, Number, Size, Text
 
 
 class Colour(StrEnum):
@@ -21,7 +21,7 @@ class Colour(StrEnum):
 class Inner(Model):
     """An object inside."""
 
-    name: Annotated[str, Text("^[a-z]+$", "small letters", longest=5)]
+    name: Annotated[str, Text("^[a-z]+$", "small letters", max_length=5)]
     """Its name."""
     size: Annotated[int, Size("1KB", "1GB")] = 2000
     """Its size."""
@@ -32,18 +32,18 @@ class Sample(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("labels"), Distinct("inners", key="name"))
 
-    first_name: Annotated[str, Text("^[a-z]+$", "small letters", longest=5)]
+    first_name: Annotated[str, Text("^[a-z]+$", "small letters", max_length=5)]
     """A name
     on two lines."""
     hush: Annotated[str, Text("^[0-9]+$", "digits", secret=True)] | None = None
     """A secret."""
-    count: Annotated[int, Whole(1, 9, "")] = 5
+    count: Annotated[int, Integer(1, 9, "")] = 5
     """A count."""
     share: Annotated[float, Number(0.05, 1, "")] = 0.5
     """A share."""
-    wait: Annotated[timedelta, Span("1s", "1h")] = timedelta(seconds=90)
+    wait: Annotated[timedelta, Duration("1s", "1h")] = timedelta(seconds=90)
     """A wait."""
-    longest: Annotated[timedelta, Span("1s", "1h")] | None = None
+    longest: Annotated[timedelta, Duration("1s", "1h")] | None = None
     """Another wait."""
     flag: Flag = False
     """A flag."""

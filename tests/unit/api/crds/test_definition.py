@@ -133,4 +133,4 @@ def test_names_and_selectable_fields(kind, short, selectable):
 def test_rule_about_the_name_has_its_limit(kind, longest):
     [rule] = version(definition(KINDS[kind]))["schema"]["openAPIV3Schema"]["x-kubernetes-validations"]
     assert rule["fieldPath"] == ".metadata.name"
-    assert rule["message"].endswith(f"at most {longest} of them")
+    assert rule["message"].endswith(f"at most {longest} characters")

@@ -52,7 +52,7 @@ def test_list_has_the_narrower_of_its_limits():
 
 
 def test_items_have_their_rules():
-    assert FIELDS["labels"]["items"]["x-kubernetes-validations"][0]["message"] == "does not fit; give small letters"
+    assert FIELDS["labels"]["items"]["x-kubernetes-validations"][0]["message"] == "expected small letters"
 
 
 def test_distinct_list_is_a_set_and_one_with_a_key_a_map():
@@ -68,9 +68,9 @@ def test_type_without_a_schema_is_refused():
         odd: dict[str, str]
         """A mapping."""
 
-    with pytest.raises(TypeError, match="has no structural schema; give it a type of"):
+    with pytest.raises(TypeError, match="has no structural schema; annotate it with a type from"):
         object_schema(Odd)
 
 
 def test_an_empty_list_within_a_default_needs_no_words():
-    assert field_schema(AnnouncerSpec.model_fields["torrents"], filled=True)["default"] == {"mode": "off"}
+    assert field_schema(AnnouncerSpec.model_fields["torrents"], with_defaults=True)["default"] == {"mode": "off"}

@@ -5,7 +5,7 @@ import pytest
 
 from forebay.cli.errors import InputError
 from forebay.cli.hosting import compaction as compacting
-from forebay.cli.hosting.compaction import Compacting
+from forebay.cli.hosting.compaction import BacklogCompaction
 from forebay.cli.spark.launcher import Outcome
 from support.common.fakeclock import settle
 
@@ -41,7 +41,7 @@ def ends(monkeypatch, events):
             return result
 
         monkeypatch.setattr(compacting, "outcome_of", outcome_of)
-        return Compacting(nullcontext(["--uid", "its-uid"]), lambda: events.append("released"))
+        return BacklogCompaction(nullcontext(["--uid", "its-uid"]), lambda: events.append("released"))
 
     return ends_with
 
@@ -72,7 +72,7 @@ async def test_what_goes_wrong_is_its_outcome_and_releases_too(ends, events, err
     work, offered = ends(error), asyncio.Event()
     offered.set()
     await work.run(offered)
-    assert work.plain() == {"figures": {}, "problem": problem}
+    assert work.to_dict() == {"figures": {}, "problem": problem}
     assert events == [BEGUN, "released"]
 
 
@@ -83,7 +83,7 @@ async def test_one_that_is_cut_short_says_so(ends, events, capsys):
     task.cancel()
     await asyncio.gather(task, return_exceptions=True)
     work.print()
-    assert capsys.readouterr().out == "Not compacted: it did not get to its end\n"
+    assert capsys.readouterr().out == "Not compacted: the compaction was interrupted\n"
     assert events == ["released"]
 
 
@@ -92,9 +92,9 @@ def test_figures_are_a_table_of_before_and_after(ends, capsys):
     work.outcome = Outcome(FIGURES, "west: its entries are sent just now")
     work.print()
     assert [line.rstrip() for line in capsys.readouterr().out.splitlines()] == [
-        "Closed streams of the backlogs, compacted in 3.3 s: dropped 1 duplicate",
-        "       entries octets streams",
-        "before      90   6506       3",
-        "after       89   6400       1",
+        "Compacted the closed backlog streams in 3.3 s: dropped 1 duplicate",
+        "       entries bytes streams",
+        "before      90  6506       3",
+        "after       89  6400       1",
         "Not compacted: west: its entries are sent just now",
     ]

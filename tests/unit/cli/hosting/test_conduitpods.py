@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.api.v1alpha1 import ConduitNode
-from forebay.cli.hosting.storecluster import POD, ConduitPods, ordinal_of
+from forebay.cli.hosting.storecluster import POD, ConduitPods, pod_ordinal
 from forebay.runtime.errors import SettingsError
 
 
@@ -12,7 +12,7 @@ def test_others_are_named_by_their_ordinals():
         {"metadata": {"name": "press"}, "spec": {"replicas": 3, "listeners": {"udp": {"port": 7000}}}}
     )
     pods = ConduitPods("press-conduitnode", "plant", 1)
-    assert pods.places(node) == [
+    assert pods.addresses(node) == [
         "udp/press-conduitnode-0.press-conduitnode-pods.plant.svc:7000",
         "udp/press-conduitnode-2.press-conduitnode-pods.plant.svc:7000",
     ]
@@ -20,11 +20,11 @@ def test_others_are_named_by_their_ordinals():
 
 def test_a_pod_on_the_network_of_its_host_is_told_its_name(monkeypatch):
     monkeypatch.setenv(POD, "press-conduitnode-12")
-    assert ordinal_of("press-conduitnode") == 12
+    assert pod_ordinal("press-conduitnode") == 12
 
 
 @pytest.mark.parametrize("name", ["worker-7", "press-conduitnode", "press-conduitnode-x"])
 def test_one_of_another_name_does_not_start(monkeypatch, name):
     monkeypatch.setenv(POD, name)
-    with pytest.raises(SettingsError, match="give its name by FOREBAY_POD"):
-        ordinal_of("press-conduitnode")
+    with pytest.raises(SettingsError, match="set FOREBAY_POD to the pod's name"):
+        pod_ordinal("press-conduitnode")

@@ -5,10 +5,10 @@ from pathlib import Path
 import pytest
 
 from forebay.cli.hosting import service_group as ensemble
-from forebay.cli.hosting.embedded_valkey import Valkeys
-from forebay.cli.hosting.host_settings import Hosting
-from forebay.cli.hosting.selection import all_of
-from forebay.cli.hosting.service_group import Ensemble, Gathering
+from forebay.cli.hosting.embedded_valkey import EmbeddedValkeys
+from forebay.cli.hosting.host_options import HostOptions
+from forebay.cli.hosting.selection import all_services
+from forebay.cli.hosting.service_group import ServiceGroup, ServiceGroupConfig
 
 QUICKSTART = Path(__file__).parents[4] / "examples" / "quickstart"
 HUB = ("Outfeed", "default", "hub")
@@ -19,7 +19,11 @@ def ensemble_of(tmp_path):
     """The quick start with seconds that its services start later."""
 
     def made(**later):
-        return Ensemble(Gathering(Hosting(tmp_path), [QUICKSTART], "redis://unused", later), all_of, Valkeys(tmp_path))
+        return ServiceGroup(
+            ServiceGroupConfig(HostOptions(tmp_path), [QUICKSTART], "redis://unused", later),
+            all_services,
+            EmbeddedValkeys(tmp_path),
+        )
 
     return made
 
@@ -48,13 +52,13 @@ async def test_services_start_when_they_are_due(ensemble_of, served):
 
 async def test_what_is_held_starts_behind_what_it_waits_for(ensemble_of, served):
     run = ensemble_of(hub=2, west=1)
-    run.hold_late(HUB)
+    run.hold_delayed(HUB)
     assert await order_of(run, served) == ["east", "hub", "west"]
 
 
 async def test_only_what_starts_later_is_held_and_the_fed_one_never(ensemble_of):
     run = ensemble_of(hub=2, west=1)
-    run.hold_late(HUB)
+    run.hold_delayed(HUB)
     assert [name for (*_, name), host in run.hosts.items() if not host.released.is_set()] == ["west"]
     run.release()
     assert all(host.released.is_set() for host in run.hosts.values())

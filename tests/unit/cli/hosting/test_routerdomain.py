@@ -4,8 +4,8 @@ import socket
 from pathlib import Path
 
 from forebay.api.manifests import read_object
-from forebay.cli.hosting.host_settings import Hosting
-from forebay.cli.hosting.storecluster import domain_of
+from forebay.cli.hosting.host_options import HostOptions
+from forebay.cli.hosting.storecluster import router_pod_environment
 
 
 def router(**spec):
@@ -15,7 +15,7 @@ def router(**spec):
 
 def test_a_pod_knows_the_others_by_their_ordinals(monkeypatch):
     monkeypatch.setattr(socket, "gethostname", lambda: "main-router-1")
-    around = domain_of("main-router.chat.svc", "::", None, Path("/tls"))
+    around = router_pod_environment("main-router.chat.svc", "::", None, Path("/tls"))
     assert (around.name, around.server_name) == ("main-router-1", "main-router.chat.svc")
     assert around.others(router(replicas=3)) == [
         "main-router-0.main-router-pods.chat.svc:7720",
@@ -24,9 +24,9 @@ def test_a_pod_knows_the_others_by_their_ordinals(monkeypatch):
 
 
 def test_without_tls_no_name_is_looked_for():
-    assert domain_of("main-router.chat.svc", "::", None, None).server_name == ""
+    assert router_pod_environment("main-router.chat.svc", "::", None, None).server_name == ""
 
 
 def test_a_router_serves_as_many_streams_as_it_may_have_processes():
-    settings = Hosting(Path()).settings(router(maxProcesses=100_000))
+    settings = HostOptions(Path()).settings(router(maxProcesses=100_000))
     assert settings.grpc.concurrent_calls > 100_000

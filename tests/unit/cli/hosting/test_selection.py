@@ -4,7 +4,7 @@ from forebay.api import read_objects
 from forebay.api.manifests import Manifests
 from forebay.api.v1alpha1 import API_VERSION, Outfeed, Store
 from forebay.cli.errors import InputError
-from forebay.cli.hosting.selection import all_of, check_names, delays, fed_one, one_of
+from forebay.cli.hosting.selection import all_services, check_delayed_names, fed_one, one_of, parse_delays
 
 
 def manifests(*outfeeds, peers=(), stores=()):
@@ -37,17 +37,17 @@ def names(found):
 
 
 def test_all_services_are_run():
-    found = all_of(manifests("default/hub", "default/east", stores=["default/main"]))
+    found = all_services(manifests("default/hub", "default/east", stores=["default/main"]))
     assert names(found) == ["Outfeed default/hub", "Outfeed default/east", "Store default/main"]
 
 
 def test_none_at_all_is_an_error():
-    with pytest.raises(InputError, match="no Announcer and no Router and no ConduitNode, so there is nothing to run"):
-        all_of(manifests())
+    with pytest.raises(InputError, match="no Outfeed or Store or Announcer or Router or ConduitNode to run"):
+        all_services(manifests())
 
 
 def test_none_of_a_kind_is_an_error():
-    with pytest.raises(InputError, match="no Store, so there is nothing to run"):
+    with pytest.raises(InputError, match="no Store to run"):
         one_of(manifests("default/hub"), Store, "")
 
 
@@ -64,7 +64,7 @@ def test_one_is_found_by_its_name(name):
 
 def test_a_name_in_two_namespaces_needs_the_namespace():
     both = manifests("here/hub", "there/hub")
-    with pytest.raises(InputError, match="several Outfeeds that fit") as caught:
+    with pytest.raises(InputError, match="several matching Outfeeds") as caught:
         one_of(both, Outfeed, "hub")
     assert "here/hub, there/hub" in caught.value.remedy
     assert one_of(both, Outfeed, "there/hub").metadata.namespace == "there"
@@ -100,16 +100,16 @@ def test_which_one_to_feed_has_to_be_clear(peers, message):
 
 
 def test_delays_are_read_by_name():
-    assert delays(["west=5", "east=0.5"]) == {"west": 5.0, "east": 0.5}
+    assert parse_delays(["west=5", "east=0.5"]) == {"west": 5.0, "east": 0.5}
 
 
 @pytest.mark.parametrize("text", ["west", "=5", "west=", "west=soon", "west=-1", "west=inf", "west=nan"])
 def test_a_delay_that_is_none_is_an_error(text):
-    with pytest.raises(InputError, match="give NAME=SECONDS"):
-        delays([text])
+    with pytest.raises(InputError, match="expected NAME=SECONDS"):
+        parse_delays([text])
 
 
 def test_a_delayed_service_has_to_be_there():
     with pytest.raises(InputError, match="no Outfeed or Store or Announcer or Router or ConduitNode wset") as caught:
-        check_names(["wset"], all_of(manifests("default/hub", "default/west")))
-    assert caught.value.remedy == "Is west meant?"
+        check_delayed_names(["wset"], all_services(manifests("default/hub", "default/west")))
+    assert caught.value.remedy == "Did you mean west?"

@@ -2,8 +2,8 @@ import pytest
 
 from forebay.api.v1alpha1 import API_VERSION, Outfeed, Store
 from forebay.cli.hosting.addresses import grpc_address, nntp_host
-from forebay.cli.hosting.host_settings import Hosting
-from forebay.cli.hosting.service_group import unapplied
+from forebay.cli.hosting.host_options import HostOptions
+from forebay.cli.hosting.service_group import restart_warnings
 
 
 def outfeed(name="hub", **listeners):
@@ -24,7 +24,7 @@ def store(name="main", **listeners):
 
 
 def settings(outfeed, tmp_path, **options):
-    return Hosting(tmp_path, **options).settings(outfeed)
+    return HostOptions(tmp_path, **options).settings(outfeed)
 
 
 def test_without_tls_a_service_listens_on_loopback(tmp_path):
@@ -57,7 +57,7 @@ def test_a_store_has_ports_of_its_own_and_takes_large_messages(tmp_path):
 
 
 def test_services_of_the_same_name_have_folders_of_their_own(tmp_path):
-    folders = [Hosting(tmp_path).folder(each) for each in (outfeed("main"), store("main"))]
+    folders = [HostOptions(tmp_path).directory(each) for each in (outfeed("main"), store("main"))]
     assert folders == [tmp_path / "outfeed" / "default.main", tmp_path / "store" / "default.main"]
 
 
@@ -81,19 +81,19 @@ def test_grpc_is_reached_where_it_listens():
 
 def test_a_changed_nntp_listener_needs_no_restart():
     before, now = outfeed(nntp={"port": 1}), outfeed(nntp={"port": 2})
-    assert list(unapplied({("Outfeed", "default", "hub"): before}, [now])) == []
+    assert list(restart_warnings({("Outfeed", "default", "hub"): before}, [now])) == []
 
 
 def test_a_changed_grpc_listener_needs_a_restart():
-    (problem,) = unapplied({("Outfeed", "default", "hub"): outfeed()}, [outfeed(grpc={"port": 7})])
-    assert "change with a restart" in problem
+    (problem,) = restart_warnings({("Outfeed", "default", "hub"): outfeed()}, [outfeed(grpc={"port": 7})])
+    assert "require a restart" in problem
 
 
 def test_a_new_outfeed_needs_a_process():
-    (problem,) = unapplied({("Outfeed", "default", "hub"): outfeed()}, [outfeed(), outfeed("east")])
+    (problem,) = restart_warnings({("Outfeed", "default", "hub"): outfeed()}, [outfeed(), outfeed("east")])
     assert problem.startswith("Outfeed east is not run by this process")
 
 
 def test_a_store_is_not_its_namesake_of_another_kind():
-    (problem,) = unapplied({("Outfeed", "default", "hub"): outfeed()}, [store("hub")])
+    (problem,) = restart_warnings({("Outfeed", "default", "hub"): outfeed()}, [store("hub")])
     assert problem.startswith("Store hub is not run by this process")

@@ -1,6 +1,6 @@
 from forebay.api.manifests import Manifests
 from forebay.api.v1alpha1 import API_VERSION, Spill
-from forebay.cli.manifests.apply import Answer, ApplyMode, prepare, result_rows
+from forebay.cli.manifests.apply import ApplyMode, ServiceResponse, prepare, result_rows
 from forebay.pb.config.v1 import config_pb2 as pb
 
 
@@ -9,7 +9,7 @@ def result(name="west", *, applied=True, **more):
 
 
 def answer(*results):
-    return Answer("127.0.0.1:1", pb.ApplyResponse(results=results))
+    return ServiceResponse("127.0.0.1:1", pb.ApplyResponse(results=results))
 
 
 def spill(name, uid=""):

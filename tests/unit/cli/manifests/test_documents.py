@@ -1,5 +1,5 @@
 from forebay.api import read_files
-from forebay.cli.manifests.documents import document_of
+from forebay.cli.manifests.documents import build_document
 from forebay.runtime import Secret
 
 SPILL = """
@@ -23,11 +23,11 @@ def manifests(folder, *texts):
 
 
 def test_a_document_holds_the_resources_and_the_secrets_they_refer_to(tmp_path):
-    document = document_of(manifests(tmp_path, SPILL, SECRET), 7)
+    document = build_document(manifests(tmp_path, SPILL, SECRET), 7)
     assert document.revision == 7
     assert [manifest["kind"] for manifest in document.manifests] == ["Spill"]
     assert document.secrets == {"news/redis": {"url": Secret("redis://:word@localhost:6379")}}
 
 
 def test_the_text_of_a_document_shows_no_secret(tmp_path):
-    assert "word" not in repr(document_of(manifests(tmp_path, SPILL, SECRET), 7))
+    assert "word" not in repr(build_document(manifests(tmp_path, SPILL, SECRET), 7))

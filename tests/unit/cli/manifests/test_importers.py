@@ -52,7 +52,7 @@ def test_tells_programs_what_was_done(files, tmp_path, capsys):
 def test_overwrites_nothing(files, tmp_path):
     (tmp_path / "to").mkdir()
     (tmp_path / "to" / "peers.yaml").write_text("mine")
-    with pytest.raises(InputError, match="is there already"):
+    with pytest.raises(InputError, match="already exists"):
         import_files(files, tmp_path / "to", "inn", Output.TABLE)
     assert [file.name for file in (tmp_path / "to").iterdir()] == ["peers.yaml"]
 
@@ -67,7 +67,7 @@ def test_reads_what_a_file_includes(files, tmp_path, capsys):
 @pytest.mark.parametrize(
     ("name", "text", "problem"),
     [
-        pytest.param("other", "nothing\n", "other is no file that can be imported", id="unknown"),
+        pytest.param("other", "nothing\n", "other has an unsupported format", id="unknown"),
         pytest.param("innfeed.conf", "peer {", "innfeed.conf:1: 'peer' begins neither", id="faulty"),
     ],
 )

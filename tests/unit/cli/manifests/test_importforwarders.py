@@ -52,7 +52,7 @@ def test_nothing_is_overwritten(tmp_path):
     folder = imported(tmp_path, ONE)
     before = (folder / FORWARDERS_FILE).read_text()
     (folder / ANNOUNCER_FILE).unlink()
-    with pytest.raises(InputError, match=r"forwarders\.yaml is there already"):
+    with pytest.raises(InputError, match=r"forwarders\.yaml already exists"):
         imported(tmp_path, ONE)
     assert (folder / FORWARDERS_FILE).read_text() == before
     assert not (folder / ANNOUNCER_FILE).exists()

@@ -8,8 +8,8 @@ from typer.testing import CliRunner
 
 from forebay.api import read_files
 from forebay.cli.errors import InputError
-from forebay.cli.hosting.host_settings import Hosting
-from forebay.cli.hosting.service_kind import services_of
+from forebay.cli.hosting.host_options import HostOptions
+from forebay.cli.hosting.service_kind import service_resources
 from forebay.cli.hosting.summary import print_summary
 from forebay.cli.kubectl.main import app as plugin
 from forebay.cli.main import app
@@ -27,7 +27,7 @@ def demo(tmp_path, monkeypatch):
 
 
 def kinds(directory):
-    return {service.kind for service in services_of(read_files([directory]))}
+    return {service.kind for service in service_resources(read_files([directory]))}
 
 
 @pytest.mark.parametrize("name", KINDS)
@@ -45,7 +45,7 @@ def test_services_can_be_added_to_a_directory(demo):
 def test_no_two_example_services_share_an_address(demo, capsys):
     init(["demo"])
     capsys.readouterr()
-    print_summary(services_of(read_files([demo])), Hosting(demo), ["west"], Output.JSON)
+    print_summary(service_resources(read_files([demo])), HostOptions(demo), ["west"], Output.JSON)
     services = {each["name"]: each for each in json.loads(capsys.readouterr().out)["services"]}
     addresses = [address for each in services.values() for address in set(each["listeners"].values())]
     assert len(addresses) == len(set(addresses))

@@ -1,18 +1,18 @@
-"""How a service is hosted, wherever its configuration comes from."""
+"""Command-line options that determine how a service is hosted: data directory, TLS, listeners and shutdown."""
 
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from forebay.api.v1alpha1 import Service as ServiceResource
-from forebay.cli.hosting.addresses import joined
-from forebay.cli.hosting.service_kind import kind_of
+from forebay.cli.hosting.addresses import join_host_port
+from forebay.cli.hosting.service_kind import service_kind
 from forebay.runtime import DrainSettings, GrpcSettings, HostSettings
 from forebay.runtime.dualstack import EVERYWHERE
 
 
 @dataclass(frozen=True)
-class Hosting:
-    """What the command line says of it."""
+class HostOptions:
+    """Hosting options shared by `forebay up` and `forebay serve`."""
 
     data: Path
     tls: Path | None = None
@@ -20,21 +20,21 @@ class Hosting:
     operator: str = ""
     """Glob of the certificate names that may apply configuration."""
     traces: str = ""
-    """Where traces go; empty: there are none."""
+    """OTLP endpoint. Tracing is disabled if empty."""
     drain: DrainSettings = field(default_factory=DrainSettings)
     http: str = ""
-    """Address for health and metrics; empty: as the manifests say."""
+    """Address for health checks and metrics. If empty, the manifest's address is used."""
 
-    def folder(self, resource: ServiceResource) -> Path:
-        """Where a service has its data."""
-        return self.data / kind_of(resource).word / f"{resource.metadata.namespace}.{resource.metadata.name}"
+    def directory(self, resource: ServiceResource) -> Path:
+        """Return the data directory of a service."""
+        return self.data / service_kind(resource).lower_name / f"{resource.metadata.namespace}.{resource.metadata.name}"
 
     def settings(self, resource: ServiceResource) -> HostSettings:
-        """How a service is hosted: where it names no address, on loopback, or everywhere if there is TLS."""
+        """Return a service's host settings. Listeners default to loopback, or to all addresses with TLS."""
         default = EVERYWHERE if self.tls else "127.0.0.1"
-        kind = kind_of(resource)
+        kind = service_kind(resource)
         listeners = resource.spec.listeners
-        grpc = joined(listeners.grpc.address or default, listeners.grpc.port)
+        grpc = join_host_port(listeners.grpc.address or default, listeners.grpc.port)
         return HostSettings(
             grpc=GrpcSettings(
                 grpc,
@@ -45,7 +45,7 @@ class Hosting:
                 send_limit=kind.message_limit,
                 concurrent_calls=kind.concurrent_calls,
             ),
-            http=self.http or joined(listeners.health.address or default, listeners.health.port),
+            http=self.http or join_host_port(listeners.health.address or default, listeners.health.port),
             drain=self.drain,
             operator=self.operator,
             traces=self.traces,
