@@ -54,7 +54,7 @@ async def test_every_article_reaches_every_peer_also_the_late_one(files):
     assert f"west: done, accepted {COUNT - 1} of {COUNT - 1}" in result.out
     assert re.search(r"Outfeed hub +started +127.0.0.1:\d+ ", result.out)
     assert len(result.out.splitlines()) < 25
-    assert "All accounts add up" in result.out
+    assert "Delivery complete: every article reached every subscribed peer." in result.out
     again = await forebay(*up(files, "-o", "json"))
     assert again.status == 0, again.err
     assert again.json()["articles"]["duplicate"] == COUNT
@@ -76,7 +76,7 @@ async def test_a_backlog_is_compacted_before_its_peer_comes(files):
 async def test_a_compaction_that_fails_is_told_and_keeps_nothing_from_its_peer(files):
     result = await forebay(*up(files, "--start-later", "west=0", "--compact"), JAVA_HOME="/nonexistent")
     assert result.status == 0, result.err
-    assert "All accounts add up" in result.out
+    assert "Delivery complete: every article reached every subscribed peer." in result.out
     assert re.search(r"^Not compacted: \S", result.out, re.MULTILINE)
 
 

@@ -25,7 +25,7 @@ async def test_the_restored_history_has_exactly_the_restored_articles(tmp_path):
 
     await accept(0)
     chunks = []
-    for chunk in Export(source.folder, source.backup_source(Outfeed.model_validate(OUTFEED))).chunks():
+    for chunk in Export(source.directory, source.backup_source(Outfeed.model_validate(OUTFEED))).chunks():
         chunks.append(chunk)
         await accept(len(chunks))
     await source.close()

@@ -63,7 +63,7 @@ def import_files(paths: Sequence[Path], to: Path, name: str, output: Output) -> 
     written = _write(imported, to)
     if output is Output.JSON:
         resources = [{"kind": kind, "name": each} for kind, each in imported.resources]
-        notes = [{"place": place, "subject": subject, "reason": reason} for place, subject, reason in imported.notes]
+        notes = [{"place": at, "subject": subject, "reason": reason} for at, subject, reason in imported.notes]
         print_json({"files": written, "resources": resources, "notes": notes})
         return
     print_table(f"{len(imported.resources)} resources in {to}", ("kind", "name"), imported.resources)
@@ -124,7 +124,7 @@ def _convert_inn(sources: Sequence[Source], name: str) -> ImportResult:
         files,
         frozenset({secrets}),
         [(manifest["kind"], manifest["metadata"]["name"]) for manifest in manifests],
-        [(str(note.place), note.subject, note.reason) for note in found.notes],
+        [(str(note.location), note.subject, note.reason) for note in found.notes],
     )
 
 
