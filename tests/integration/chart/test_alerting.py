@@ -67,7 +67,7 @@ def answers(rejected: str, accepted: str) -> dict[str, str]:
     return {"forebay_outfeed_rejected_total": rejected, "forebay_outfeed_accepted_total": accepted}
 
 
-JUMP = "b rejects 10 articles a second of news/hub-0."
+JUMP = "b is rejecting 10 articles per second from news/hub-0."
 EVERY_MINUTE = f"0+600x{3 * HOUR}"
 """10 a second."""
 
@@ -97,7 +97,7 @@ CASES = {
         "ForebayPeerNotSecured",
         {'forebay_outfeed_peer_error{reason="TLS_FAILED"}': "1x10"},
         6,
-        "The connection of news/hub-0 to b can't be secured.",
+        "TLS from news/hub-0 to b is failing.",
         (("reason", "TLS_FAILED"),),
     ),
     "TLS fails for a moment": Case(
@@ -117,7 +117,7 @@ CASES = {
         "ForebayPeerNotConnected",
         {"forebay_outfeed_connections": "0x20", "forebay_outfeed_queued": "5x20"},
         16,
-        "news/hub-0 has articles for b and no connection.",
+        "news/hub-0 has articles queued for b but no connection.",
     ),
     "not connected, for it is paused": Case(
         "ForebayPeerNotConnected",
@@ -135,7 +135,7 @@ CASES = {
             'forebay_outfeed_oldest_age_seconds{place="deferred"}': "60x20",
         },
         16,
-        "An article for b has waited for 7h 0m 0s.",
+        "An article for b has been queued for 7h 0m 0s.",
     ),
     "an article waits in the log, as a delay wants": Case(
         "ForebayOldestArticleWaits", {'forebay_outfeed_oldest_age_seconds{place="log"}': "25200x20"}, 16

@@ -1,4 +1,4 @@
-"""docs/operations/kubernetes.md tells of every reason that a condition can have, and of every value that it names."""
+"""The manual explains every condition reason and alert, and sets only chart values that exist."""
 
 import re
 
@@ -12,9 +12,10 @@ from forebay_operator.conditions.common import to_reason
 from support.common.environment import CHECKOUT
 from support.kube.helmchart import CHART
 
-PAGE = (CHECKOUT / "docs" / "operations/kubernetes.md").read_text()
+DOCS = CHECKOUT / "docs"
+PAGES = "".join((DOCS / "operations" / f"{name}.md").read_text() for name in ("kubernetes", "monitoring", "upgrade"))
 GIVEN = re.compile(
-    r'(?:Verdict\(\w+,|Fault\(|Degradation\(|(?:Reconcile|Missing)Error\(|super\(\).__init__\()\s*"([A-Z][A-Za-z]+)"'
+    r'(?:ConditionState\(\s*\w+,|ResourceIssue\(|Degradation\(|(?:Reconcile|Missing)Error\(|super\(\).__init__\()\s*"([A-Z][A-Za-z]+)"'
 )
 KUBERNETES_OWN = {"Unschedulable"}
 ALARMS = {f"{kind.capitalize()}Alarm" for kind in KINDS}
@@ -30,13 +31,18 @@ def reasons_in_code() -> set[str]:
 
 
 def test_each_reason_is_explained():
-    table = PAGE.split("| reason |")[1].split("\n\n")[0]
+    table = (DOCS / "reference" / "conditions.md").read_text().split("| Reason |")[1].split("\n\n")[0]
     told = re.findall(r"^\| ([A-Z][A-Za-z]+) \|", table, re.MULTILINE)
     assert told == sorted(told, key=str.lower)
     assert set(told) == reasons_in_code() | KUBERNETES_OWN | ALARMS | CAUSES
 
 
-@pytest.mark.parametrize("path", re.findall(r"--set '?([A-Za-z.]+)=", PAGE))
+def test_each_alert_is_listed():
+    listed = re.findall(r"^\| `(Forebay\w+)` \|", PAGES, re.MULTILINE)
+    assert listed == re.findall(r"alert: (\w+)", (CHART / "files" / "alerts.yaml").read_text())
+
+
+@pytest.mark.parametrize("path", re.findall(r"--set '?([A-Za-z.]+)=", PAGES))
 def test_values_that_it_sets_exist(path):
     value = yaml.safe_load((CHART / "values.yaml").read_text())
     *sections, last = path.split(".")
