@@ -1,19 +1,22 @@
-"""A chat over domains: `chat.py NAME DOMAIN,DOMAIN ROUTER...`. `@bob@west hello` goes to bob, all else to everyone."""
+"""A chat across domains. Usage: `chat.py NAME DOMAIN,DOMAIN ROUTER...`
+
+A line such as `@bob@west hello` goes only to bob. Any other line goes to everyone in the listed domains.
+"""
 
 import asyncio
 import sys
 
 from forebay.client.router import Dropped, Event, Message, Process, Thread
 
-HALL = "hall"  # the group that everyone of a domain who chats is in
+HALL = "hall"  # the group that all chat members of a domain join
 
 
-async def hear(thread: Thread, message: Message) -> None:
+async def on_message(thread: Thread, message: Message) -> None:
     if message.sender != thread.address:
         print(f"{message.sender}: {message.body.decode()}", flush=True)
 
 
-def note(thread: Thread, event: Event) -> None:
+def on_event(thread: Thread, event: Event) -> None:
     if isinstance(event, Dropped):
         print(f"{event.recipient} did not get that: {event.name}", flush=True)
 
@@ -29,7 +32,7 @@ def say(member: Thread, domains: str, line: str) -> None:
 
 async def main(name: str, domains: str, *routers: str) -> None:
     async with Process.connect(routers, name) as process:
-        member = await process.thread(name, hear, on_event=note)
+        member = await process.thread(name, on_message, on_event=on_event)
         member.join(HALL)
         print(f"you are {member.address}", flush=True)
         while line := await asyncio.to_thread(sys.stdin.readline):

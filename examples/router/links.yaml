@@ -1,4 +1,4 @@
-# Both routers of east are linked to west, so that either may be gone. The way with the lower cost is taken while it is up.
+# Both routers of east link to west, so either may fail. The route with the lower cost is used while it is up.
 apiVersion: forebay.dev/v1alpha1
 kind: RouterLink
 metadata:

@@ -1,5 +1,5 @@
-# Two domains: east with two routers, and west with one. Processes of east may attach to either of its routers; both know all
-# its threads. NAME-router is the Kubernetes Service of a Router; `forebay up` resolves such names too.
+# Two domains: east with two routers, and west with one. A process in east may attach to either router, because both
+# know all threads of the domain. NAME-router is the Kubernetes Service of a Router; `forebay up` resolves it too.
 apiVersion: forebay.dev/v1alpha1
 kind: Router
 metadata:
@@ -31,7 +31,7 @@ spec:
     grpc: {port: 7722}
     health: {port: 9722}
 ---
-# Takes what the first router has no memory for, in order.
+# Stores the messages that exceed the queue limits of east-0, in order.
 apiVersion: forebay.dev/v1alpha1
 kind: Spill
 metadata:

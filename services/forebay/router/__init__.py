@@ -1,1 +1,1 @@
-"""Router: messages between threads, processes and domains, with flow control."""
+"""The router service: routes messages between named threads across processes and domains, with flow control."""

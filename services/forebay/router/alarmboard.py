@@ -1,4 +1,4 @@
-"""The alarms that are on, and those who watch them."""
+"""The router's table of active alarms, with change notifications."""
 
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
@@ -11,7 +11,7 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.errors import NotFoundError, Resource
 
 MAX_ALARMS = 10_000
-"""Alarms that are on at once; beyond it the oldest is dropped."""
+"""Active alarms above which the oldest is dropped."""
 
 Key = tuple[str, str]
 """Name and origin."""
@@ -21,7 +21,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class AlarmBoard:
-    """Alarms by name and origin."""
+    """Active alarms, by name and origin."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -29,15 +29,15 @@ class AlarmBoard:
         self._watchers: set[Watcher] = set()
 
     def raised(self) -> list[pb.Alarm]:
-        """Those that are on, the oldest first."""
+        """Return the active alarms, oldest first."""
         return list(self._on.values())
 
     def raise_(self, name: str, origin: str, severity: pb.Severity, comment: str, *, auto_off: bool = False) -> None:
-        """Turn an alarm on, or tell anew of one that is."""
+        """Raise an alarm, or update it if it is active."""
         self.change(pb.Alarm(name=name, origin=origin, severity=severity, comment=comment, on=True, auto_off=auto_off))
 
     def change(self, alarm: pb.Alarm) -> None:
-        """Turn an alarm on or off, as it says itself."""
+        """Raise or clear an alarm according to its `on` field."""
         if not alarm.on:
             self._clear((alarm.name, alarm.origin))
             return
@@ -51,28 +51,29 @@ class AlarmBoard:
         if len(self._on) > MAX_ALARMS:
             self._on.popitem(last=False)
         if known is None:
-            log.warning("alarm", name=alarm.name, origin=alarm.origin, comment=alarm.comment)
+            log.warning("alarm raised", name=alarm.name, origin=alarm.origin, comment=alarm.comment)
         if changed != known:
             self._notify(changed)
 
     def _stamp(self, alarm: pb.Alarm, known: pb.Alarm | None) -> None:
-        """An alarm that is raised again keeps the time of the first."""
+        """Set the alarm's time. An alarm that is raised again keeps its original time."""
         if known:
             alarm.time.CopyFrom(known.time)
         else:
             alarm.time.FromMilliseconds(int(self._clock.wall() * 1000))
 
     def clear(self, name: str, origin: str) -> pb.Alarm:
-        """Turn an alarm off; what it is like now. Raises `NotFoundError` when it is not on."""
+        """Clear an alarm and return it. Raises `NotFoundError` if it is not active."""
         alarm = self._clear((name, origin))
         if alarm is None:
             raise NotFoundError(
-                f"no alarm {name} of {origin} is on: ListAlarms tells which are", resource=Resource("Alarm", name)
+                f"alarm {name} of {origin} is not active: see ListAlarms for the active ones",
+                resource=Resource("Alarm", name),
             )
         return alarm
 
     def clear_if_raised(self, name: str, origin: str) -> None:
-        """Turn an alarm off if it is on."""
+        """Clear an alarm if it is active."""
         self._clear((name, origin))
 
     def _clear(self, key: Key) -> pb.Alarm | None:
@@ -81,7 +82,7 @@ class AlarmBoard:
             return None
         alarm.on = False
         alarm.time.FromMilliseconds(int(self._clock.wall() * 1000))
-        log.info("alarm is off", name=alarm.name, origin=alarm.origin)
+        log.info("alarm cleared", name=alarm.name, origin=alarm.origin)
         self._notify(alarm)
         return alarm
 
@@ -90,12 +91,12 @@ class AlarmBoard:
             watcher(alarm)
 
     def watch(self, watcher: Watcher) -> None:
-        """Tell of every change from now on."""
+        """Call `watcher` on every change."""
         self._watchers.add(watcher)
 
     @contextmanager
     def watched(self, watcher: Watcher) -> Iterator[None]:
-        """Tell of every change meanwhile."""
+        """Call `watcher` on every change while the context is open."""
         self._watchers.add(watcher)
         try:
             yield

@@ -1,4 +1,4 @@
-"""One process that is attached to this router."""
+"""The router's state for one attached process: its threads, its requests and its pending responses."""
 
 import secrets
 from collections.abc import Callable, Iterable, Sequence
@@ -20,31 +20,31 @@ _SENDER, _RECIPIENT = attrgetter("sender"), attrgetter("recipient")
 LINK_CLOSED = "link closed"
 NO_HEARTBEAT = "no heartbeat"
 MAX_COMMENT_LENGTH = 1000
-"""Characters of what an alarm says; the rest is cut off."""
+"""Characters to which an alarm's comment is truncated."""
 
 
 class Attachment:
-    """Its threads, and what it sends and gets. No I/O: whoever has the stream hands requests in and takes responses."""
+    """One attached process. It does no I/O: `AttachStream` passes requests in and takes responses out."""
 
     def __init__(self, switch: Switch, hello: pb.Hello, principals: Sequence[str]) -> None:
-        """`principals` are the names in the certificate of the process; none over plain text."""
+        """`principals` are the names in the process's certificate; empty without TLS."""
         self.process = hello.process
         self.incarnation = hello.incarnation
         self.principals = tuple(principals)
         self.outlet = switch.outlet(hello.process)
         self.threads: dict[str, int] = {}
-        """Names and incarnations."""
+        """Incarnations by thread name."""
         self.since_ms = int(switch.clock.wall() * 1000)
         self.last_heard = switch.clock.monotonic()
-        """When it gave the last sign of life."""
+        """Monotonic time of the last request."""
         self.over = False
-        """It has left, was lost, or another attachment has taken its place."""
+        """Whether the process has left, crashed or attached again."""
         self.left = False
-        """It has left as it should."""
+        """Whether the process has left cleanly."""
         self._switch = switch
         self._domain = switch.settings.domain
         self._joined: set[tuple[str, str]] = set()
-        """Groups, and the threads that are in them."""
+        """(group, thread) pairs."""
         self._registrations: list[pb.Registration] = []
         self._beat = False
         self._responded = True
@@ -60,13 +60,13 @@ class Attachment:
 
     @property
     def backlogged(self) -> bool:
-        """It sends and does not read: so many answers wait that it is not to be listened to for now."""
+        """Whether so many responses are unread that the router must stop reading the process's requests."""
         return self.outlet.backlogged or len(self._registrations) >= MAX_UNREAD_RECEIPTS
 
     def handle(self, request: pb.AttachRequest) -> None:
-        """What the process tells."""
+        """Handle a request from the process."""
         self.last_heard = self._switch.clock.monotonic()
-        # Those that are there, in the order of their numbers.
+        # ListFields returns only the fields that are set, in field number order.
         for part, value in request.ListFields():
             if handle := self._parts.get(part.name):
                 handle(value)
@@ -119,30 +119,30 @@ class Attachment:
             principal = ", ".join(self.principals) or "a process without a certificate"
             return (
                 pb.REGISTRATION_STATE_DENIED,
-                f"{principal} may not use the name {name}: add a rule to the access list",
+                f"{principal} may not use the name {name}: add a rule to the Router's spec.names",
             )
-        # With the same incarnation it is the same thread, whose process has lost its former router.
+        # The same incarnation means the same thread, whose process has failed over from another router.
         if (known := switch.registry.entries.get(name)) and known.incarnation != incarnation:
             return pb.REGISTRATION_STATE_TAKEN, self._taken(name, known)
         if len(switch.registry) >= switch.settings.max_threads:
-            problem = f"the domain has {len(switch.registry)} threads, as many as it may: end some"
+            problem = f"the domain has {len(switch.registry)} threads, the maximum: stop some, or raise spec.maxThreads"
             return pb.REGISTRATION_STATE_FULL, problem
         return pb.REGISTRATION_STATE_REGISTERED, ""
 
     def _taken(self, name: str, known: ThreadRecord) -> str:
         address = f"{name}@{self._domain}"
         problem = f"a thread {address} runs in process {known.process} at router {known.router}: choose another name"
-        comment = f"process {self.process} wants a thread {address}, which runs in process {known.process}"
+        comment = f"process {self.process} tried to register {address}, which runs in process {known.process}"
         self._switch.alarms.raise_(ALARM_DUPLICATE_THREAD, address, pb.SEVERITY_WARNING, comment)
         return problem
 
     def register(self, name: str, incarnation: int, state: pb.RegistrationState, problem: str = "") -> None:
-        """Tell the process what became of one of its threads."""
+        """Queue the result of a thread's registration."""
         self._registrations.append(pb.Registration(name=name, incarnation=incarnation, state=state, problem=problem))
         self.outlet.wake()
 
     def evict(self, name: str, problem: str | None) -> None:
-        """A thread is ours no more: an older one of its name runs at another router, or, without a problem, itself."""
+        """Remove a thread because an older one of its name runs at another router, or (no `problem`) it moved there."""
         incarnation = self.threads.pop(name, 0)
         self._switch.remove_thread(name, self.outlet)
         if problem:
@@ -160,7 +160,7 @@ class Attachment:
             self._joined.add((group, thread))
         else:
             comment = (
-                f"{thread}@{self._domain} may not join {group[:MAX_NAME_LENGTH]!r}: no name, or too many are joined"
+                f"{thread}@{self._domain} cannot join {group[:MAX_NAME_LENGTH]!r}: invalid name or too many groups"
             )
             switch.alarms.raise_(ALARM_BAD_GROUP, f"{self.process}@{self._domain}", pb.SEVERITY_WARNING, comment)
 
@@ -175,7 +175,7 @@ class Attachment:
                 switch.receipts(self._owned(value, _RECIPIENT))
 
     def _owned(self, items: Iterable[T], address: Callable[[T], str]) -> list[T]:
-        """Those that speak for a thread of this process; the others are left out, and there is an alarm."""
+        """Return the items that come from this process's own threads, and raise an alarm for any others."""
         threads, domain = self.threads, self._domain
         own: list[T] = []
         for item in items:
@@ -188,11 +188,11 @@ class Attachment:
         return own
 
     def _wrong_sender(self, address: str) -> None:
-        comment = f"process {self.process} spoke for {address}, which is no thread of it"
+        comment = f"process {self.process} sent as {address}, which is not one of its threads"
         self._switch.alarms.raise_(ALARM_WRONG_SENDER, f"{self.process}@{self._domain}", pb.SEVERITY_WARNING, comment)
 
     def _alarm(self, alarm: pb.Alarm) -> None:
-        """An alarm of one of the threads; who raised it is for us to say."""
+        """Raise or clear an alarm of the process. The router sets the time, and replaces a foreign origin."""
         alarm.ClearField("time")
         if not 0 < len(alarm.name) <= MAX_NAME_LENGTH:
             return
@@ -202,14 +202,14 @@ class Attachment:
         self._switch.alarms.change(alarm)
 
     def beat(self) -> None:
-        """A sign of life is due, unless something was written since the last time."""
+        """Queue a heartbeat, unless a response was sent since the last call."""
         if not self._responded:
             self._beat = True
             self.outlet.wake()
         self._responded = False
 
     def take(self) -> pb.AttachResponse | None:
-        """What has to be told; None when there is nothing."""
+        """Return the next response, or None."""
         response = pb.AttachResponse()
         if not (self.outlet.fill(response.freight) or self._registrations or self._beat):
             return None
@@ -220,20 +220,20 @@ class Attachment:
         return response
 
     def lost(self, reason: str, alarm: str = ALARM_PROCESS_CRASHED) -> None:
-        """The process has crashed."""
+        """Handle a crash of the process: remove its threads, raise an alarm and notify all domains."""
         if self.over:
             return
         domain = self._domain
         threads = [f"{name}@{domain}" for name in self.threads]
         self.close()
-        comment = f"process {self.process} of {len(threads)} threads has crashed: {reason}"
+        comment = f"process {self.process} with {len(threads)} threads has crashed: {reason}"
         self._switch.alarms.raise_(alarm, f"{self.process}@{domain}", pb.SEVERITY_ERROR, comment)
         self._switch.obituary(
             pb.Obituary(id=secrets.token_hex(12), process=self.process, threads=threads, reason=reason), self.outlet
         )
 
     def close(self) -> None:
-        """Forget the threads: the process has none any more, or another attachment."""
+        """Remove the process's threads and its outlet."""
         self.over = True
         for name in self.threads:
             self._switch.remove_thread(name, self.outlet)
@@ -244,7 +244,7 @@ class Attachment:
 
 
 def is_group(name: str) -> bool:
-    """Whether a group may have the name."""
+    """Return whether a group name is valid."""
     try:
         check_name("group", name)
     except BadNameError:

@@ -1,4 +1,4 @@
-"""One Attach stream: requests in, responses out, until either side ends it."""
+"""Runs the server side of one `Attach` stream."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -16,7 +16,7 @@ Write: TypeAlias = Callable[[pb.AttachResponse], Awaitable[None]]
 
 
 class AttachStream:
-    """Leads what comes to the attachment, and what that has to tell to the process."""
+    """Passes a stream's requests to its `Attachment`, and writes the attachment's responses."""
 
     def __init__(self, attachment: Attachment, processes: ProcessTable, welcome: pb.Welcome) -> None:
         self._attachment = attachment
@@ -24,20 +24,20 @@ class AttachStream:
         self._welcome = welcome
         self._wakeup = asyncio.Event()
         self._taken = asyncio.Event()
-        """Something was taken to be written."""
+        """Set whenever a response is taken for writing."""
         self._ended = False
         attachment.outlet.wake = self._wakeup.set
 
     def end(self) -> None:
-        """The router stops."""
+        """End the stream, because the router is shutting down."""
         self._ended = True
         self._wakeup.set()
 
     async def run(self, opening: pb.AttachRequest, requests: AsyncIterator[pb.AttachRequest], write: Write) -> None:
-        """Write responses to requests, of which the first is `opening`.
+        """Serve the stream, whose first request is `opening`.
 
-        They are not yielded: each generator on the way costs a lone message its time. Raises `UnavailableError` after
-        `end`, and when the process has been taken for dead.
+        Responses are written rather than yielded, because each generator layer adds latency. Raises `UnavailableError`
+        after `end`, or if the process was declared dead.
         """
         attachment = self._attachment
         attachment.handle(opening)
@@ -61,10 +61,10 @@ class AttachStream:
         if self._attachment.left:
             return
         if self._ended:
-            raise UnavailableError("the router stops: attach to another", retry_after=RETRY_SECONDS)
+            raise UnavailableError("the router is shutting down: attach to another router", retry_after=RETRY_SECONDS)
         if self._attachment.over:
             raise UnavailableError(
-                "the process gave no sign of life, or has attached elsewhere: attach again", reason="DETACHED"
+                "the process missed its heartbeats or has attached elsewhere: attach again", reason="DETACHED"
             )
 
     async def _read(self, requests: AsyncIterator[pb.AttachRequest]) -> None:
@@ -77,7 +77,7 @@ class AttachStream:
                 await self._taken.wait()
 
     def _close(self) -> None:
-        """Without a word of farewell the process has crashed, unless it is the router that ends."""
+        """Detach the process. Unless it left cleanly or the router is shutting down, this counts as a crash."""
         if self._ended:
             self._attachment.close()
         else:

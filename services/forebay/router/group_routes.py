@@ -1,4 +1,4 @@
-"""Where the members of the domain's groups are."""
+"""The multicast routing table: the outlets that lead to the members of each group."""
 
 from collections.abc import Iterable
 
@@ -7,38 +7,38 @@ from forebay.router.outlet import Outlet
 
 
 class GroupRoutes:
-    """Ways to members: processes of this router, and other routers of the domain. Each gets a message once."""
+    """Maps groups to local processes and peer routers that have members. Each outlet gets a message once."""
 
     def __init__(self) -> None:
         self._threads = GroupMembership()
         self._outlets: dict[str, dict[Outlet, int]] = {}
-        """Outlets of each group, with their members."""
+        """Member counts by group and outlet."""
 
     def join(self, group: str, thread: str, outlet: Outlet) -> bool:
-        """A thread of this router joins; whether it is the group's first here."""
+        """Add a local thread, and return whether it is the group's first local member."""
         if thread in self._threads.members(group):
             return False
         self.add(group, outlet)
         return self._threads.join(group, thread)
 
     def leave(self, group: str, thread: str, outlet: Outlet) -> bool:
-        """A thread of this router leaves; whether it was the group's last here."""
+        """Remove a local thread, and return whether it was the group's last local member."""
         if thread not in self._threads.members(group):
             return False
         self.remove(group, outlet)
         return self._threads.leave(group, thread)
 
     def drop(self, thread: str, outlet: Outlet) -> list[str]:
-        """A thread of this router has ended; the groups that have no other here."""
+        """Remove a local thread from all groups, and return those that have no local member left."""
         return [group for group in list(self._threads.of(thread)) if self.leave(group, thread, outlet)]
 
     def add(self, group: str, outlet: Outlet) -> None:
-        """One more member that way."""
+        """Count one more member behind an outlet."""
         outlets = self._outlets.setdefault(group, {})
         outlets[outlet] = outlets.get(outlet, 0) + 1
 
     def remove(self, group: str, outlet: Outlet) -> None:
-        """One member less that way."""
+        """Count one member fewer behind an outlet."""
         outlets = self._outlets.get(group, {})
         if outlets.get(outlet, 0) > 1:
             outlets[outlet] -= 1
@@ -48,19 +48,19 @@ class GroupRoutes:
             self._outlets.pop(group, None)
 
     def remove_all(self, outlet: Outlet) -> None:
-        """A router of the domain is gone."""
+        """Remove a peer router's outlet from all groups."""
         for group in [group for group, outlets in self._outlets.items() if outlet in outlets]:
             self._outlets[group][outlet] = 1
             self.remove(group, outlet)
 
     def outlets(self, group: str) -> Iterable[Outlet]:
-        """Where messages of a group have to go."""
+        """Return the outlets that receive a group's messages."""
         return self._outlets.get(group, ())
 
     def of(self, thread: str) -> list[str]:
-        """The groups of a thread of this router, by name."""
+        """Return the sorted groups of a local thread."""
         return sorted(self._threads.of(thread))
 
     def here(self) -> list[str]:
-        """The groups that have members at this router."""
+        """Return the groups that have local members."""
         return list(self._threads.all())

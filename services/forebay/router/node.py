@@ -1,4 +1,4 @@
-"""One router as it works: what it knows, its links, and its clocks; whoever has its settings changes them here."""
+"""A running router: wires together the switch, processes, links, overflow queues and timers."""
 
 import asyncio
 import secrets
@@ -19,46 +19,45 @@ from forebay.runtime.tasks import Supervisor
 from forebay.spill import Spill
 
 TICK_SECONDS = 0.1
-"""How often what was held in vain is let go of."""
+"""Interval of the checks for expired parcels, stalled outlets and link timeouts."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class RouterNode:
-    """Made within a running event loop; it works from `start` to `close`."""
+    """One router. Create it inside a running event loop; it operates from `start` to `close`."""
 
     def __init__(self, settings: RouterSettings, links: LinksSettings, clock: Clock, tasks: Supervisor) -> None:
         self._clock = clock
         self._tasks = tasks
         self.switch = Switch(settings, clock)
-        """What it knows."""
         self.processes = ProcessTable(self.switch)
         self.neighbours = NeighbourTable(self.switch, links, self.processes, secrets.randbits(63))
-        """The routers that it knows."""
+        """The linked routers."""
         self.dialers = DialerSet(self.neighbours, clock, tasks)
-        """The links that it makes."""
+        """The outgoing links."""
         self.overflow_pump: OverflowPump | None = None
-        """What waits in the Spill; None: it has none."""
+        """None without a Spill."""
         self.udp: UdpEndpoint | None = None
-        """What links over UDP go out by; None: there are none."""
+        """The socket for UDP links; None without a UDP listener."""
         self._udp_task: asyncio.Task[None] | None = None
         self.udp_port = 0
-        """Where it listens, if it does."""
+        """The bound UDP port, if any."""
         self._spilling: asyncio.Task[None] | None = None
         self._listening: tuple[str, bytes] = ("", b"")
 
     async def start(self) -> str:
-        """Begin to route; for a while messages to threads that are not known are held. See `configure`."""
+        """Start routing, with a grace period for unknown recipients. The result is that of `configure`."""
         self.switch.unknown_recipients.open()
         self._tasks.spawn("heartbeats", self._beat)
         self._tasks.spawn("ticks", self._tick)
-        self._tasks.spawn("looks at peers", self.dialers.probe_loop, self.neighbours.settings.backoff)
+        self._tasks.spawn("peer probes", self.dialers.probe_loop, self.neighbours.settings.backoff)
         return await self.configure(self.switch.settings, self.neighbours.settings)
 
     async def configure(self, settings: RouterSettings, links: LinksSettings) -> str:
-        """Be as settings say from now on, but for name and domain. Returns what keeps it from listening over UDP.
+        """Apply new settings, except the name and domain. Return the error of the UDP listener, or "".
 
-        Raises `AddressError` or `CertificateError`, when all links are as they were.
+        Raises `AddressError` or `CertificateError` if a link cannot be created.
         """
         self.switch.configure(settings)
         self.neighbours.settings = links
@@ -67,7 +66,7 @@ class RouterNode:
         return problem
 
     async def _listen(self, links: LinksSettings) -> tuple[bool, str]:
-        """Listen over UDP where that is wanted; whether that has changed, and what keeps it from it."""
+        """Open, move or close the UDP listener. Return whether it changed, and any error."""
         wanted = (links.udp_listen, links.key)
         if wanted == self._listening:
             return False, ""
@@ -78,14 +77,13 @@ class RouterNode:
         try:
             self.udp_port = await endpoint.open(links.udp_listen)
         except OSError as error:
-            log.error("cannot listen over UDP", address=links.udp_listen, problem=str(error))
+            log.error("cannot open the UDP listener", address=links.udp_listen, problem=str(error))
             return True, f"{links.udp_listen}: {error.strerror or error}"
         self.udp, self._listening = endpoint, wanted
-        self._udp_task = self._tasks.spawn("links over UDP", endpoint.run)
+        self._udp_task = self._tasks.spawn("UDP links", endpoint.run)
         return True, ""
 
     def _stop_listening(self) -> None:
-        """Listen over UDP no more."""
         if self.udp:
             self.udp.close()
         if self._udp_task:
@@ -93,7 +91,7 @@ class RouterNode:
         self.udp, self._listening = None, ("", b"")
 
     def _accept(self, session: UdpSession) -> None:
-        self._tasks.spawn("link over UDP", lambda: accept_udp(session, self.neighbours, self._clock))
+        self._tasks.spawn("UDP link", lambda: accept_udp(session, self.neighbours, self._clock))
 
     async def _beat(self) -> None:
         while True:
@@ -108,22 +106,22 @@ class RouterNode:
             self.neighbours.tick()
 
     def problems(self) -> Sequence[tuple[str, str]]:
-        """Links that were tried in vain, by name, with what keeps them from being up."""
+        """Return the name and the error of each link that has failed to connect."""
         return [(each.settings.name, each.problem) for each in self.dialers if each.failed]
 
     def quiesce(self) -> None:
-        """Processes attach to other routers, which are not told that the threads have ended."""
+        """Stop announcing thread changes to peers, so that threads stay known while their processes fail over."""
         self.switch.observers.clear()
 
     def spill(self, spill: Spill, router: str) -> None:
-        """Have what there is no memory for wait in a Spill from now on."""
+        """Start spilling to Redis what exceeds the memory limits."""
         self.overflow_pump = OverflowPump(spill, router, self._clock)
         self.switch.overflows = self.overflow_pump.create_queue
         self._spilling = self._tasks.spawn("spill", self.overflow_pump.run)
-        self._tasks.spawn("tidying of the spill", self.overflow_pump.purge_stale)
+        self._tasks.spawn("spill cleanup", self.overflow_pump.purge_stale)
 
     async def close(self) -> None:
-        """End the links; processes keep what has no receipt."""
+        """Close the links and the spill client. Senders retain their unacknowledged messages."""
         self._stop_listening()
         await self.dialers.close()
         if self.overflow_pump and self._spilling:

@@ -1,4 +1,4 @@
-"""What waits to be written to one process, or over one link."""
+"""The output queue to one process or link, with watermarks for flow control."""
 
 from collections import deque
 from typing import TYPE_CHECKING, Protocol
@@ -11,112 +11,115 @@ if TYPE_CHECKING:
 
 
 class OverflowStore(Protocol):
-    """Where parcels wait for which there is no memory."""
+    """Storage for the parcels that exceed an outlet's memory limit."""
 
     outlet: "Outlet"
-    """To which they come back."""
+    """The outlet that the parcels return to."""
 
     def put(self, parcel: pb.Parcel) -> bool:
-        """Have a parcel wait; False: it is refused."""
+        """Queue a parcel. Return False if it is refused."""
         ...
 
     def wake(self) -> None:
-        """There is room."""
+        """Signal that the outlet has capacity again."""
         ...
 
     def close(self) -> None:
-        """The outlet is gone."""
+        """Discard everything, because the outlet is closed."""
         ...
 
 
 Waiter = tuple[str, str]
-"""A sender that was told to wait, and the recipient in whose name it was."""
+"""A paused sender, and the recipient on whose behalf it got xoff."""
 
 MAX_RECEIPTS = 10_000
-"""That go into one gRPC message."""
+"""Receipts per gRPC message."""
 MAX_UNREAD_RECEIPTS = 5 * MAX_RECEIPTS
-"""Receipts that wait for whoever goes on sending and does not read, from which on nothing more is read of it."""
+"""Queued receipts at which the router stops reading from a process that sends but does not read."""
 
 
 class Outlet:
-    """Gathers until somebody takes. Takes everything, as queues of threads do; tells when it is full."""
+    """Queues parcels, signals, receipts and crash notices for one process or link.
+
+    It accepts everything; the switch checks `full` and `at_limit`.
+    """
 
     def __init__(self, name: str, limits: OutletLimits) -> None:
         """`name` is that of the process or the router at the other end."""
         self.name = name
         self.nbytes = 0
-        """Octets of the messages that wait."""
+        """Size of the queued messages."""
         self.wake: Callable[[], None] = lambda: None
-        """Called when there is something to take."""
+        """Called when there is something to send."""
         self.release: Callable[[Outlet, Iterable[Waiter]], None] = lambda *_: None
-        """Called with itself and the waiters once it is low again."""
+        """Called with the outlet and its waiters when it falls below the low watermark."""
         self.limits = limits
         """May be replaced at any time."""
         self.overflow: OverflowStore | None = None
-        """What does not find room here; None as long as all does."""
+        """Created the first time that the outlet reaches its limit."""
         self.spilling = False
-        """Something waits there: what comes has to wait behind it."""
+        """Whether the overflow holds parcels, so that new ones must queue behind them."""
         self._parcels: deque[pb.Parcel] = deque()
         self._signals: dict[tuple[str, str, pb.SignalKind], pb.Signal] = {}
-        """In their order. Between two threads each kind waits once: those who wait repeat what they ask."""
+        """In order. One signal per pair of threads and kind suffices, because waiting senders repeat theirs."""
         self._receipts: list[pb.Receipt] = []
         self._obituaries: list[pb.Obituary] = []
         self._waiters: dict[Waiter, None] = {}
         self._high = False
-        """It was full, and has not been low since."""
+        """Whether the outlet has been full since it was last below the low watermark."""
 
     @property
     def full(self) -> bool:
-        """Those who send here have to wait."""
+        """Whether senders must pause."""
         return self.nbytes >= self.limits.high
 
     @property
     def at_limit(self) -> bool:
-        """Nothing more is to be added."""
+        """Whether the memory limit is reached."""
         return self.nbytes >= self.limits.limit
 
     @property
     def backlogged(self) -> bool:
-        """So many receipts wait that whoever causes them is not to be listened to."""
+        """Whether so many receipts are queued that the router must stop reading from the process."""
         return len(self._receipts) >= MAX_UNREAD_RECEIPTS
 
     def parcel(self, parcel: pb.Parcel) -> None:
-        """Add messages."""
+        """Queue a parcel."""
         self._parcels.append(parcel)
         self.nbytes += len(parcel.messages)
         self._high = self._high or self.full
         self.wake()
 
     def signal(self, signal: pb.Signal) -> None:
-        """Add a signal."""
+        """Queue a signal."""
         key = (signal.sender, signal.recipient, signal.kind)
         self._signals.pop(key, None)
         self._signals[key] = signal
         self.wake()
 
     def receipt(self, receipt: pb.Receipt) -> None:
-        """Add a receipt."""
+        """Queue a receipt."""
         self._receipts.append(receipt)
         self.wake()
 
     def obituary(self, obituary: pb.Obituary) -> None:
-        """Add the news of a crash."""
+        """Queue a crash notice."""
         self._obituaries.append(obituary)
         self.wake()
 
     def wait(self, sender: str, recipient: str) -> None:
-        """A sender waits until this outlet is low again."""
+        """Register a sender to be released when the outlet falls below the low watermark."""
         self._waiters[sender, recipient] = None
 
     def take(self) -> pb.Freight | None:
-        """What goes into the next gRPC message; None when there is nothing."""
+        """Return the contents of the next gRPC message, or None."""
         freight = pb.Freight()
         return freight if self.fill(freight) else None
 
     def fill(self, freight: pb.Freight) -> bool:
-        """Put what goes into the next gRPC message there; whether there was anything.
+        """Move the contents of the next gRPC message into `freight`, and return whether there were any.
 
-        What is empty is not touched: most messages are small, and each look at a part costs as much as its content.
+        Empty fields are skipped: most messages are small, and accessing a protobuf field costs as much as filling it.
         """
         parcels = bool(self._parcels)
         if parcels:
@@ -137,7 +140,7 @@ class Outlet:
         return True
 
     def _on_low(self) -> None:
-        """It is low: what waits comes back, or those who wait go on."""
+        """Refill from the overflow or, if there is none, release the waiting senders."""
         if self.spilling and self.overflow:
             self.overflow.wake()
         elif self._high:
@@ -146,7 +149,7 @@ class Outlet:
             self.release(self, waiters)
 
     def end_spilling(self) -> None:
-        """Nothing waits in the overflow any more."""
+        """Record that the overflow is empty."""
         self.spilling = False
         if self.nbytes < self.limits.low:
             self._on_low()
@@ -163,7 +166,7 @@ class Outlet:
         return found
 
     def adopt(self, other: "Outlet") -> None:
-        """Take over what waits in another, which is not used any more."""
+        """Take over the contents of the outlet that this one replaces."""
         self._parcels.extend(other._parcels)
         self._signals |= other._signals
         self._receipts += other._receipts
@@ -177,7 +180,7 @@ class Outlet:
         self.wake()
 
     def close(self) -> list[Waiter]:
-        """Forget everything; who waits."""
+        """Discard the queued parcels, and return the waiting senders."""
         self._parcels.clear()
         self.nbytes = 0
         if self.overflow:

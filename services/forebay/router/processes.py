@@ -1,4 +1,4 @@
-"""The processes that are attached to this router."""
+"""The table of attached processes, with heartbeats and crash detection."""
 
 from collections.abc import Iterator, Sequence
 
@@ -15,7 +15,7 @@ RETRY_SECONDS = 1.0
 
 
 class ProcessTable:
-    """Attaches processes, and finds out which have crashed."""
+    """Attaches processes and detects those that have crashed."""
 
     def __init__(self, switch: Switch) -> None:
         self._switch = switch
@@ -31,7 +31,7 @@ class ProcessTable:
         return len(self._attached)
 
     def attach(self, hello: pb.Hello, principals: Sequence[str]) -> Attachment:
-        """A process attaches. Raises `InvalidArgumentError` or `ResourceExhaustedError`."""
+        """Attach a process. Raises `InvalidArgumentError` or `ResourceExhaustedError`."""
         try:
             check_name("process", hello.process)
         except BadNameError as error:
@@ -39,7 +39,7 @@ class ProcessTable:
             raise InvalidArgumentError(f"hello.process: {error}", violations=[violation]) from error
         if len(self._attached) >= self._switch.settings.max_processes:
             raise ResourceExhaustedError(
-                f"{len(self._attached)} processes are attached, as many as may be: attach to another router",
+                f"{len(self._attached)} processes are attached, the maximum: use another router, or raise spec.maxProcesses",
                 reason="TOO_MANY_PROCESSES",
                 retry_after=RETRY_SECONDS,
             )
@@ -56,26 +56,26 @@ class ProcessTable:
         return attachment
 
     def _former(self, hello: pb.Hello, principals: Sequence[str]) -> Attachment | None:
-        """An attachment of the same process that has not been found to be dead yet."""
+        """Return a previous attachment of the same process that is still considered alive."""
         latest = self._latest.get(hello.incarnation)
         return latest if latest and latest.principals == tuple(principals) and not latest.over else None
 
     def detach(self, attachment: Attachment) -> None:
-        """The stream of an attachment has ended."""
+        """Remove an attachment whose stream has ended."""
         self._attached.discard(attachment)
         if self._latest.get(attachment.incarnation) is attachment:
             del self._latest[attachment.incarnation]
 
     def evict(self, entry: ThreadRecord, problem: str | None) -> None:
-        """A thread of ours gives its name up to one of another router; without a problem it has only moved there."""
+        """Remove a local thread in favour of one at another router. Without a `problem`, it has only moved there."""
         for attachment in self._attached:
             if attachment.outlet is entry.outlet:
                 attachment.evict(entry.name, problem)
 
     def tick(self) -> None:
-        """Once every heartbeat: give signs of life, and look for those who give none."""
+        """Send heartbeats and detect silent processes. Call once per heartbeat interval."""
         now, heartbeat = self._switch.clock.monotonic(), self._switch.settings.heartbeat
-        # What kept us from looking also kept us from hearing.
+        # A stalled event loop could not read either, so that time does not count as silence.
         late = max(0.0, now - self._ticked - heartbeat)
         self._ticked = now
         for attachment in list(self._attached):

@@ -1,4 +1,4 @@
-"""The threads of a domain, and where each is."""
+"""The directory of all threads in the domain, and the outlet that leads to each."""
 
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterator
@@ -9,40 +9,40 @@ from forebay.router.outlet import Outlet
 
 @dataclass(frozen=True, slots=True)
 class ThreadRecord:
-    """One thread."""
+    """A registered thread."""
 
     name: str
     """Without a domain."""
     incarnation: int
     outlet: Outlet
-    """The way to it: its process, or the router that this is attached to."""
+    """Leads to the thread's process, or to the router that the process is attached to."""
     process: str
     """Name of its process."""
     router: str
     """Name of the router that its process is attached to."""
     since_ms: int
-    """Milliseconds since the epoch when it was registered."""
+    """Registration time in milliseconds since the epoch."""
 
 
 class ThreadRegistry:
-    """By name. At most one thread has a name."""
+    """Threads by their unique names."""
 
     def __init__(self) -> None:
         self.entries: dict[str, ThreadRecord] = {}
         self._names: list[str] = []
-        """The same names in order, so that a page begins where the last one ended."""
+        """The same names, sorted for pagination."""
 
     def __len__(self) -> int:
         return len(self.entries)
 
     def add(self, entry: ThreadRecord) -> None:
-        """A thread that is known from now on, instead of any other of its name."""
+        """Add a thread, replacing any other of its name."""
         if entry.name not in self.entries:
             insort(self._names, entry.name)
         self.entries[entry.name] = entry
 
     def remove(self, name: str, outlet: Outlet) -> bool:
-        """A thread that has ended; whether it was known, and there."""
+        """Remove a thread if it is registered at `outlet`, and return whether it was."""
         entry = self.entries.get(name)
         if entry is None or entry.outlet is not outlet:
             return False
@@ -51,11 +51,11 @@ class ThreadRegistry:
         return True
 
     def at(self, outlet: Outlet) -> list[ThreadRecord]:
-        """The threads that are reached by an outlet."""
+        """Return the threads behind an outlet."""
         return [entry for entry in self.entries.values() if entry.outlet is outlet]
 
     def page(self, after: str, prefix: str, count: int) -> Iterator[ThreadRecord]:
-        """Up to `count` threads whose names have the prefix, in their order, behind the name `after`."""
+        """Yield up to `count` threads whose names have the prefix and sort after `after`."""
         begin = max(bisect_left(self._names, prefix), bisect_right(self._names, after) if after else 0)
         for name in self._names[begin : begin + count]:
             if not name.startswith(prefix):

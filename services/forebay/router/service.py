@@ -56,7 +56,7 @@ class RouterService(BaseService[Router, Selection]):
         return self._environment.name or self._identity[1]
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
-        """RouterService."""
+        """Add the gRPC service, and return its name."""
         add_to_server(self._servicer, server)
         return [SERVICE]
 
@@ -85,10 +85,14 @@ class RouterService(BaseService[Router, Selection]):
                 problem = await node.configure(settings, links)
                 ours += _restart_required(router, node)
         except CertificateError as error:
-            ours.append(FieldViolation("spec.tls", f"links cannot be made: {error}"))
+            ours.append(FieldViolation("spec.tls", f"cannot create links: {error}"))
         self._links = links
         if problem:
-            ours.append(FieldViolation("spec.listeners.udp", f"{problem}: give another port, or end who has it"))
+            ours.append(
+                FieldViolation(
+                    "spec.listeners.udp", f"{problem}: choose another port or stop the process that is using it"
+                )
+            )
         if problem := self._spill.apply(
             selection.url, selection.durability, router.metadata.uid, lambda spill: node.spill(spill, self.router_name)
         ):
@@ -98,10 +102,10 @@ class RouterService(BaseService[Router, Selection]):
         return violations
 
     def _links_settings(self, router: Router, selection: Selection) -> LinksSettings:
-        """All links; those whose resources have faults as they were."""
+        """Return the settings of all links. A link whose resource is invalid keeps its previous settings."""
         spec, environment = router.spec, self._environment
         kept = [link for link in self._links.links if link.name in selection.rejected("RouterLink")]
-        # Without a new key, which may be missing for the moment, the last one goes on.
+        # Keep the previous key while the Secret is missing.
         key = selection.key or (self._links.key if spec.listeners.udp else b"")
         listen = ""
         if spec.listeners.udp and key:
@@ -125,37 +129,37 @@ class RouterService(BaseService[Router, Selection]):
         )
 
     def quiesce(self) -> None:
-        """Let streams end; processes attach to other routers."""
+        """End all streams, so that processes fail over to other routers."""
         if self.node:
             self.node.quiesce()
         self._servicer.end()
 
     async def drain(self) -> None:
-        """End the links; processes keep what has no receipt."""
+        """Close the links and unlock the data directory. Senders retain their unacknowledged messages."""
         if self.node:
             await self.node.close()
         await super().drain()
 
     def collect(self) -> Iterable[Metric]:
-        """All figures of this moment."""
+        """Return the current metrics."""
         return service_metrics(self.node) if self.node else ()
 
     def degradations(self) -> Sequence[Degradation]:
-        """What the service does without."""
+        """Return the current degradations."""
         if self.node is None or self._applied is None:
             return [NOT_CONFIGURED]
         return degradations(self.node, self._applied)
 
 
 def _restart_required(router: Router, node: RouterNode) -> Iterable[FieldViolation]:
-    """What only a restart changes."""
+    """Yield a violation for each changed field that takes effect only after a restart."""
     running = node.switch.settings.domain
     if router.spec.domain != running:
-        yield FieldViolation("spec.domain", f"is {running} until the service is started again: restart it")
+        yield FieldViolation("spec.domain", f"cannot change while running (still {running}): restart the service")
 
 
 def degradations(node: RouterNode, router: Router) -> list[Degradation]:
-    """What a configured router does without now."""
+    """Return the degradations of a configured router."""
     found = [_link_degradation(name, problem) for name, problem in node.problems()]
     if node.overflow_pump:
         found += node.overflow_pump.losses.degradations(
@@ -163,15 +167,15 @@ def degradations(node: RouterNode, router: Router) -> list[Degradation]:
         )
     spill = router.spec.spill_ref
     if spill and node.overflow_pump is None:
-        problem = "where its Redis is cannot be told: see what is wrong with it; senders keep what there is no room for"
+        problem = "cannot resolve the Redis URL: fix the Spill's errors; senders retain messages that exceed the queues"
         found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))
     elif spill and node.overflow_pump and (cause := node.overflow_pump.problem):
-        problem = f"messages cannot be spilled ({cause}); senders keep what there is no room for"
+        problem = f"messages cannot be spilled ({cause}); senders retain messages that exceed the queues"
         found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))
     return found
 
 
 def _link_degradation(name: str, problem: str) -> Degradation:
     if name.startswith("peer "):
-        return Degradation("PeerUnlinked", f"{name.removeprefix('peer ')} of our domain is not linked: {problem}")
-    return Degradation("LinkDown", f"the link is tried again and again: {problem}", "RouterLink", name)
+        return Degradation("PeerUnlinked", f"{name.removeprefix('peer ')} of this domain is not linked: {problem}")
+    return Degradation("LinkDown", f"the link is down and being retried: {problem}", "RouterLink", name)

@@ -1,4 +1,4 @@
-"""The metrics of a router, its processes and its links."""
+"""Prometheus metrics of a router, its processes and its links."""
 
 from __future__ import annotations
 
@@ -18,17 +18,19 @@ _NOTICES = (*DROP_NAMES.values(), DROP_FULL)
 
 
 def service_metrics(node: RouterNode) -> Iterable[Metric]:
-    """Everything, all of one moment."""
+    """Yield a snapshot of all metrics."""
     switch = node.switch
-    yield _gauge("processes", "Processes attached.", len(node.processes))
-    yield _gauge("threads", "Threads of the domain.", len(switch.registry))
-    yield _gauge("alarms", "Alarms that are on.", len(switch.alarms.raised()))
-    yield _gauge("routes", "Other domains that there is a way to.", len(switch.routes))
-    yield _gauge("stalled", "Processes and routers that read too slowly, so that their senders wait.", switch.stalled)
+    yield _gauge("processes", "Processes attached to this router.", len(node.processes))
+    yield _gauge("threads", "Threads registered in the domain.", len(switch.registry))
+    yield _gauge("alarms", "Active alarms.", len(switch.alarms.raised()))
+    yield _gauge("routes", "Other domains that are reachable.", len(switch.routes))
+    yield _gauge(
+        "stalled", "Processes and routers whose output queue is full, so that their senders are paused.", switch.stalled
+    )
     waiting = sum(outlet.nbytes for outlet in switch.outlets | switch.links)
-    yield _gauge("waiting_bytes", "Octets of messages that wait in memory to be written.", waiting)
+    yield _gauge("waiting_bytes", "Bytes of messages queued in memory.", waiting)
     spilled = node.overflow_pump.nbytes if node.overflow_pump else 0
-    yield _gauge("spilled_bytes", "Octets of messages that wait in the Spill.", spilled)
+    yield _gauge("spilled_bytes", "Bytes of messages queued in the Spill.", spilled)
     yield CounterMetricFamily(
         f"{PREFIX}_spill_discarded",
         "Parcels deleted from the Spill because their connection, or the router, had ended.",
@@ -36,7 +38,7 @@ def service_metrics(node: RouterNode) -> Iterable[Metric]:
     )
     if node.overflow_pump:
         yield from node.overflow_pump.losses.collect()
-    yield CounterMetricFamily(f"{PREFIX}_messages", "Messages passed on.", value=switch.messages)
+    yield CounterMetricFamily(f"{PREFIX}_messages", "Messages forwarded.", value=switch.messages)
     dropped = CounterMetricFamily(f"{PREFIX}_dropped", "Messages dropped, by notice.", labels=["notice"])
     for notice in _NOTICES:
         dropped.add_metric([notice], switch.dropped[notice])
@@ -45,7 +47,7 @@ def service_metrics(node: RouterNode) -> Iterable[Metric]:
 
 
 def _links(node: RouterNode) -> Iterator[Metric]:
-    up = GaugeMetricFamily(f"{PREFIX}_link_up", "1 while a link that this router makes is up.", labels=["link"])
+    up = GaugeMetricFamily(f"{PREFIX}_link_up", "1 if an outgoing link is up, otherwise 0.", labels=["link"])
     for dialer in node.dialers:
         up.add_metric([dialer.settings.name], float(dialer.up))
     yield up

@@ -1,4 +1,4 @@
-"""RouterService over gRPC: requests in, the switch's answers out."""
+"""The gRPC handlers of `RouterService`."""
 
 import asyncio
 from collections.abc import AsyncIterator, Iterator
@@ -34,11 +34,11 @@ SERVICE = pb.DESCRIPTOR.services_by_name["RouterService"].full_name
 DEFAULT_PAGE_SIZE = 100
 MAX_PAGE_SIZE = 1000
 MAX_QUEUED_CHANGES = 10_000
-"""Changes of alarms that wait for a watcher, beyond which its stream is ended."""
+"""Unread alarm changes above which a watcher's stream is ended."""
 
 
 class RouterServicer(GeneratedServicer):
-    """Thin: checks requests, and leads streams to the switch."""
+    """Validates requests and connects streams to the router node."""
 
     def __init__(self) -> None:
         self.node: RouterNode | None = None
@@ -48,7 +48,7 @@ class RouterServicer(GeneratedServicer):
         self._links: set[LinkStream] = set()
 
     def end(self) -> None:
-        """Let long streams end."""
+        """End all long-running streams."""
         self._ending.set()
         for stream in self._streams:
             stream.end()
@@ -56,13 +56,13 @@ class RouterServicer(GeneratedServicer):
             link.end()
 
     async def Attach(self, request_iterator: AsyncIterator[pb.AttachRequest], context: Context) -> None:
-        """Attach a process; see the proto."""
+        """Attach a process."""
         node = self._node()
         settings, processes = node.switch.settings, node.processes
         if (opening := await opening_of(request_iterator, self._ending, stopping)) is None:
             return
         if not opening.HasField("hello"):
-            raise invalid("hello", "is missing: the first request says who attaches")
+            raise invalid("hello", "is required in the first request")
         attachment = processes.attach(opening.hello, caller_of(context).names)
         welcome = pb.Welcome(
             domain=settings.domain, router=settings.router, heartbeat_ms=round(settings.heartbeat * 1000)
@@ -77,7 +77,7 @@ class RouterServicer(GeneratedServicer):
     async def Link(  # type: ignore[override]  # see `add_to_server`
         self, request_iterator: AsyncIterator[pb.LinkRequest], context: Context
     ) -> AsyncIterator[pb.LinkRequest]:
-        """Link another router; see the proto. Responses are written as requests, which are alike on the wire."""
+        """Accept a link from another router. Responses are sent as `LinkRequest`, which has the same encoding."""
         node = self._node()
         neighbours, names = node.neighbours, caller_of(context).names
         if (hello := await self._hello(request_iterator)) is None:
@@ -98,10 +98,12 @@ class RouterServicer(GeneratedServicer):
             self._links.discard(stream)
 
     async def ListThreads(self, request: pb.ListThreadsRequest, context: Context) -> pb.ListThreadsResponse:
-        """Show the threads of the domain."""
+        """List the threads of the domain."""
         switch = self._switch()
         if request.page_size > MAX_PAGE_SIZE:
-            raise invalid("page_size", f"{request.page_size} is above {MAX_PAGE_SIZE}: ask several times")
+            raise invalid(
+                "page_size", f"{request.page_size} is above {MAX_PAGE_SIZE}: use a smaller page size and page_token"
+            )
         count = request.page_size or DEFAULT_PAGE_SIZE
         found = list(switch.registry.page(request.page_token, request.prefix, count + 1))
         threads = next(batches(thread_status(switch, entry) for entry in found[:count]))
@@ -111,7 +113,7 @@ class RouterServicer(GeneratedServicer):
         return response
 
     async def ListAlarms(self, request: pb.ListAlarmsRequest, context: Context) -> pb.ListAlarmsResponse:
-        """Show the alarms that are on."""
+        """List the active alarms."""
         raised = self._switch().alarms.raised()[request.offset :]
         page = next(batches(raised))
         return pb.ListAlarmsResponse(alarms=page, more=len(page) < len(raised))
@@ -119,7 +121,7 @@ class RouterServicer(GeneratedServicer):
     async def WatchAlarms(
         self, request: pb.WatchAlarmsRequest, context: Context
     ) -> AsyncIterator[pb.WatchAlarmsResponse]:
-        """Tell of alarms as they change."""
+        """Stream the active alarms, and then their changes."""
         board = self._switch().alarms
         changes, wakeup = board.raised(), asyncio.Event()
 
@@ -141,11 +143,11 @@ class RouterServicer(GeneratedServicer):
                     raise UnavailableError("alarms change faster than they are read: watch again")
 
     async def ClearAlarm(self, request: pb.ClearAlarmRequest, context: Context) -> pb.ClearAlarmResponse:
-        """Turn an alarm off."""
+        """Clear an alarm."""
         return pb.ClearAlarmResponse(alarm=self._switch().alarms.clear(request.name, request.origin))
 
     async def Trace(self, request: pb.TraceRequest, context: Context) -> AsyncIterator[pb.TraceResponse]:
-        """Show messages as they pass."""
+        """Stream copies of the messages that pass this router."""
         traces, wakeup = self._switch().traces, asyncio.Event()
         trace = Trace(request.address, wakeup.set)
         with traces.watched(trace), self._wake_on_shutdown(wakeup):
@@ -156,7 +158,7 @@ class RouterServicer(GeneratedServicer):
                         yield part
 
     async def GetRouter(self, request: pb.GetRouterRequest, context: Context) -> pb.GetRouterResponse:
-        """Tell how the router is."""
+        """Return the router's status."""
         node = self._node()
         switch = node.switch
         return pb.GetRouterResponse(
@@ -174,7 +176,7 @@ class RouterServicer(GeneratedServicer):
 
     @contextmanager
     def _wake_on_shutdown(self, wakeup: asyncio.Event) -> Iterator[None]:
-        """Sets the event, too, when the service ends."""
+        """Also set `wakeup` when the service shuts down."""
 
         async def wake() -> None:
             await self._ending.wait()
@@ -187,7 +189,7 @@ class RouterServicer(GeneratedServicer):
             waking.cancel()
 
     async def _wait(self, wakeup: asyncio.Event) -> bool:
-        """Wait for news; whether it is not the end of the service. Raises `UnavailableError` when it is."""
+        """Wait for `wakeup` and return True. Raises `UnavailableError` if the service is shutting down."""
         await wakeup.wait()
         wakeup.clear()
         if self._ending.is_set():
@@ -195,11 +197,11 @@ class RouterServicer(GeneratedServicer):
         return True
 
     async def _hello(self, requests: AsyncIterator[pb.LinkRequest]) -> pb.LinkHello | None:
-        """How a router introduces itself; None when it does not want to any more."""
+        """Read the other router's hello, or return None if it closes the stream first."""
         if (opening := await opening_of(requests, self._ending, stopping)) is None:
             return None
         if not opening.HasField("hello"):
-            raise invalid("hello", "is missing: the first request says who links")
+            raise invalid("hello", "is required in the first request")
         return opening.hello
 
     def _node(self) -> RouterNode:
@@ -212,20 +214,20 @@ class RouterServicer(GeneratedServicer):
 
 
 def add_to_server(servicer: RouterServicer, server: grpc.aio.Server) -> None:
-    """Have a server take the calls."""
+    """Register the handlers with a server."""
     add_RouterServiceServicer_to_server(servicer, server)
     link: Handler = grpc.stream_stream_rpc_method_handler(
         servicer.Link, pb.LinkRequest.FromString, pb.LinkRequest.SerializeToString
     )
-    # What is registered last counts.
+    # This replaces the generated handler of Link.
     server.add_registered_method_handlers(SERVICE, {"Link": link})
 
 
 def invalid(field: str, problem: str) -> InvalidArgumentError:
-    """What is wrong with one field."""
+    """Return an INVALID_ARGUMENT error for one field."""
     return InvalidArgumentError(f"{field} {problem}", violations=[FieldViolation(field, problem)])
 
 
 def stopping() -> UnavailableError:
-    """The service ends."""
-    return UnavailableError("the service stops", retry_after=RETRY_SECONDS)
+    """Return the error for calls that are interrupted by a shutdown."""
+    return UnavailableError("the service is shutting down", retry_after=RETRY_SECONDS)

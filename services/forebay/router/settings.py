@@ -1,4 +1,4 @@
-"""How a router is to be."""
+"""Settings of a router: its identity, heartbeats, limits and thread name rules."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -11,62 +11,63 @@ MEBIBYTE = 1024 * 1024
 
 @dataclass(frozen=True)
 class NameRule:
-    """Names that a principal may use for its threads."""
+    """The thread names that a principal may register."""
 
     principal: str
-    """Glob of the certificate's names; `*` also stands for callers without one."""
+    """Glob for the names in a certificate. `*` also matches callers without one."""
     names: Sequence[str]
     """Globs of thread names."""
 
 
 @dataclass(frozen=True)
 class OutletLimits:
-    """What may wait to be written to one process or link, in octets of messages."""
+    """Limits of the output queue to one process or link, in bytes of messages."""
 
     high: int = 8 * MEBIBYTE
-    """From here on whoever sends there is told to wait."""
+    """Size at which senders are paused."""
     low: int = 4 * MEBIBYTE
-    """Below this they may go on."""
+    """Size below which senders resume."""
     limit: int = 64 * MEBIBYTE
-    """From here on nothing is taken into memory. It goes to the Spill; without one, what its sender keeps until it has
-    a receipt is sent again later, and the rest is dropped. Messages to groups, which make nobody wait, may get there.
+    """Memory limit.
+
+    Further parcels go to the Spill; without one they are refused, and lost unless their sender retransmits them.
+    Multicast, which has no flow control, can reach this limit.
     """
     stalled: float = 1.0
-    """Seconds for which somebody has to wait before there is an alarm."""
+    """Seconds for which the queue must stay full before an alarm is raised."""
     response: int = MEBIBYTE
-    """Of one gRPC message; one parcel may have more."""
+    """Target size of one gRPC message. A single parcel may exceed it."""
 
 
 @dataclass(frozen=True)
 class RouterSettings:
-    """One router."""
+    """Settings of one router."""
 
     router: str = "router-0"
-    """Its name; no other of the domain has it."""
+    """Name of the router, unique within its domain."""
     domain: str = DEFAULT_DOMAIN
-    """The domain that its threads are in."""
     heartbeat: float = 1.0
-    """Seconds between two signs of life, either way."""
+    """Seconds between heartbeats, in both directions."""
     missed: int = 3
-    """How many have to fail before the other side counts as gone."""
+    """Missed heartbeats after which the other side is considered dead."""
     grace: float = 2.0
-    """Seconds after the start, or after another router of the domain was lost, for which messages to a thread that is
-    not known are kept: its process may be about to attach."""
+    """Seconds after startup during which messages to unknown threads are held, because their processes may still
+    attach.
+    """
     grace_bytes: int = 64 * MEBIBYTE
-    """Octets of messages that are kept so."""
+    """Maximum total size of the held messages."""
     max_processes: int = 10_000
-    """Processes that may be attached."""
+    """Maximum number of attached processes."""
     max_threads: int = 1_000_000
-    """Threads that the domain may have."""
+    """Maximum number of threads in the domain."""
     max_groups: int = 10_000
-    """Groups that the threads of one process may be in, each counted for each thread."""
+    """Maximum number of group memberships per process."""
     outlets: OutletLimits = field(default_factory=OutletLimits)
-    """What may wait to be written."""
     names: Sequence[NameRule] = ()
-    """Who may use which names; empty: everyone every name."""
+    """Thread name rules. If empty, any process may use any name."""
 
     def may_use(self, principals: Sequence[str], name: str) -> bool:
-        """Whether a process with one of these certificate names may have a thread of that name."""
+        """Return whether a process with these certificate names may register a thread name."""
         return not self.names or any(
             any(fnmatchcase(principal, rule.principal) for principal in principals or ("",))
             and any(fnmatchcase(name, pattern) for pattern in rule.names)

@@ -1,4 +1,4 @@
-"""What the specs of a Router and of its RouterLinks mean for its parts."""
+"""Converts Router and RouterLink specs to the router's internal settings."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 def router_settings(spec: RouterSpec, name: str) -> RouterSettings:
-    """One router of that name."""
+    """Return the settings of the replica `name`."""
     return RouterSettings(
         router=name,
         domain=spec.domain,
@@ -31,22 +31,22 @@ def router_settings(spec: RouterSpec, name: str) -> RouterSettings:
 
 
 def outlet_limits(queues: RouterQueues) -> OutletLimits:
-    """What may wait in memory."""
+    """Convert `spec.queues`."""
     return OutletLimits(high=queues.high, low=queues.low, limit=queues.limit)
 
 
 def retry_settings(retry: LinkRetry) -> RetrySettings:
-    """How losses are made up for."""
+    """Convert `spec.retry`."""
     return RetrySettings(attempts=retry.attempts, interval=retry.interval.total_seconds())
 
 
 def domain_rules(spec: RouterSpec) -> Sequence[DomainRule]:
-    """Who may link."""
+    """Convert `spec.domains`."""
     return tuple(DomainRule(rule.domain, rule.principals) for rule in spec.domains)
 
 
 def link_settings(link: RouterLink, aliases: Mapping[str, str]) -> LinkSettings:
-    """One link to another domain; `aliases` replace host names."""
+    """Convert a RouterLink, replacing host names that have an alias."""
     spec = link.spec
     return LinkSettings(
         name=link.metadata.name,

@@ -1,4 +1,4 @@
-"""How threads, processes and links are, as the API tells it."""
+"""Builds the gRPC status messages of threads, processes and links."""
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.attachment import Attachment
@@ -9,7 +9,7 @@ from forebay.router.switch import Switch
 
 
 def thread_status(switch: Switch, entry: ThreadRecord) -> pb.ThreadStatus:
-    """How a thread is."""
+    """Return the status of a thread."""
     status = pb.ThreadStatus(
         name=f"{entry.name}@{switch.settings.domain}",
         process=entry.process,
@@ -21,7 +21,7 @@ def thread_status(switch: Switch, entry: ThreadRecord) -> pb.ThreadStatus:
 
 
 def process_status(attachment: Attachment) -> pb.ProcessStatus:
-    """How a process is."""
+    """Return the status of an attached process."""
     status = pb.ProcessStatus(
         process=attachment.process, threads=len(attachment.threads), waiting_octets=attachment.outlet.nbytes
     )
@@ -30,7 +30,7 @@ def process_status(attachment: Attachment) -> pb.ProcessStatus:
 
 
 def link_statuses(node: RouterNode) -> list[pb.LinkStatus]:
-    """All routers that there are links to, then those that cannot be linked, and those that are not to be."""
+    """Return the status of all linked routers, then of failed links, then of suspended links."""
     names = {dialer.neighbour: dialer.settings.name for dialer in node.dialers if not dialer.settings.peer}
     found = [link_status(neighbour, names.get(neighbour, "")) for neighbour in node.neighbours]
     known = set(node.neighbours)
@@ -44,13 +44,13 @@ def link_statuses(node: RouterNode) -> list[pb.LinkStatus]:
 
 
 def link_status(neighbour: Neighbour, name: str) -> pb.LinkStatus:
-    """How a link is."""
+    """Return the status of the link to a neighbour."""
     up = neighbour.state is LinkState.UP
     return pb.LinkStatus(
         router=neighbour.router,
         domain=neighbour.domain,
         up=up,
         waiting_octets=neighbour.outlet.nbytes,
-        problem="" if up else "the link was lost: see whether the router runs, and can be reached",
+        problem="" if up else "the link was lost: check that the other router is running and reachable",
         name=name,
     )

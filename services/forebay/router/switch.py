@@ -1,4 +1,4 @@
-"""Where each message goes next: to a process of this router, to another router of the domain, or to another domain."""
+"""The forwarding core: routes each message to a local process, a peer router or another domain."""
 
 from collections import Counter, OrderedDict
 from collections.abc import Callable, Iterable
@@ -19,27 +19,27 @@ from forebay.router.unknown_recipient_buffer import UnknownRecipientBuffer
 from forebay.runtime.clock import Clock
 
 MAX_OBITUARIES = 10_000
-"""Crashes that are remembered, so that each is passed on once."""
+"""Crash notices that are remembered, so that each is forwarded once."""
 
 
 class ThreadObserver(Protocol):
-    """Who is told of the threads and groups of this router: its links to others of the domain."""
+    """Notified of changes to local threads and groups. Implemented by the links to peer routers."""
 
     def thread_added(self, entry: ThreadRecord) -> None:
-        """A thread has begun."""
+        """Handle a new local thread."""
         ...
 
     def thread_removed(self, name: str) -> None:
-        """A thread has ended."""
+        """Handle the end of a local thread."""
         ...
 
     def group_changed(self, group: str, *, here: bool) -> None:
-        """A group has its first member, or none any more."""
+        """Handle a group gaining its first local member (`here`) or losing its last."""
         ...
 
 
 class Switch:
-    """Everything that a router knows of ways, and what it does with what comes. No I/O."""
+    """Holds the routing tables and forwards parcels, receipts, signals and crash notices. No I/O."""
 
     def __init__(self, settings: RouterSettings, clock: Clock) -> None:
         self.settings = settings
@@ -47,34 +47,34 @@ class Switch:
         self.registry = ThreadRegistry()
         self.groups = GroupRoutes()
         self.routes: dict[str, Outlet] = {}
-        """Other domains, and the way to each."""
+        """The next hop to each other domain."""
         self.alarms = AlarmBoard(clock)
         self.traces = Tracer()
         self.unknown_recipients = UnknownRecipientBuffer(clock, settings.grace, settings.grace_bytes)
         self.outlets: set[Outlet] = set()
-        """Processes of this router."""
+        """Outlets of local processes."""
         self.links: set[Outlet] = set()
-        """Links that are up, of this domain and to others."""
+        """Outlets of all linked routers."""
         self.peers: set[Outlet] = set()
-        """Those of them that are of this domain."""
+        """The subset of `links` that leads to routers of this domain."""
         self.observers: set[ThreadObserver] = set()
         self.messages = 0
-        """Messages that were passed on."""
+        """Number of messages forwarded."""
         self.dropped: Counter[str] = Counter()
-        """Messages that were dropped, by the name of their notice."""
+        """Number of messages dropped, by notice."""
         self.overflows: Callable[[Outlet], OverflowStore | None] = lambda _: None
-        """Gives an outlet that is overfull its overflow, if there can be one."""
+        """Creates the overflow of an outlet that is at its limit, if spilling is possible."""
         self._stalls: dict[Outlet, float] = {}
-        """Outlets that are full, and since when."""
+        """Full outlets, with the time at which each became full."""
         self._obituaries: OrderedDict[str, None] = OrderedDict()
 
     @property
     def stalled(self) -> int:
-        """Outlets that are full."""
+        """Number of full outlets."""
         return len(self._stalls)
 
     def configure(self, settings: RouterSettings) -> None:
-        """Be as settings say from now on, but for name and domain, which stay."""
+        """Apply new settings, except the name and domain."""
         previous = self.settings
         self.settings = settings = replace(settings, router=previous.router, domain=previous.domain)
         self.unknown_recipients.configure(settings.grace, settings.grace_bytes)
@@ -82,7 +82,7 @@ class Switch:
             outlet.limits = settings.outlets
 
     def outlet(self, name: str) -> Outlet:
-        """A new outlet to a process or a router of that name."""
+        """Create an outlet for a process or router."""
         outlet = Outlet(name, self.settings.outlets)
         outlet.release = self._low
         return outlet
@@ -90,7 +90,7 @@ class Switch:
     # Messages.
 
     def parcels(self, parcels: Iterable[pb.Parcel], source: Outlet | None) -> None:
-        """Pass messages on that came from a process or a link; None: from the time of grace."""
+        """Forward parcels from a process or link. `source` is None for rerouted parcels."""
         for parcel in parcels:
             if parcel.ttl:
                 parcel.ttl -= 1
@@ -104,7 +104,7 @@ class Switch:
             if outlet := self.routes.get(domain):
                 self._send(parcel, outlet)
             else:
-                self.drop(parcel, pb.OUTCOME_NO_NETWORK, f"router {self._here()} knows no way to domain {domain}")
+                self.drop(parcel, pb.OUTCOME_NO_NETWORK, f"router {self._here()} has no route to domain {domain}")
         elif parcel.flags & MULTICAST:
             self._fan_out(parcel, name, source)
         elif entry := self.registry.entries.get(name):
@@ -119,7 +119,7 @@ class Switch:
         if not (outlet.spilling or outlet.at_limit):
             outlet.parcel(parcel)
         elif not self._spill(parcel, outlet):
-            # Without a receipt its sender sends it again, unless it may be dropped.
+            # The sender gets no receipt and retransmits, unless the parcel is sent only once.
             self.dropped[DROP_FULL] += parcel.count
             self._pause(parcel, outlet)
             return
@@ -130,12 +130,12 @@ class Switch:
             self._pause(parcel, outlet)
 
     def _spill(self, parcel: pb.Parcel, outlet: Outlet) -> bool:
-        """Have a parcel wait where there is room for more; False: there is nothing of the kind now."""
+        """Put a parcel in the outlet's overflow. Return False if that is not possible now."""
         overflow = outlet.overflow or self.overflows(outlet)
         return overflow is not None and overflow.put(parcel)
 
     def _pause(self, parcel: pb.Parcel, outlet: Outlet) -> None:
-        """Its sender has to wait until a way is not full any more."""
+        """Send xoff to the parcel's sender if the outlet is full."""
         if outlet.full or outlet.spilling:
             self._stalls.setdefault(outlet, self.clock.monotonic())
             if not parcel.flags & MULTICAST:
@@ -143,7 +143,7 @@ class Switch:
                 self._signal(parcel.recipient, parcel.sender, pb.SIGNAL_KIND_XOFF)
 
     def _fan_out(self, parcel: pb.Parcel, group: str, source: Outlet | None) -> None:
-        """To every process with members; to other routers of the domain unless it came from one of those."""
+        """Forward to every process with members, and to peer routers unless the parcel came from one."""
         from_peer = source in self.peers
         for outlet in self.groups.outlets(group):
             if not (from_peer and outlet in self.peers):
@@ -151,11 +151,13 @@ class Switch:
 
     def _ttl_expired(self, parcel: pb.Parcel) -> None:
         here = self._here()
-        self.alarms.raise_(ALARM_DROP_TTL, here, pb.SEVERITY_WARNING, f"a message to {parcel.recipient} went too far")
-        self.drop(parcel, pb.OUTCOME_TTL, f"router {here} was one too many: send it with a higher ttl")
+        self.alarms.raise_(
+            ALARM_DROP_TTL, here, pb.SEVERITY_WARNING, f"a message to {parcel.recipient} exceeded its ttl"
+        )
+        self.drop(parcel, pb.OUTCOME_TTL, f"ttl expired at router {here}: send the message with a higher ttl")
 
     def drop(self, parcel: pb.Parcel, outcome: pb.Outcome, extra: str) -> None:
-        """Drop messages, and tell their sender."""
+        """Drop a parcel, and notify its sender unless it is multicast."""
         notice = DROP_NAMES[outcome]
         self.dropped[notice] += parcel.count
         if self.traces:
@@ -166,14 +168,14 @@ class Switch:
     # Receipts, signals and crashes.
 
     def receipts(self, receipts: Iterable[pb.Receipt]) -> None:
-        """Pass receipts on; those whose thread is not known any more end here."""
+        """Forward receipts, discarding those for unknown threads."""
         for receipt in receipts:
             if receipt.ttl and (outlet := self._next_hop(receipt.sender)):
                 receipt.ttl -= 1
                 outlet.receipt(receipt)
 
     def signals(self, signals: Iterable[pb.Signal]) -> None:
-        """Pass signals on. Who asks a thread that is not there to tell xon is told so at once."""
+        """Forward signals. Answer an ntf-xon for an unknown thread with xon, so that its sender resumes."""
         for signal in signals:
             outlet = self._next_hop(signal.recipient)
             asks = signal.kind == pb.SIGNAL_KIND_NTF_XON
@@ -203,12 +205,12 @@ class Switch:
         self.release(waiters)
 
     def release(self, waiters: Iterable[Waiter]) -> None:
-        """Tell those who wait that they may go on."""
+        """Send xon to waiting senders."""
         for sender, recipient in waiters:
             self._signal(recipient, sender, pb.SIGNAL_KIND_XON)
 
     def obituary(self, obituary: pb.Obituary, source: Outlet | None) -> None:
-        """Tell every process and every link of a crash, once."""
+        """Forward a crash notice to every process and link, once."""
         if obituary.id in self._obituaries:
             return
         self._obituaries[obituary.id] = None
@@ -221,19 +223,19 @@ class Switch:
     # Threads and groups of this router.
 
     def add_thread(self, entry: ThreadRecord) -> None:
-        """A thread of this router has begun."""
+        """Register a local thread, and announce it to peers."""
         self.learn_thread(entry)
         for observer in self.observers:
             observer.thread_added(entry)
 
     def learn_thread(self, entry: ThreadRecord) -> None:
-        """A thread of the domain is known from now on; messages that were held for it go there."""
+        """Register a local or remote thread, and forward the parcels that were held for it."""
         self.registry.add(entry)
         for parcel in self.unknown_recipients.claim(entry.name):
             self._send(parcel, entry.outlet)
 
     def remove_thread(self, name: str, outlet: Outlet) -> None:
-        """A thread of this router has ended."""
+        """Unregister a local thread, and announce that to peers."""
         for group in self.groups.drop(name, outlet):
             self._group_changed(group, here=False)
         if self.registry.remove(name, outlet):
@@ -241,12 +243,12 @@ class Switch:
                 observer.thread_removed(name)
 
     def join(self, group: str, thread: str, outlet: Outlet) -> None:
-        """A thread of this router joins a group."""
+        """Add a local thread to a group."""
         if self.groups.join(group, thread, outlet):
             self._group_changed(group, here=True)
 
     def leave(self, group: str, thread: str, outlet: Outlet) -> None:
-        """A thread of this router leaves a group."""
+        """Remove a local thread from a group."""
         if self.groups.leave(group, thread, outlet):
             self._group_changed(group, here=False)
 
@@ -255,7 +257,7 @@ class Switch:
             observer.group_changed(group, here=here)
 
     def tick(self) -> None:
-        """Let go of what was held in vain, and raise alarms of who stalls. To be called several times a second."""
+        """Drop expired held parcels, and raise alarms for stalled outlets. Call several times per second."""
         self._check_stalls()
         for parcel in self.unknown_recipients.expired():
             self.drop(parcel, pb.OUTCOME_NO_RECIPIENT, f"router {self._here()} knows no thread {parcel.recipient}")
@@ -267,7 +269,7 @@ class Switch:
                 del self._stalls[outlet]
                 self.alarms.clear_if_raised(ALARM_STALLED, outlet.name)
             elif since < late:
-                comment = f"{outlet.name} reads too slowly: whoever sends there has to wait"
+                comment = f"{outlet.name} reads too slowly: its senders are paused"
                 self.alarms.raise_(ALARM_STALLED, outlet.name, pb.SEVERITY_WARNING, comment, auto_off=True)
 
 

@@ -1,4 +1,4 @@
-"""Copies of the messages that pass, for those who watch."""
+"""Copies forwarded messages to the clients of the `Trace` call."""
 
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -9,21 +9,21 @@ from google.protobuf.message import DecodeError
 from forebay.pb.router.v1 import router_pb2 as pb
 
 MAX_QUEUED = 1000
-"""Messages that wait for a watcher, beyond which the oldest are left out."""
+"""Unread messages per trace, above which the oldest are skipped."""
 
 
 class Trace:
-    """What one watcher has to be shown."""
+    """The unread messages of one `Trace` call."""
 
     def __init__(self, address: str, wake: Callable[[], None]) -> None:
-        """`address` is that of a thread or a group; empty: all."""
+        """`address` selects a thread or group; if empty, all messages are traced."""
         self._address = address
         self._wake = wake
         self._messages: deque[pb.TracedMessage] = deque()
         self._missed = 0
 
     def record(self, parcel: pb.Parcel, next_hop: str) -> None:
-        """A parcel has gone that way."""
+        """Queue a parcel's messages if they match the address."""
         if self._address and self._address not in (parcel.sender, parcel.recipient):
             return
         self._messages.extend(_traced(parcel, next_hop))
@@ -33,7 +33,7 @@ class Trace:
         self._wake()
 
     def take(self) -> pb.TraceResponse | None:
-        """What there is to show; None when there is nothing."""
+        """Return the next response, or None."""
         if not self._messages:
             return None
         response = pb.TraceResponse(messages=self._messages, missed=self._missed)
@@ -43,7 +43,7 @@ class Trace:
 
 
 class Tracer:
-    """All watchers."""
+    """All active traces."""
 
     def __init__(self) -> None:
         self._traces: set[Trace] = set()
@@ -52,13 +52,13 @@ class Tracer:
         return bool(self._traces)
 
     def record(self, parcel: pb.Parcel, next_hop: str) -> None:
-        """A parcel has gone that way: a process, a router, or the notice of its drop."""
+        """Pass a parcel to every trace. `next_hop` is a process, a router or a drop notice."""
         for trace in self._traces:
             trace.record(parcel, next_hop)
 
     @contextmanager
     def watched(self, trace: Trace) -> Iterator[None]:
-        """Show what passes meanwhile."""
+        """Feed a trace while the context is open."""
         self._traces.add(trace)
         try:
             yield
@@ -70,7 +70,7 @@ def _traced(parcel: pb.Parcel, next_hop: str) -> Iterator[pb.TracedMessage]:
     try:
         messages = pb.Messages.FromString(parcel.messages).messages
     except DecodeError:
-        return  # its recipient will find out, too
+        return  # the recipient logs malformed parcels
     for sequence, message in enumerate(messages, parcel.first):
         yield pb.TracedMessage(
             sender=parcel.sender,

@@ -1,14 +1,14 @@
-"""Messages to threads that are not known yet, while processes may still be about to attach."""
+"""Buffers messages to unknown threads during a grace period, while processes may still be attaching."""
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.runtime.clock import Clock
 
 
 class UnknownRecipientBuffer:
-    """Holds messages for a while after the start, and after other routers were lost."""
+    """Holds parcels by recipient name for a grace period after `open`, which the router calls at startup."""
 
     def __init__(self, clock: Clock, grace: float, max_bytes: int) -> None:
-        """`grace` is in seconds; `max_bytes` is of all messages that are held."""
+        """`grace` is in seconds. `max_bytes` limits the total size of held messages."""
         self._clock = clock
         self._grace = grace
         self._max_bytes = max_bytes
@@ -17,20 +17,20 @@ class UnknownRecipientBuffer:
         self._held: dict[str, list[pb.Parcel]] = {}
 
     def configure(self, grace: float, max_bytes: int) -> None:
-        """Other limits, from the next time on."""
+        """Change the limits. A grace period in progress keeps its end."""
         self._grace, self._max_bytes = grace, max_bytes
 
     def open(self) -> None:
-        """From now on messages are held, for the time of grace."""
+        """Start the grace period."""
         self._until = self._clock.monotonic() + self._grace
 
     @property
     def is_open(self) -> bool:
-        """Whether messages are held now."""
+        """Whether the grace period is in progress."""
         return self._clock.monotonic() < self._until
 
     def hold(self, name: str, parcel: pb.Parcel) -> bool:
-        """Hold a parcel for the thread of a name; False when it is not held."""
+        """Hold a parcel for the thread `name`. Return False if the grace period is over or the buffer is full."""
         nbytes = len(parcel.messages)
         if not self.is_open or self._nbytes + nbytes > self._max_bytes:
             return False
@@ -39,13 +39,13 @@ class UnknownRecipientBuffer:
         return True
 
     def claim(self, name: str) -> list[pb.Parcel]:
-        """A thread of that name is known now: what was held for it."""
+        """Remove and return the parcels for a thread that has now registered."""
         parcels = self._held.pop(name, [])
         self._nbytes -= sum(len(parcel.messages) for parcel in parcels)
         return parcels
 
     def expired(self) -> list[pb.Parcel]:
-        """What was held in vain."""
+        """Remove and return all parcels if the grace period is over."""
         if self.is_open or not self._held:
             return []
         parcels = [parcel for held in self._held.values() for parcel in held]

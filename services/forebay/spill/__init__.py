@@ -1,7 +1,7 @@
-"""Spill queues on Redis streams: what a receiver cannot take now is kept here, in order, and handed out again.
+"""Spill queues on Redis streams: ordered storage for data that a receiver cannot accept yet.
 
-A `Spill` is a service's client of one Redis; it hands out a `Spool` an owner (a peer, a recipient, a publisher), and a
-`Timetable` to those that keep things for certain times.
+`Spill` is a service's client of one Redis deployment. It provides a `Spool` (a queue) or a `Timetable` (a schedule) for
+each owner. An owner is whatever the data is kept for: a peer, a recipient or a publisher.
 """
 
 from forebay.spill.client import Spill

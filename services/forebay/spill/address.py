@@ -1,4 +1,7 @@
-"""Addresses of Redis: the URL of one server, of Sentinels with a service name, or of a cluster."""
+"""Parsing of Redis URLs and their options, for a single server, Sentinel or a cluster.
+
+redis-py's `from_url` has no URL form for Sentinel or for several cluster hosts.
+"""
 
 import re
 from dataclasses import dataclass, field, fields, replace
@@ -33,7 +36,7 @@ class UrlOptions:
 
 
 class Deployment(Enum):
-    """How the server that serves a key is found."""
+    """The way to find the server that holds a key."""
 
     SINGLE = "single"
     UNIX = "unix"
@@ -42,7 +45,7 @@ class Deployment(Enum):
 
 
 class Endpoint(NamedTuple):
-    """Where one server listens."""
+    """The host and port of one server."""
 
     host: str
     port: int
@@ -53,7 +56,7 @@ class Endpoint(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """A parsed URL. Its text and representation never show the password."""
+    """A parsed URL. `str` and `repr` never show the password."""
 
     deployment: Deployment
     endpoints: tuple[Endpoint, ...] = ()
@@ -70,7 +73,7 @@ class Address:
 
     @property
     def location(self) -> "Address":
-        """The same without credentials and options."""
+        """The address without credentials and options."""
         return replace(self, username=None, password=None, options=UrlOptions())
 
     @property
@@ -91,17 +94,17 @@ _SCHEMES = {
 
 
 def parse_url(url: str) -> Address:
-    """Read a URL such as `redis://user:secret@host:6379/0` or `redis+sentinel://a:26379,b:26379/service`.
+    """Parse a URL such as `redis://user:secret@host:6379/0` or `redis+sentinel://a:26379,b:26379/service`.
 
-    Raises `SpillSettingsError`, whose text never repeats the URL: it may hold a password.
+    Raises `SpillSettingsError`. Its message never repeats the URL, which may contain a password.
     """
     try:
         parts = urlsplit(url)
     except ValueError:
-        # Its text quotes what stands before the host.
-        raise SpillSettingsError("url: is none; give redis://HOST:PORT/DB, with IPv6 addresses as [::1]") from None
+        # urlsplit's message would quote the credentials.
+        raise SpillSettingsError("url: not a valid URL; use redis://HOST:PORT/DB, e.g. with [::1] for IPv6") from None
     if parts.scheme not in _SCHEMES:
-        raise SpillSettingsError(f"url: its scheme is unknown, use one of {', '.join(_SCHEMES)}")
+        raise SpillSettingsError(f"url: unknown scheme; use one of {', '.join(_SCHEMES)}")
     deployment, tls = _SCHEMES[parts.scheme]
     if parts.fragment:
         raise SpillSettingsError("url: a fragment is not supported; escape a # in a password as %23")
@@ -126,7 +129,7 @@ def _endpoint(text: str, default_port: int) -> Endpoint:
     if not colon:
         host, port = text, str(default_port)
     if not host or not port.isascii() or not port.isdigit() or not 0 < int(port) < 65536:
-        raise SpillSettingsError("url: a host must be given as name, name:port or [IPv6]:port")
+        raise SpillSettingsError("url: a host must have the form name, name:port or [IPv6]:port")
     return Endpoint(host.strip("[]"), int(port))
 
 
@@ -135,11 +138,9 @@ def _service_and_db(deployment: Deployment, path: str) -> tuple[str, int]:
     if deployment is Deployment.SENTINEL:
         service, _, db = path.partition("/")
         if not service:
-            raise SpillSettingsError(
-                "url: redis+sentinel:// ends in /SERVICE, the name the Sentinels know the master by"
-            )
+            raise SpillSettingsError("url: redis+sentinel:// must end in /SERVICE, the master's name in the Sentinels")
     if deployment is Deployment.CLUSTER and db not in ("", "0"):
-        raise SpillSettingsError("url: a cluster has database 0 only, leave the path out")
+        raise SpillSettingsError("url: a cluster has only database 0; remove the path")
     return service, _database(db)
 
 
@@ -155,7 +156,7 @@ def _database(text: str) -> int:
 
 def _socket_path(host: str, path: str) -> str:
     if host or not path:
-        raise SpillSettingsError("url: unix:// takes an absolute path: unix:///run/redis.sock")
+        raise SpillSettingsError("url: unix:// needs an absolute path, e.g. unix:///run/redis.sock")
     return unquote(path)
 
 

@@ -1,4 +1,4 @@
-"""The spill client: one for a service and its Redis; hands out spools and timetables, and keeps their leases."""
+"""The spill client: connects a service to Redis, provides its spools and timetables, and renews their leases."""
 
 import asyncio
 from collections.abc import Callable, Iterable
@@ -27,16 +27,17 @@ from forebay.spill.timetable import Timetable
 
 
 class Spill:
-    """Made within a running event loop: it connects in the background, and again after each loss.
+    """A service's client of one Redis deployment.
 
-    Neither that nor `spool` waits for Redis or fails without it.
+    Create it inside a running event loop. It connects and reconnects in the background, so neither the constructor nor
+    `spool` waits for Redis or fails without it.
     """
 
     def __init__(self, settings: SpillSettings, service: str, uid: str, name: str = "") -> None:
-        """`service` and `uid`, that of the service's resource, lead all names of keys.
+        """Create the client. `service` and `uid` (of the service's resource) are the prefix of all keys.
 
-        With `name` (`namespace/name`), a later resource of that name finds this one among its `predecessors`.
-        Raises `SpillSettingsError` when the URL cannot be used.
+        With `name` (`namespace/name`), a later resource of that name finds this one among its `predecessors`. Raises
+        `SpillSettingsError` if the URL is invalid.
         """
         self.metrics = SpillMetrics()
         self.losses = Losses()
@@ -72,17 +73,17 @@ class Spill:
 
     @property
     def problem(self) -> str:
-        """Why Redis cannot be used; empty while it can."""
+        """The reason Redis is unusable, or "" if it is usable."""
         return "" if self.available else self._health.problem
 
     def authenticate(self, url: str) -> None:
         """Use the credentials and options of a URL for new connections. Open connections stay.
 
-        Raises `SpillSettingsError` when the URL cannot be used, or names another place than that of the settings.
+        Raises `SpillSettingsError` if the URL is invalid or points to another server.
         """
         address = parse_url(url)
         if address.location != self._address.location:
-            raise SpillSettingsError("url: names another place; only user and password may change")
+            raise SpillSettingsError("url: points to another server; only credentials and options can change")
         self._address = address
         self._topology.authenticate(address)
         self._settings = replace(self._settings, url=url)
@@ -94,18 +95,21 @@ class Spill:
         self._lease_listeners.append(listener)
 
     def on_state(self, listener: Listener) -> None:
-        """Tell a listener of each change from now on. It must be quick and raise nothing."""
+        """Call a listener on every state change. The listener must not block or raise."""
         self._health.listen(listener)
 
     async def ready(self) -> None:
-        """Return once Redis is available. Raises `SpillCheckError` when it is unfit; it is tried again all the same."""
+        """Wait until Redis is available.
+
+        Raises `SpillCheckError` if Redis is misconfigured; the client keeps reconnecting.
+        """
         while not self.available:
             if self._health.check_error:
                 raise self._health.check_error
             await self._health.change()
 
     def spool(self, owner: str, settings: SpoolSettings | None = None) -> Spool:
-        """The spool of an owner, always the same one. `settings` replaces those it has."""
+        """Return the spool of an owner, creating it on first use. `settings` replaces its settings."""
         spool = self._spools.get(owner)
         if spool is None:
             lease_holder = self._new_lease_holder(owner)
@@ -116,15 +120,15 @@ class Spill:
         return spool
 
     def timetable(self, owner: str) -> Timetable:
-        """The timetable of an owner that has no spool, always the same one."""
+        """Return the timetable of an owner, creating it on first use. The owner must not also have a spool."""
         if owner not in self._timetables:
             self._timetables[owner] = Timetable(owner, self._new_lease_holder(owner), self)
         return self._timetables[owner]
 
     async def owners(self) -> list[str]:
-        """All owners that have, or may have, something in Redis.
+        """Return all owners that may have data in Redis.
 
-        Raises `SpillUnavailableError` and `SpillCheckError`.
+        Raises `SpillUnavailableError` or `SpillCheckError`.
         """
         members = await self._run(self._registry, ("SMEMBERS", self._registry))
         return sorted(map(owner_of, members))
@@ -172,7 +176,7 @@ class Spill:
                 await self.verify()
 
     async def close(self) -> None:
-        """Close all connections. Leases are not given back: `Spool.release` does that."""
+        """Close all connections. This releases no leases; see `Spool.release`."""
         await asyncio.gather(*(each.close() for each in self._predecessors.values()))
         await self._supervisor.close()
         await self._renewer.close()
@@ -185,16 +189,16 @@ class Spill:
         await self._run(self._registry, scripts.REGISTER.call([self._registry], [registry_member(owner)]))
 
     async def unregister(self, owner: str) -> None:
-        """Take an owner off the registry, and forget its spool."""
+        """Remove an owner from the registry, and forget its spool."""
         await self._run(self._registry, ("SREM", self._registry, registry_member(owner)))
         self._spools.pop(owner, None)
 
     def refused(self, error: SpillFullError) -> None:
-        """Redis refused an append for want of room."""
+        """Record that Redis refused a write because it is full."""
         self._health.full(error, self._topology)
 
     async def joined(self, server: RedisServer, session: RedisSession) -> None:
-        """A session was made: leases of another run of Redis are void, and the service is told."""
+        """Handle a new session: void the leases granted by another server process, and notify listeners."""
         voided = [
             lease_holder for lease_holder in self._lease_holders() if self._is_void(lease_holder, server, session)
         ]
@@ -209,7 +213,7 @@ class Spill:
         self._health.up(server)
 
     def left(self, server: RedisServer | None, error: SpillError) -> None:
-        """A session ended, or could not be made."""
+        """Handle a session that ended or could not be opened."""
         self._health.down(server, error)
 
     def _is_void(self, lease_holder: Tenure, server: RedisServer, session: RedisSession) -> bool:

@@ -1,4 +1,4 @@
-"""Dead letters: entries given up, with the reason, as one entry of the stream X."""
+"""Encoding of dead letters: undeliverable entries, stored with the reason in the dead-letter stream."""
 
 from struct import Struct
 from typing import NamedTuple
@@ -11,28 +11,30 @@ MAX_REASON = 1024
 
 
 class DeadLetter(NamedTuple):
-    """One entry that was given up."""
+    """An entry that could not be delivered."""
 
     data: bytes
-    """The entry as it was."""
+    """The original entry."""
     reason: str
-    """Why; at most 1,024 octets are kept."""
+    """The cause of the failure, truncated to 1,024 bytes when stored."""
     tries: int
     time: int
-    """When it was given up, milliseconds since the epoch."""
+    """Time of dead-lettering, in milliseconds since the epoch."""
     id: bytes = b""
-    """Its place: in R when it is given up from there, in the dead letters when they are listed."""
+    """Stream ID: in the resend stream when dead-lettering from there, in the dead-letter stream when listed."""
 
     def encode(self) -> bytes:
-        """Time, tries and length of the reason (>QHH), the reason, the entry."""
+        """Serialize as time, tries and reason length (>QHH), followed by the reason and the entry."""
         reason = self.reason.encode()[:MAX_REASON].decode(errors="ignore").encode()
         return _HEAD.pack(self.time, min(self.tries, MAX_TRIES), len(reason)) + reason + self.data
 
 
 def decode(entry_id: bytes, data: bytes) -> DeadLetter:
-    """Read an entry of X. Raises `SpillAnswerError` when it is no dead letter."""
+    """Parse an entry of the dead-letter stream. Raises `SpillAnswerError` if it is too short."""
     if len(data) < _HEAD.size:
-        raise SpillAnswerError(f"dead letter {entry_id.decode()} has {len(data)} octets, too few to be one")
+        raise SpillAnswerError(
+            f"dead letter {entry_id.decode()} is damaged: {len(data)} bytes are too few for its header"
+        )
     time, tries, length = _HEAD.unpack_from(data)
     end = _HEAD.size + length
     return DeadLetter(data[end:], data[_HEAD.size : end].decode(errors="replace"), tries, time, entry_id)

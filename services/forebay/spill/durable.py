@@ -5,23 +5,26 @@ from copy import copy
 
 
 class SyncRound:
-    """The appends that one fence covers."""
+    """The appends that one WAITAOF covers."""
 
     def __init__(self, run_id: str) -> None:
         self.run_id = run_id
-        """The run of Redis that took them: no later one can vouch for them."""
+        """The server process that accepted the appends. No other process can confirm them."""
         self.markers: set[str] = set()
         self.failed: dict[str, Exception] = {}
         self.over = asyncio.Event()
 
     def fail(self, error: Exception) -> None:
-        """None of them can be told to be on disk."""
+        """Complete the round without confirming any append."""
         self.failed = dict.fromkeys(self.markers, error)
         self.over.set()
 
 
 class Durable:
-    """Tells when appended entries are on Redis' disk. Many appends share one round, none has a task of its own."""
+    """A handle that completes when appended entries are on Redis' disk.
+
+    Many appends share one `SyncRound`, so a handle needs no task of its own.
+    """
 
     __slots__ = ("_marker", "_round")
 
@@ -31,13 +34,13 @@ class Durable:
 
     @property
     def done(self) -> bool:
-        """Whether `wait` would return at once."""
+        """Whether `wait` would return immediately."""
         return self._round is None or self._round.over.is_set()
 
     async def wait(self) -> None:
-        """Return once the entries are on disk; while Redis is away it waits for the same process to come back.
+        """Wait until the entries are on disk. During an outage, wait for the same server process to return.
 
-        Raises `SpillUnavailableError` when that cannot happen any more, since Redis was restarted: append them again.
+        Raises `SpillUnavailableError` if Redis was restarted first; append the entries again.
         """
         if self._round is None:
             return

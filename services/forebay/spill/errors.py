@@ -1,14 +1,4 @@
-"""Errors of the spill queues, all of them `ForebayError`s.
-
-SpillError
-├── SpillSettingsError       a setting or URL that cannot be used
-├── SpillCheckError          the server lacks what safe keeping needs
-├── SpillUnavailableError    Redis cannot be reached, or did not answer in time
-├── SpillFullError           Redis has no room for more
-├── SpillAnswerError         Redis answered what no spool expects
-├── SpillHeldError           somebody drains what is to be deleted
-└── LeaseLostError           somebody else drains this owner now, or Redis was restarted
-"""
+"""Errors of the spill package. All derive from `SpillError`."""
 
 from forebay.runtime import ForebayError
 from forebay.spill.durable import Durable
@@ -19,11 +9,11 @@ class SpillError(ForebayError):
 
 
 class SpillSettingsError(SpillError, ValueError):
-    """A setting or URL that cannot be used; the message names the field and what it takes."""
+    """A setting or URL is invalid. The message names the field and the accepted values."""
 
 
 class SpillCheckError(SpillError):
-    """The server is not fit to keep a backlog: the message names its setting, the value found and the remedy."""
+    """Redis is not configured to store a backlog safely. The message names the setting, its value and the remedy."""
 
     def __init__(self, setting: str, value: str, remedy: str) -> None:
         super().__init__(f"{setting} is {value!r}: {remedy}")
@@ -33,17 +23,16 @@ class SpillCheckError(SpillError):
 
 
 class SpillUnavailableError(SpillError):
-    """Redis cannot be reached or did not answer in time.
+    """Redis is unreachable or timed out.
 
-    What was being written may or may not be kept: write it again once Redis is back.
+    The write in progress may or may not have been stored; repeat it when Redis is available again.
     """
 
 
 class SpillFullError(SpillError):
-    """Redis has reached its memory limit, or cannot write its log.
+    """Redis has reached its memory limit or cannot write its append-only file.
 
-    `appended` entries, from the first on, were taken before it was full, and `durable` tells when they are on disk; the
-    rest was not taken.
+    Only the first `appended` entries were stored. `durable` completes when they are on disk.
     """
 
     def __init__(self, message: str, appended: int = 0, durable: Durable | None = None) -> None:
@@ -53,12 +42,12 @@ class SpillFullError(SpillError):
 
 
 class SpillAnswerError(SpillError):
-    """Redis answered what no spool expects: a key of another type, a damaged record of segments."""
+    """Redis returned an unexpected reply, e.g. for a key of the wrong type or for damaged spool metadata."""
 
 
 class SpillHeldError(SpillError):
-    """What is to be deleted belongs to a service that runs."""
+    """The data cannot be purged because a running service holds its lease."""
 
 
 class LeaseLostError(SpillError):
-    """This process may not change the owner's spool any more: load it again to take it over."""
+    """The lease expired, has another holder, or was voided by a restart or data loss. Load the spool again."""

@@ -1,4 +1,4 @@
-"""Names of keys: all keys of one owner carry one hash tag, so that they share a slot of Redis Cluster."""
+"""Redis key names. All keys of one owner share a hash tag, and therefore a Redis Cluster slot."""
 
 from enum import StrEnum
 from typing import Literal
@@ -11,7 +11,12 @@ Reason = Literal["limit-age", "limit-bytes", "duplicate"]
 
 
 class Kind(StrEnum):
-    """The kinds of streams an owner has."""
+    """The kinds of stream in a spool. Each value is the letter used in key names.
+
+    New entries go to the backlog, and entries to retry later to the deferred queue. Both are lists of segments
+    (streams). To be read, the oldest segment is renamed to the resend stream. Undeliverable entries go to the
+    dead-letter stream.
+    """
 
     BACKLOG = "B"
     DEFERRED = "D"
@@ -20,7 +25,7 @@ class Kind(StrEnum):
 
 
 class OwnerKeys:
-    """The keys of one owner: `forebay:{<service>/<uid>/<owner>}:` and what follows."""
+    """The keys of one owner, all with the prefix `forebay:{<service>/<uid>/<owner>}:`."""
 
     def __init__(self, service: str, uid: str, owner: str) -> None:
         tag = f"{service}/{uid}/{quote(owner, safe='')}"
@@ -34,38 +39,38 @@ class OwnerKeys:
         self.values = f"{self.prefix}V"
 
     def stream(self, kind: Kind, segment: int) -> str:
-        """The stream of a backlog or deferred segment."""
+        """Return the key of a backlog or deferred segment."""
         return f"{self.prefix}{kind}:{segment}"
 
     def dropped_stream(self, number: int) -> str:
-        """A stream of entries that a compaction has dropped."""
+        """Return the key of a stream of entries that a compaction dropped."""
         return f"{self.prefix}L:{number}"
 
     def temporary(self, run: str, number: int) -> str:
-        """A stream that a compaction writes aside."""
+        """Return the key of a compaction's staging stream."""
         return f"{self.prefix}C:{run}:{number}"
 
 
 def registry_key(service: str, uid: str) -> str:
-    """The set of the names of all owners a service has, or had."""
+    """Return the key of the set of a service's owners."""
     return f"forebay:{{{service}/{uid}}}:owners"
 
 
 def lineage_key(service: str, name: str) -> str:
-    """The set of the UIDs that a resource of this name has had."""
+    """Return the key of the set of all UIDs that a resource of this name has had."""
     return f"forebay:{{{service}/{quote(name, safe='')}}}:uids"
 
 
 def registry_member(owner: str) -> str:
-    """An owner's name as the registry holds it."""
+    """Encode an owner's name for the registry."""
     return quote(owner, safe="")
 
 
 def owner_of(member: bytes) -> str:
-    """The owner a member of the registry names."""
+    """Decode an owner's name from the registry."""
     return unquote(member.decode())
 
 
 def hash_slot(key: str) -> int:
-    """The slot of Redis Cluster a key belongs to (0 to 16383)."""
+    """Return the Redis Cluster slot of a key (0 to 16383)."""
     return key_slot(key.encode())

@@ -9,7 +9,7 @@ from prometheus_client.metrics_core import CounterMetricFamily, Metric
 from forebay.runtime.service import Degradation
 
 REPORT_SECONDS = 900.0
-"""How long a loss stays in the service's status."""
+"""Seconds for which a loss stays in the service's status."""
 
 log = structlog.stdlib.get_logger(__name__)
 

@@ -1,33 +1,33 @@
-"""Counters of a spill client, as plain numbers that only grow."""
+"""Counters of a spill client."""
 
 from dataclasses import dataclass
 
 
 @dataclass(slots=True)
 class SpillMetrics:
-    """What was done since the start; the service exports these."""
+    """Totals since the client started. The service exports them as metrics."""
 
     appended: int = 0
-    """Entries taken into backlog, deferred or dead letters."""
+    """Entries appended to the backlog, the deferred queue or the dead letters."""
     appended_bytes: int = 0
     read: int = 0
-    """Entries read from R, repeats included."""
+    """Entries read from the resend stream, including rereads."""
     acked: int = 0
-    """Entries the checkpoint has passed."""
+    """Entries that the checkpoint has passed."""
     deferred: int = 0
-    """Entries moved from R to D."""
+    """Entries moved from the resend stream to the deferred queue."""
     dead_lettered: int = 0
-    """Entries moved from R to the dead letters."""
+    """Entries moved from the resend stream to the dead letters."""
     replayed: int = 0
     """Dead letters moved back into a backlog."""
     dropped_bytes: int = 0
-    """Entries dropped for the limit on octets."""
+    """Entries dropped because of the size limit."""
     dropped_age: int = 0
-    """Entries dropped for the limit on age."""
+    """Entries dropped because of the age limit."""
     batches: int = 0
     """Pipelines sent."""
     script_seconds: float = 0.0
-    """Time spent waiting for answers to them."""
+    """Time spent waiting for the replies to those pipelines."""
     reconnects: int = 0
     """Connections made after the first."""
     leases_lost: int = 0

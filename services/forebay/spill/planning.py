@@ -1,4 +1,4 @@
-"""Evaluating a configuration without touching the servers of its Spills."""
+"""Placeholder URLs for dry runs, so that evaluating a configuration starts no managed Redis."""
 
 from forebay.api.v1alpha1 import Spill
 from forebay.spill.resource import ManagedUrl

@@ -1,4 +1,4 @@
-"""Deleting all that a service has on Redis, once the service itself is no more."""
+"""Deletion of all Redis data of a service that no longer exists."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -11,11 +11,11 @@ from forebay.spill.spool.spool import Spool
 
 
 async def purge(spill: Spill, wait: float) -> AsyncIterator[Depth]:
-    """Take over every owner that the registry names, then delete one after the other; what each had, as it goes.
+    """Acquire the lease of every registered owner, then delete each and yield the amount that it had.
 
-    Nothing is deleted before all leases are ours, so that a service that still runs loses nothing. What an earlier call
-    has left is deleted by the next. Raises `SpillHeldError` when a lease is not given back or run out within `wait`
-    seconds, `SpillUnavailableError` and `SpillCheckError`.
+    Nothing is deleted until all leases are held, so a running service loses nothing. An interrupted purge can be
+    repeated. Raises `SpillHeldError` if a lease is still held after `wait` seconds, `SpillUnavailableError` or
+    `SpillCheckError`.
     """
     spools = [spill.spool(owner) for owner in await spill.owners()]
     await _acquire_all(spools, wait)
@@ -36,12 +36,12 @@ async def _acquire_all(spools: list[Spool], wait: float) -> None:
         held = spools[len(taken)].owner
         await _release_all(taken)
         raise SpillHeldError(
-            f"{held}: its lease is held after {wait:g} s, so the service still runs: end it first"
+            f"{held}: its lease is held after {wait:g} s, so the service is still running: stop it first"
         ) from None
 
 
 async def _release_all(spools: list[Spool]) -> None:
     for spool in spools:
-        # The lease runs out by itself.
+        # On failure the lease expires anyway.
         with suppress(SpillError):
             await spool.release()

@@ -1,4 +1,4 @@
-"""Where the Redis of a Spill resource is."""
+"""Derives the Redis URL and the client settings from a Spill resource."""
 
 import ssl
 from collections.abc import Callable
@@ -15,15 +15,15 @@ from forebay.spill.redis.connection import check_ca_bundle, check_key_pair
 from forebay.spill.settings import SpillSettings
 
 ManagedUrl = Callable[[Spill], str]
-"""Where the server of a managed Spill listens."""
+"""Returns the URL of a managed Spill's server."""
 ReadSecret = Callable[[SecretReference, str], str]
 """Returns the value of a reference; the second argument names the field, for errors."""
 
 
 def url_of(spill: Spill, document: ConfigDocument, managed: ManagedUrl | None) -> str:
-    """The URL of a Spill, with its TLS and persistence settings as options; `managed` is None where no servers are run.
+    """Return the URL of a Spill, with its TLS and persistence settings as options.
 
-    Raises `FieldError` when there is none, or it is none of Redis.
+    `managed` is None if this process cannot run a server. Raises `FieldError` if the URL is missing or invalid.
     """
 
     def read(reference: SecretReference, source: str) -> str:
@@ -33,11 +33,11 @@ def url_of(spill: Spill, document: ConfigDocument, managed: ManagedUrl | None) -
 
 
 def resolve_url(spill: Spill, read: ReadSecret, managed: ManagedUrl | None) -> str:
-    """Like `url_of`, with Secrets from any source."""
+    """Return the URL like `url_of`, reading Secrets through `read`."""
     spec = spill.spec
     if spec.managed:
         if managed is None:
-            raise FieldError("spec.managed", "no server is run for it here: give url or urlFrom instead")
+            raise FieldError("spec.managed", "this process cannot run a managed server: specify url or urlFrom instead")
         if spec.tls:
             raise FieldError("spec.tls", "a managed server does not use TLS: remove it, or specify url or urlFrom")
         return with_options(managed(spill), _options(spec, read))
@@ -71,14 +71,14 @@ def _options(spec: SpillSpec, read: ReadSecret) -> str:
 
 
 def settings_of(url: str, durability: Durability | None, directory: Path) -> SpillSettings:
-    """How a service with its data in a folder reaches the Redis of a Spill; without a durability as with `everysec`."""
+    """Return the client settings of a service with this data directory. Durability defaults to `everysec`."""
     return SpillSettings(
         url=url, durability="always" if durability is Durability.ALWAYS else "everysec", holder=holder(directory)
     )
 
 
 def is_used(spill: Spill, resource: Announcer | ConduitNode | Outfeed | Router | None) -> bool:
-    """Whether a Spill is the one that a resource names."""
+    """Return whether `resource` refers to this Spill."""
     if resource is None or resource.spec.spill_ref is None:
         return False
     return (spill.metadata.namespace, spill.metadata.name) == (
@@ -91,4 +91,4 @@ def _parsed(source: str, url: str) -> Address:
     try:
         return parse_url(url)
     except SpillSettingsError as error:
-        raise FieldError(source, f"is no URL of Redis: {error}") from error
+        raise FieldError(source, f"is not a valid Redis URL: {error}") from error

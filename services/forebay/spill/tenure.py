@@ -1,4 +1,4 @@
-"""Tenure: an owner's lease taken, kept and given back, and scripts run under it."""
+"""Exclusive leases on spools and timetables: acquiring, renewing and releasing them."""
 
 import asyncio
 import secrets
@@ -23,7 +23,7 @@ from forebay.spill.redis.topology import Topology
 from forebay.spill.settings import RESTART, SpillSettings
 
 MAX_ACQUIRE_DELAY = 1.0
-"""Seconds; the longest pause before a lease held by somebody else is asked for again."""
+"""Maximum seconds between attempts to acquire a lease that has another holder."""
 
 
 UNAVAILABLE = (SpillUnavailableError, SpillCheckError)
@@ -31,21 +31,24 @@ UNAVAILABLE = (SpillUnavailableError, SpillCheckError)
 
 @dataclass(slots=True)
 class Lease:
-    """Held from `renewed` on for `ttl` seconds by the holder's own monotonic clock: Redis counts from later on."""
+    """A granted lease, valid for `ttl` seconds from `renewed`.
+
+    Redis starts counting later than the holder does, so the lease always expires first for the holder.
+    """
 
     token: bytes
-    """Counter, nonce and run id, compared inside every script that changes something."""
+    """Counter, nonce and run ID. Every script that writes compares it."""
     run_id: str
-    """The run of Redis it was given in; void in any other."""
+    """The server process that granted the lease. The lease is void on any other."""
     renewed: float
-    """When the request that renewed it last was sent, by the event loop's clock."""
+    """Event loop time at which the last successful renewal was sent."""
     ttl: float
     writes: int = 0
     """Writes to the owner's keys that Redis has acknowledged. A lower count in Redis reveals a rollback."""
 
     @property
     def number(self) -> int:
-        """Position among all leases of the owner."""
+        """Sequence number among all leases of the owner."""
         return int(self.token.partition(b":")[0])
 
     @property
@@ -54,17 +57,17 @@ class Lease:
         return b"%s %d" % (self.token, self.writes)
 
     def expired(self, now: float) -> bool:
-        """Whether Redis may have given it to somebody else by now."""
+        """Return whether Redis may have granted the lease to another holder by now."""
         return now >= self.renewed + self.ttl
 
 
 def new_nonce() -> str:
-    """What keeps two holders apart even when a counter was lost with Redis' memory."""
+    """Return a random ID that distinguishes two holders even if Redis lost the lease counter."""
     return secrets.token_hex(8)
 
 
 class Tenure:
-    """Who holds it is the owner's only drainer, and the only one that changes its streams."""
+    """Holds the exclusive lease of one owner. Only the holder may drain or modify the owner's streams."""
 
     def __init__(self, keys: OwnerKeys, router: SlotRouter, settings: SpillSettings, metrics: SpillMetrics) -> None:
         self.keys = keys
@@ -72,39 +75,39 @@ class Tenure:
         self._ttl = settings.lease_ttl
         self._metrics = metrics
         self.result: BatchResult | None = None
-        """What `run` returned last."""
+        """The last result of `run`."""
         self.generation = 0
-        """Of the list of segments, as the last renewal found it; 0 before."""
+        """Generation of the segment list at the last renewal; 0 before the first."""
         self._nonce = settings.holder or new_nonce()
         self.epoch = 0
-        """Raised whenever the owner's keys may differ from what this process wrote: a loss, or another holder."""
+        """Incremented whenever the keys may differ from what this process wrote, after a loss or another holder."""
         self._lease: Lease | None = None
         self._latest: Lease | None = None
 
     @property
     def unreleased(self) -> bool:
-        """Whether a lease was taken and not given back, even if it was lost since."""
+        """Whether a lease was acquired and not released, even if it has been lost since."""
         return self._latest is not None
 
     @property
     def run_id(self) -> str | None:
-        """The run of Redis the lease was given in; None without a lease."""
+        """The server process that granted the lease; None without a lease."""
         return self._lease.run_id if self._lease else None
 
     @property
     def expired(self) -> bool:
-        """Whether there is no lease, or somebody else may have it by now."""
+        """Whether the lease is missing or may have expired."""
         return self._lease is None or self._lease.expired(asyncio.get_running_loop().time())
 
     @property
     def token(self) -> bytes:
-        """What scripts compare. Raises `LeaseLostError` when there is no lease, or it may have run out."""
+        """The lease argument for scripts. Raises `LeaseLostError` if the lease is missing or may have expired."""
         return self.require().claim
 
     async def acquire(self) -> Sequence[bytes]:
-        """Take the lease, waiting for a holder's to run out. Returns the fields of `meta`.
+        """Acquire the lease, waiting for another holder's lease to expire, and return the fields of `meta`.
 
-        Raises `SpillUnavailableError` and `SpillCheckError`.
+        Raises `SpillUnavailableError` or `SpillCheckError`.
         """
         loop = asyncio.get_running_loop()
         while True:
@@ -139,9 +142,9 @@ class Tenure:
         self.void()
 
     async def run(self, commands: Sequence[Command], channel: Channel = Channel.WORK) -> BatchResult:
-        """Run commands in the run of Redis that gave the lease.
+        """Run commands on the server process that granted the lease.
 
-        Raises `LeaseLostError` when a script says so, `SpillUnavailableError` and `SpillCheckError`.
+        Raises `LeaseLostError`, `SpillUnavailableError` or `SpillCheckError`.
         """
         lease = self.require()
         try:
@@ -161,28 +164,28 @@ class Tenure:
         return result
 
     async def release(self) -> None:
-        """Give the lease back, so that the next holder need not wait."""
+        """Release the lease, so that the next holder need not wait."""
         if self._lease is None:
             return
         check_replies(await self.run([scripts.RELEASE.call([self.keys.meta], [self.token])]))
         self.end()
 
     def end(self) -> None:
-        """The lease was given back, or went with all else of the owner."""
+        """Forget a lease that was released or purged."""
         self._lease = self._latest = None
 
     def void(self) -> None:
-        """The lease was lost."""
+        """Forget a lease that was lost."""
         if self._lease:
             self._metrics.leases_lost += 1
         self._lease = None
 
     def renewal(self, lease: Lease) -> Command:
-        """The command that renews a lease."""
+        """Return the command that renews a lease."""
         return scripts.RENEW.call([self.keys.meta], [lease.claim, _milliseconds(self._ttl)])
 
     def renewed(self, lease: Lease, reply: Reply, sent: float) -> None:
-        """The answer to a renewal that was sent at that time of the loop's clock."""
+        """Handle the reply to a renewal that was sent at event loop time `sent`."""
         if isinstance(reply, ResponseError):
             return
         if reply[0] == b"OK":
@@ -192,11 +195,11 @@ class Tenure:
             self.void()
 
     def require(self) -> Lease:
-        """The lease. Raises `LeaseLostError` when there is none, or it may have run out."""
+        """Return the lease. Raises `LeaseLostError` if it is missing or may have expired."""
         if self._lease and self._lease.expired(asyncio.get_running_loop().time()):
             self.void()
         if self._lease is None:
-            raise LeaseLostError(f"{self.keys.prefix} is not held: load the spool again")
+            raise LeaseLostError(f"the lease of {self.keys.prefix} is not held: load the spool again")
         return self._lease
 
     async def _try_acquire(self, run_id: str) -> list[Reply]:
@@ -214,7 +217,7 @@ def _milliseconds(seconds: float) -> int:
 
 
 class Renewer:
-    """Works in the background; a lease that cannot be renewed in time ends by itself."""
+    """Renews all leases in the background, in one batch per server. A lease that is not renewed expires."""
 
     def __init__(
         self, topology: Topology, router: SlotRouter, holders: Callable[[], Iterable[Tenure]], interval: float
@@ -252,7 +255,7 @@ class Renewer:
             leases = [lease_holder.require() for lease_holder in held]
             first, *rest = [lease_holder.renewal(lease) for lease_holder, lease in zip(held, leases, strict=True)]
             sent = asyncio.get_running_loop().time()
-            # The text with the first makes sure that Redis knows the script of the others.
+            # Sending the first as EVAL loads the script for the EVALSHA calls that follow.
             replies = await session.run(Channel.WORK, [with_text(first), *rest])
             for lease_holder, lease, reply in zip(held, leases, replies, strict=True):
                 lease_holder.renewed(lease, reply, sent)
@@ -261,7 +264,7 @@ class Renewer:
             await asyncio.gather(*(self._renew_alone(lease_holder, lease) for lease_holder, lease in moved))
 
     async def _renew_alone(self, lease_holder: Tenure, lease: Lease) -> None:
-        """For the one whose slot has moved."""
+        """Renew a lease whose slot has moved to another server."""
         with suppress(LeaseLostError, *UNAVAILABLE):
             sent = asyncio.get_running_loop().time()
             result = await self._router.run(lease_holder.keys.slot, [lease_holder.renewal(lease)], run_id=lease.run_id)

@@ -1,4 +1,4 @@
-"""A timetable: what one owner wants to know again at certain times, as a sorted set of times and a hash of values."""
+"""A persistent schedule in Redis: values by key and due time, stored as a sorted set and a hash."""
 
 import asyncio
 from collections.abc import AsyncIterator, Iterable, Iterator
@@ -20,20 +20,20 @@ T = TypeVar("T")
 
 
 class Row(NamedTuple):
-    """One thing and its time."""
+    """One scheduled value."""
 
     key: bytes
-    """Names it within the timetable."""
+    """Unique within the timetable."""
     at: int
-    """Its time in microseconds since the epoch."""
+    """Due time in microseconds since the epoch."""
     value: bytes
 
 
 class Timetable:
-    """One owner's timetable, made by `Spill.timetable`; `load` comes first.
+    """The schedule of one owner. Get it from `Spill.timetable`, and call `load` first.
 
-    Its commands run one after another. Each raises `SpillUnavailableError` (Redis is away), `SpillCheckError` (Redis is
-    unfit) or `LeaseLostError` (load again); what else, its docstring says.
+    Operations run one at a time. Each can raise `SpillUnavailableError`, `SpillCheckError` or `LeaseLostError` (call
+    `load` again).
     """
 
     def __init__(self, owner: str, tenure: Tenure, host: SpoolHost) -> None:
@@ -45,7 +45,7 @@ class Timetable:
         self._lock = asyncio.Lock()
 
     async def load(self) -> None:
-        """Take the owner over, waiting for another holder's lease to run out."""
+        """Acquire the lease, waiting for another holder's lease to expire."""
         async with self._lock:
             await self._host.register(self.owner)
             await self.lease_holder.acquire()
@@ -64,7 +64,7 @@ class Timetable:
                 self.lease_holder.invalidate()
 
     async def rows(self, count: int = BATCH_ENTRIES) -> AsyncIterator[list[Row]]:
-        """All rows, the earliest first, at most `count` at once. The timetable must not be changed meanwhile."""
+        """Yield all rows, earliest first, in lists of at most `count`. Do not modify the timetable meanwhile."""
         keys, start = self.lease_holder.keys, 0
         while True:
             reply = await self._run(("ZRANGE", keys.times, start, start + count - 1, "WITHSCORES"))
@@ -76,10 +76,9 @@ class Timetable:
             start += count
 
     async def change(self, put: Iterable[Row], struck: Iterable[bytes]) -> None:
-        """Put rows in, in the place of those with the same keys, and take others out by their keys.
+        """Insert or replace the rows in `put`, and delete the keys in `struck`. No key may be in both.
 
-        No key is in both. Raises `SpillFullError` when Redis has no room: all that was to be struck is out then, and of
-        the others some may be in.
+        Raises `SpillFullError` if Redis is full. All deletions, and possibly some insertions, have then been applied.
         """
         commands = [self._call(scripts.TIMETABLE_STRIKE, part) for part in _chunks(struck)]
         commands += [self._call(scripts.TIMETABLE_PUT, _flatten(part)) for part in _chunks(put)]
@@ -88,7 +87,7 @@ class Timetable:
                 self._check(await self.lease_holder.run(commands, Channel.APPEND))
 
     async def release(self) -> None:
-        """Give the lease back, so that the next holder need not wait."""
+        """Release the lease, so that the next holder need not wait."""
         async with self._lock:
             await self.lease_holder.release()
 

@@ -272,7 +272,7 @@ async def test_an_output_that_has_expired_ends_it(filled, compactor, valkey):
     compaction = stage(compactor, "peer")
     compactor.abandon(compaction.outputs[:1])
     commit = compactor.commit(*compaction)
-    assert (commit.done, commit.reason) == (False, "what was written aside has expired")
+    assert (commit.done, commit.reason) == (False, "a staging stream has expired")
     await filled.release()
     assert await held(valkey.url) == BEFORE
 

@@ -1,1 +1,1 @@
-"""`forebay router`."""
+"""The `forebay router` commands."""

@@ -1,4 +1,4 @@
-"""`forebay router`: using a running router."""
+"""Definitions of the `forebay router` commands, which send messages through a router and inspect it."""
 
 from collections.abc import Coroutine
 from typing import Annotated, Any
@@ -7,50 +7,54 @@ import typer
 
 from forebay.cli.options import DEFAULT_ROUTER, Output, OutputOption, RouterAddressOption, TlsOption
 
-HELP = """Send messages to threads; see the threads of a domain, its alarms, and messages as they pass.
+HELP = """Send messages through a router, and inspect its threads, alarms and traffic.
 
-A thread is what sends and takes messages: part of a process that has attached to a router by `forebay.client.router`.
-Its address is NAME@DOMAIN. See what there is by `forebay router threads`; send to one by `forebay router send`.
+A thread is a named endpoint in a process that is attached to a router with `forebay.client.router`. Its address is
+NAME@DOMAIN. List threads with `forebay router threads`, and send to one with `forebay router send`.
 """
 group = typer.Typer(no_args_is_help=True, help=HELP)
 
 
 @group.callback()
 def router() -> None:
-    """Send messages to threads; see the threads of a domain, its alarms, and messages as they pass."""
+    """Send messages through a router, and inspect its threads, alarms and traffic."""
 
 
 @group.command(epilog="Example: `forebay router send lobby@east say 'hello all' --field room=12`")
 def send(
     recipient: Annotated[
         str,
-        typer.Argument(
-            metavar="NAME[@DOMAIN]", help="The thread that gets it; without a domain, one of the router's own."
-        ),
+        typer.Argument(metavar="NAME[@DOMAIN]", help="Recipient thread. The domain defaults to the router's."),
     ],
-    name: Annotated[str, typer.Argument(metavar="MESSAGE", help="What the message is about, as its handler knows it.")],
-    body: Annotated[str, typer.Argument(metavar="[BODY]", help="What it says, as UTF-8; - reads standard input.")] = "",
+    name: Annotated[str, typer.Argument(metavar="MESSAGE", help="Message name, which identifies its type.")],
+    body: Annotated[
+        str, typer.Argument(metavar="[BODY]", help="Message body as UTF-8, or - to read standard input.")
+    ] = "",
     field: Annotated[
         list[str] | None,
-        typer.Option("--field", metavar="NAME=VALUE", help="Text that it carries under a name. May be repeated."),
+        typer.Option("--field", metavar="NAME=VALUE", help="Add a text field. May be repeated."),
     ] = None,
     group: Annotated[
-        bool, typer.Option("--group", help="It is for all members of a group of that name; nobody tells of drops.")
+        bool, typer.Option("--group", help="Send to the group of that name. Drops are not reported.")
     ] = False,
-    urgent: Annotated[bool, typer.Option("--urgent", help="It goes before those that are not urgent.")] = False,
-    ttl: Annotated[int, typer.Option("--ttl", metavar="ROUTERS", min=0, max=255, help="Routers that it may pass.")] = 4,
+    urgent: Annotated[bool, typer.Option("--urgent", help="Have the message handled before non-urgent ones.")] = False,
+    ttl: Annotated[
+        int, typer.Option("--ttl", metavar="ROUTERS", min=0, max=255, help="Maximum number of routers to pass.")
+    ] = 4,
     reply: Annotated[
         float | None,
-        typer.Option("--reply", metavar="SECONDS", min=0, help="Wait so long for a reply, and print it."),
+        typer.Option(
+            "--reply", metavar="SECONDS", min=0, help="Send a request, wait up to SECONDS for the reply, and print it."
+        ),
     ] = None,
     sender: Annotated[
-        str, typer.Option("--from", metavar="NAME", help="The thread that sends it. Left out: a name of its own.")
+        str, typer.Option("--from", metavar="NAME", help="Name of the sending thread. Default: a generated name.")
     ] = "",
     address: RouterAddressOption = DEFAULT_ROUTER,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Send one message, and wait until the recipient's process has it. Exit status 1 when it was dropped."""
+    """Send one message and wait until the recipient's process has received it. Exit with status 1 if it is dropped."""
     from forebay.cli.router.send import SendOptions, send_message
 
     options = SendOptions(recipient, name, body, field or [], group, urgent, ttl, reply, sender)
@@ -59,16 +63,18 @@ def send(
 
 @group.command(epilog="Example: `forebay router threads lobby`")
 def threads(
-    prefix: Annotated[str, typer.Argument(metavar="[PREFIX]", help="What their names begin with; left out: all.")] = "",
+    prefix: Annotated[
+        str, typer.Argument(metavar="[PREFIX]", help="List only threads whose names start with this.")
+    ] = "",
     routers: Annotated[
         bool,
-        typer.Option("--routers", help="Show the router too: its processes, its links, its ways to other domains."),
+        typer.Option("--routers", help="Also show the router's counters, processes, links and routes."),
     ] = False,
     address: RouterAddressOption = DEFAULT_ROUTER,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show the threads of the router's domain, wherever in it they are, with their groups."""
+    """List all threads of the router's domain, with their groups."""
     from forebay.cli.router.views import show_threads
 
     _run(show_threads(prefix, address, tls, output, routers=routers))
@@ -76,16 +82,16 @@ def threads(
 
 @group.command(epilog="Example: `forebay router alarms --watch`")
 def alarms(
-    watch: Annotated[bool, typer.Option("--watch", help="Go on, and show each change, until Ctrl-C.")] = False,
+    watch: Annotated[bool, typer.Option("--watch", help="Keep printing changes until interrupted.")] = False,
     clear: Annotated[
         list[str] | None,
-        typer.Option("--clear", metavar="ALARM=ORIGIN", help="First turn this one off. May be repeated."),
+        typer.Option("--clear", metavar="ALARM=ORIGIN", help="Clear this alarm first. May be repeated."),
     ] = None,
     address: RouterAddressOption = DEFAULT_ROUTER,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show the alarms that are on in the domain, the oldest first."""
+    """List the active alarms of the domain, oldest first."""
     from forebay.cli.router.views import show_alarms, watch_alarms
 
     _run((watch_alarms if watch else show_alarms)(clear or [], address, tls, output))
@@ -93,21 +99,24 @@ def alarms(
 
 @group.command(epilog="Example: `forebay router trace lobby@east --limit 20`")
 def trace(
-    of: Annotated[
+    target: Annotated[
         str,
-        typer.Argument(metavar="[NAME@DOMAIN]", help="Only messages from or for this thread or group; left out: all."),
+        typer.Argument(metavar="[NAME@DOMAIN]", help="Show only messages from or to this thread or group."),
     ] = "",
     limit: Annotated[
-        int | None, typer.Option("--limit", metavar="NUMBER", min=1, help="End after so many. Left out: at Ctrl-C.")
+        int | None,
+        typer.Option(
+            "--limit", metavar="NUMBER", min=1, help="Exit after this many messages. Default: run until interrupted."
+        ),
     ] = None,
     address: RouterAddressOption = DEFAULT_ROUTER,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show messages as they pass the router: from whom, to whom, and which way they went or why they were dropped."""
+    """Print messages as they pass the router, with sender, recipient, and next hop or drop reason."""
     from forebay.cli.router.views import trace_messages
 
-    _run(trace_messages(of, limit, address, tls, output))
+    _run(trace_messages(target, limit, address, tls, output))
 
 
 def _run(command: Coroutine[Any, Any, None]) -> None:

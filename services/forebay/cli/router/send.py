@@ -1,4 +1,4 @@
-"""Sending one message by a router, from a process that lives for as long as that takes."""
+"""Implementation of `forebay router send`, which attaches a short-lived process to send one message."""
 
 import asyncio
 import os
@@ -25,46 +25,46 @@ from forebay.client.router import (
 )
 
 CONNECT_TIMEOUT = 5.0
-"""Seconds that the router may be away."""
+"""Seconds to wait for the router."""
 SETTINGS = ProcessSettings(patience=CONNECT_TIMEOUT)
 
 
 @dataclass(frozen=True)
 class SendOptions:
-    """A message, as the command line has it."""
+    """The arguments of `forebay router send`."""
 
     recipient: str
     name: str
     body: str
-    """`-`: it is read from standard input."""
+    """`-` means standard input."""
     fields: Sequence[str]
     group: bool
     urgent: bool
     ttl: int
     reply: float | None
-    """Seconds to wait for one; None: there is to be none."""
+    """Seconds to wait for a reply; None to send a one-way message."""
     sender: str
 
     def body_bytes(self) -> bytes:
-        """The body."""
+        """Return the body, reading standard input if requested."""
         return sys.stdin.buffer.read() if self.body == "-" else self.body.encode()
 
     def parsed_fields(self) -> dict[str, str]:
-        """The fields by name. Raises `InputError`."""
+        """Return the fields by name. Raises `InputError`."""
         return dict(map(_parse_field, self.fields))
 
 
 def _parse_field(text: str) -> tuple[str, str]:
     name, equals, value = text.partition("=")
     if not (name and equals):
-        raise InputError(f"--field {text}: give NAME=VALUE, as room=12")
+        raise InputError(f"--field {text}: expected NAME=VALUE, e.g. room=12")
     return name, value
 
 
 async def send_message(options: SendOptions, address: str, tls: Path | None, output: Output) -> None:
-    """Send it, and tell what became of it. Raises `InputError`, and `UndoneError` when it was dropped."""
+    """Send the message and print the outcome. Raises `InputError`, or `UndoneError` if it was dropped."""
     if options.group and options.reply is not None:
-        raise InputError("--group and --reply exclude each other: nobody of a group replies", "Leave one out.")
+        raise InputError("--group and --reply exclude each other: a group cannot reply", "Remove one of them.")
     body, fields = options.body_bytes(), options.parsed_fields()
     dropped: list[Dropped] = []
 
@@ -85,18 +85,20 @@ async def send_message(options: SendOptions, address: str, tls: Path | None, out
             _send(thread, options, body, fields)
             async with asyncio.timeout(SETTINGS.farewell):
                 await process.flushed(thread)
-            # A notice that has come is handled before the thread ends.
+            # Let the thread handle a drop notice before it ends.
             await asyncio.sleep(0)
     except (BadNameError, RegistrationError) as error:
         raise InputError(str(error)) from error
     except (ThreadError, TimeoutError) as error:
-        raise UndoneError(str(error) or "no receipt has come: the recipient may have it, or not") from error
+        raise UndoneError(
+            str(error) or "timed out waiting for a receipt: the message may have been delivered"
+        ) from error
     for event in dropped:
         raise UndoneError(f"{event.name}: {event.extra}")
     if output is Output.JSON:
         print_json({"recipient": options.recipient, "received": not options.group})
     elif not options.group:
-        print(f"{options.recipient} has it")
+        print(f"delivered to {options.recipient}")
 
 
 def _send(thread: Thread, options: SendOptions, body: bytes, fields: dict[str, str]) -> None:
@@ -109,7 +111,6 @@ def _send(thread: Thread, options: SendOptions, body: bytes, fields: dict[str, s
 
 
 def _print_reply(reply: Message, output: Output) -> None:
-    """Print a reply."""
     fields = {name: value.hex() if isinstance(value, bytes) else value for name, value in reply.fields.items()}
     if output is Output.JSON:
         body = reply.body.decode(errors="replace")

@@ -1,4 +1,4 @@
-"""Showing threads, alarms and messages of a running router."""
+"""Implementation of `forebay router threads`, `alarms` and `trace`."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -13,11 +13,11 @@ from forebay.pb.router.v1 import router_pb2 as pb
 ALARM_COLUMNS = ("since", "severity", "alarm", "origin", "comment")
 _SEVERITY = pb.Alarm.DESCRIPTOR.fields_by_name["severity"]
 MAX_BODY_LENGTH = 60
-"""Characters of a body that a line of a trace has room for."""
+"""Characters of a body that a trace line shows."""
 
 
 async def show_threads(prefix: str, address: str, tls: Path | None, output: Output, *, routers: bool) -> None:
-    """Print the threads whose names have a prefix, behind the router if that is wanted."""
+    """Print the threads whose names have the prefix, after the router's status if `routers` is set."""
     async with RouterClient.connect(address, tls) as client:
         found = [thread async for thread in client.threads(prefix)]
         router = await client.router() if routers else None
@@ -32,40 +32,40 @@ async def show_threads(prefix: str, address: str, tls: Path | None, output: Outp
 
 
 def print_router(router: pb.GetRouterResponse) -> None:
-    """Print a router, its processes, its links and its ways to other domains."""
+    """Print a router's counters, processes, links and routes."""
     print_table(f"Router {router.router} of domain {router.domain}", ("", ">"), router_rows(router))
     rows = ((each.process, each.threads, each.waiting_octets, _time(each.since)) for each in router.processes)
     print()
-    print_table("Processes", ("process", ">threads", ">octets waiting", "since"), rows)
+    print_table("Processes", ("process", ">threads", ">queued bytes", "since"), rows)
     if router.links:
         print()
-        print_table("Links", ("router", "domain", "link", "state", ">octets waiting"), map(link_row, router.links))
+        print_table("Links", ("router", "domain", "link", "state", ">queued bytes"), map(link_row, router.links))
     if router.routes:
         print()
         routes = ((each.domain, each.cost, " ".join(each.path)) for each in router.routes)
-        print_table("Ways to other domains", ("domain", ">cost", "path"), routes)
+        print_table("Routes to other domains", ("domain", ">cost", "path"), routes)
     print()
 
 
 def router_rows(router: pb.GetRouterResponse) -> list[tuple[str, object]]:
-    """Its figures by name."""
+    """Return a router's counters as table rows."""
     return [
-        ("threads of the domain", router.threads),
-        ("messages passed on", router.messages),
+        ("threads in the domain", router.threads),
+        ("messages forwarded", router.messages),
         *((f"dropped: {notice}", count) for notice, count in sorted(router.dropped.items())),
-        ("octets spilled", router.spilled_octets),
+        ("spilled bytes", router.spilled_octets),
         ("alarms", router.alarms),
     ]
 
 
 def link_row(link: pb.LinkStatus) -> tuple[object, ...]:
-    """A link as a row of a table."""
+    """Return a link as a table row."""
     state = "up" if link.up else "suspended" if link.suspended else f"down: {link.problem}"
     return (link.router, link.domain, link.name, state, link.waiting_octets)
 
 
 async def show_alarms(cleared: Sequence[str], address: str, tls: Path | None, output: Output) -> None:
-    """Turn some off, then print those that are on."""
+    """Clear the alarms in `cleared`, then print the active ones."""
     async with RouterClient.connect(address, tls) as client:
         await _clear(client, cleared)
         alarms = await client.alarms()
@@ -76,7 +76,7 @@ async def show_alarms(cleared: Sequence[str], address: str, tls: Path | None, ou
 
 
 async def watch_alarms(cleared: Sequence[str], address: str, tls: Path | None, output: Output) -> None:
-    """Turn some off, then print those that are on, and each that changes, for ever."""
+    """Clear the alarms in `cleared`, then print the active ones and every change until interrupted."""
     async with RouterClient.connect(address, tls) as client:
         await _clear(client, cleared)
         async for alarm in client.watch_alarms():
@@ -91,22 +91,22 @@ async def _clear(client: RouterClient, alarms: Sequence[str]) -> None:
     for text in alarms:
         name, equals, origin = text.partition("=")
         if not (equals and origin):
-            raise InputError(f"--clear {text}: give ALARM=ORIGIN, as skal-drop-ttl=east-0@east")
+            raise InputError(f"--clear {text}: expected ALARM=ORIGIN, e.g. skal-drop-ttl=east-0@east")
         await client.clear_alarm(name, origin)
 
 
 def alarm_row(alarm: pb.Alarm) -> tuple[str, ...]:
-    """An alarm as a row of a table."""
+    """Return an alarm as a table row."""
     return (_time(alarm.time), short_name(_SEVERITY, alarm.severity), alarm.name, alarm.origin, alarm.comment)
 
 
 async def trace_messages(target: str, limit: int | None, address: str, tls: Path | None, output: Output) -> None:
-    """Print messages as they pass, so many, or for ever."""
+    """Print traced messages until `limit` is reached or the command is interrupted."""
     shown = 0
     async with RouterClient.connect(address, tls) as client:
         async for response in client.trace(target):
             if response.missed and output is Output.TABLE:
-                print(f"({response.missed} are not shown: they pass faster than they are read)", flush=True)
+                print(f"({response.missed} messages skipped: they arrive faster than they are read)", flush=True)
             for traced in response.messages:
                 print_traced(traced, output)
                 shown += 1
@@ -115,7 +115,7 @@ async def trace_messages(target: str, limit: int | None, address: str, tls: Path
 
 
 def print_traced(traced: pb.TracedMessage, output: Output) -> None:
-    """Print one message that has passed, on a line of its own."""
+    """Print one traced message on one line."""
     message = traced.message
     body = message.body.decode(errors="replace")
     flags = [flag.name.lower().replace("_", "-") for flag in Flag if flag and traced.flags & flag and flag.name]
@@ -134,7 +134,7 @@ def print_traced(traced: pb.TracedMessage, output: Output) -> None:
         return
     text = body if len(body) <= MAX_BODY_LENGTH else f"{body[:MAX_BODY_LENGTH]}…"
     marks = f" [{' '.join(flags)}]" if flags else ""
-    print(f"{traced.sender} -> {traced.recipient} by {traced.way}: {message.name} {text!r}{marks}", flush=True)
+    print(f"{traced.sender} -> {traced.recipient} via {traced.way}: {message.name} {text!r}{marks}", flush=True)
 
 
 def _time(stamp: object) -> str:

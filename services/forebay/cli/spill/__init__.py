@@ -1,1 +1,1 @@
-"""`forebay spill`."""
+"""The `forebay spill` commands."""

@@ -1,4 +1,4 @@
-"""`forebay spill`: what services have on Redis."""
+"""Definitions of the `forebay spill` commands, which manage the data that services store in Redis."""
 
 from pathlib import Path
 from typing import Annotated
@@ -7,23 +7,23 @@ import typer
 
 from forebay.cli.options import Output, OutputOption
 
-group = typer.Typer(no_args_is_help=True, help="Look after what services have on Redis.")
+group = typer.Typer(no_args_is_help=True, help="Manage the data that services store in Redis.")
 
 
 @group.callback()
 def spill() -> None:
-    """Look after what services have on Redis."""
+    """Manage the data that services store in Redis."""
 
 
 @group.command(epilog="Example: `forebay spill purge outfeed 3f2b9c52-8a53-4d0e-9d6e-1c9f3a1e7b10 --url-file url`")
 def purge(
-    service: Annotated[str, typer.Argument(metavar="SERVICE", help="What kind of service it was, as `outfeed`.")],
-    uid: Annotated[str, typer.Argument(metavar="UID", help="Identity of its resource.")],
+    service: Annotated[str, typer.Argument(metavar="SERVICE", help="Type of the deleted service, e.g. `outfeed`.")],
+    uid: Annotated[str, typer.Argument(metavar="UID", help="UID of the service's resource.")],
     url: Annotated[
-        str, typer.Option("--url", metavar="URL", help="Of the Redis. One with a password belongs into a file.")
+        str, typer.Option("--url", metavar="URL", help="Redis URL. Use --url-file if it contains a password.")
     ] = "",
     url_file: Annotated[
-        Path | None, typer.Option("--url-file", metavar="FILE", help="A file that holds the URL of the Redis.")
+        Path | None, typer.Option("--url-file", metavar="FILE", help="File that contains the Redis URL.")
     ] = None,
     wait: Annotated[
         float,
@@ -31,7 +31,7 @@ def purge(
             "--wait",
             metavar="SECONDS",
             min=0,
-            help="How long to wait for Redis, and for leases of the service to run out.",
+            help="Time to wait for Redis, and for the service's leases to expire.",
         ),
     ] = 60.0,
     output: OutputOption = Output.TABLE,
@@ -40,10 +40,10 @@ def purge(
         typer.Option("--url-options", metavar="QUERY", help="Options to add to the URL, e.g. `ssl_ca_certs=ca.crt`."),
     ] = "",
 ) -> None:
-    """Delete all that a service that is no more has left on Redis; a service that runs is left alone.
+    """Delete the Redis data of a service that no longer exists.
 
-    When there is nothing it is done already, so it may be repeated. Exit status 1 if the service runs, 3 if Redis is
-    away.
+    Nothing is deleted if the service is still running. The command is safe to repeat. The exit status is 1 if the
+    service is running, and 3 if Redis is unavailable.
     """
     import uvloop
 

@@ -1,4 +1,4 @@
-"""Where the backlogs of an Outfeed are: found by its manifests, or named on the command line."""
+"""Builds the Spark job arguments that locate an Outfeed's backlogs, from manifests or from command-line options."""
 
 import tempfile
 from collections.abc import Iterator, Sequence
@@ -15,28 +15,30 @@ from forebay.runtime.errors import FieldError
 from forebay.spill.resource import resolve_url
 
 Arguments = Sequence[str]
-"""Of a Spark job; valid as long as the context is entered."""
+"""Spark job arguments. They are valid only inside the context that yields them."""
 
 
 def given_place(uid: str, url: str, url_file: Path | None) -> AbstractContextManager[Arguments]:
-    """The place of an identity and a URL. Raises `InputError` when they are not there."""
+    """Return the arguments for an explicit UID and URL. Raises `InputError` if either is missing."""
     if not uid or bool(url) is (url_file is not None):
-        raise InputError("name the backlogs by manifests (-f), or by --uid with either --url or --url-file")
+        raise InputError("specify the backlogs with manifests (-f), or with --uid and either --url or --url-file")
     return nullcontext(["--uid", uid, *(["--url", url] if url_file is None else ["--url-file", str(url_file)])])
 
 
 @contextmanager
 def place_of(files: Sequence[Path], data: Path, name: str, redis: str) -> Iterator[Arguments]:
-    """The place of an Outfeed of manifests whose service runs, or ran, in a data folder.
+    """Yield the arguments for an Outfeed from manifests that runs, or ran, with the data directory `data`.
 
-    Raises `InputError`, `ApiError`, and `OSError`.
+    Raises `InputError`, `ApiError` or `OSError`.
     """
     manifests = read_files(files)
     outfeed = one_of(manifests, Outfeed, name) if name else fed_one(manifests)
     uid = outfeed.metadata.uid or read_uids(data / NAME).get(title(outfeed))
     if not uid:
-        raise InputError(f"{title(outfeed)} never ran in {data}, so it has no backlogs", "Give its folder by --data.")
-    # A URL may hold a password, and arguments are no secret.
+        raise InputError(
+            f"{title(outfeed)} never ran in {data}, so it has no backlogs", "Specify its data directory with --data."
+        )
+    # The URL may contain a password, and process arguments are visible to other users.
     with tempfile.TemporaryDirectory(prefix="forebay-") as directory:
         file = Path(directory) / "url"
         file.write_text(outfeed_redis_url(manifests, outfeed, data, redis))
@@ -44,7 +46,7 @@ def place_of(files: Sequence[Path], data: Path, name: str, redis: str) -> Iterat
 
 
 def outfeed_redis_url(manifests: Manifests, outfeed: Outfeed, data: Path, redis: str) -> str:
-    """The URL of the Redis of an Outfeed. Raises `InputError` when an embedded Valkey does not run."""
+    """Return the Redis URL of an Outfeed. Raises `InputError` if its embedded Valkey is not running."""
     namespace, name = outfeed.metadata.namespace, outfeed.spec.spill_ref.name
     spill = next(spill for spill in manifests.of(Spill) if spill.identity == ("Spill", namespace, name))
     try:
@@ -58,9 +60,11 @@ def outfeed_redis_url(manifests: Manifests, outfeed: Outfeed, data: Path, redis:
 
 
 def embedded_url(directory: Path) -> str:
-    """The URL of the embedded Valkey of a folder. Raises `InputError` when it does not run."""
+    """Return the URL of the embedded Valkey in a directory. Raises `InputError` if it is not running."""
     lock = directory / LOCK
     _, _, sockets = lock.read_text().strip().partition(" ") if lock.exists() else ("", "", "")
     if not sockets or owns_sockets(directory, sockets) is False:
-        raise InputError(f"no Valkey runs in {directory}", "Start `forebay up`, or name another folder by --data.")
+        raise InputError(
+            f"no Valkey is running in {directory}", "Start `forebay up`, or specify another directory with --data."
+        )
     return f"unix://{sockets}/valkey"

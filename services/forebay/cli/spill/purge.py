@@ -1,4 +1,4 @@
-"""Deleting what a service has left on Redis."""
+"""Implementation of `forebay spill purge`."""
 
 import asyncio
 import sys
@@ -14,20 +14,20 @@ from forebay.spill import Depth, Spill, SpillSettings, purge
 from forebay.spill.address import with_options
 
 PROGRESS_INTERVAL = 100
-"""Owners after which progress is told."""
+"""Owners deleted between progress messages."""
 
 
 def read_url(url: str, file: Path | None, options: str = "") -> Secret:
-    """The URL that is meant. Raises `InputError` unless it is given in exactly one way, `OSError` for the file."""
+    """Return the URL from --url or --url-file. Raises `InputError` unless exactly one is set, or `OSError`."""
     if bool(url) is (file is not None):
-        raise InputError("give the URL of the Redis by --url or by --url-file, one of them and not both")
+        raise InputError("specify the Redis URL with exactly one of --url and --url-file")
     return Secret(with_options(url if file is None else file.read_text(), options))
 
 
 async def purge_service(service: str, uid: str, url: Secret, wait: float, output: Output) -> None:
-    """Delete all keys of a service and print how much that was.
+    """Delete all keys of a service and print the totals.
 
-    Raises `AwayError` when Redis is not there within `wait` seconds, and `SpillError`.
+    Raises `AwayError` if Redis is unreachable for `wait` seconds, or `SpillError`.
     """
     owners, total = 0, Depth()
     async with _connected(Spill(SpillSettings(url.reveal()), service, uid), wait) as spill:
@@ -48,7 +48,7 @@ async def _connected(spill: Spill, wait: float) -> AsyncIterator[Spill]:
             async with asyncio.timeout(wait):
                 await spill.ready()
         except TimeoutError:
-            raise AwayError(f"Redis was not reached within {wait:g} s: {spill.problem}") from None
+            raise AwayError(f"cannot connect to Redis within {wait:g} s: {spill.problem}") from None
         yield spill
     finally:
         await spill.close()

@@ -1,4 +1,4 @@
-"""A client of RouterService: a process with threads that send messages to each other."""
+"""Client library of the router service: a `Process` hosts named `Thread`s that exchange messages."""
 
 from forebay.client.router.errors import (
     DroppedError,
@@ -21,10 +21,14 @@ from forebay.router.core.flowcontrol import FlowSettings
 from forebay.router.core.message import FieldValue, Marker, Message
 from forebay.router.core.outbox import OutboxSettings
 from forebay.router.core.threadqueue import QueueLimits
+from forebay.runtime import ServiceError, UnavailableError
+from forebay.runtime.errors import AddressError, CertificateError
 
 __all__ = [
+    "AddressError",
     "BadNameError",
     "BlockingThread",
+    "CertificateError",
     "Crashed",
     "Dropped",
     "DroppedError",
@@ -43,8 +47,10 @@ __all__ = [
     "QueueLimits",
     "RegistrationError",
     "RouterClient",
+    "ServiceError",
     "Severity",
     "Thread",
     "ThreadEndedError",
     "ThreadError",
+    "UnavailableError",
 ]

@@ -1,15 +1,4 @@
-"""What can go wrong with threads and their messages, beside what a router answers (`forebay.runtime.ServiceError`).
-
-ForebayError
-├── CoreError                   (forebay.router.core.errors) names and fields that cannot be used
-└── ClientError
-    └── ThreadError
-        ├── RegistrationError   a thread may not have its name
-        ├── ThreadEndedError    a thread was used that has ended
-        ├── DroppedError        a request was dropped
-        ├── NoReplyError        no reply came in time
-        └── OverflowingError    more was sent than memory may hold
-"""
+"""Errors of threads and their messages. Errors returned by a router are `ServiceError`s."""
 
 from forebay.client.errors import ClientError
 from forebay.pb.router.v1 import router_pb2 as pb
@@ -21,21 +10,21 @@ class ThreadError(ClientError):
 
 
 class RegistrationError(ThreadError):
-    """The router does not let a thread have its name."""
+    """The router refused to register a thread's name."""
 
     def __init__(self, registration: pb.Registration) -> None:
         super().__init__(registration.problem)
         self.name = registration.name
         self.state = registration.state
-        """TAKEN, INVALID, DENIED or FULL."""
+        """The reason, as a `RegistrationState`: TAKEN, INVALID, DENIED or FULL."""
 
 
 class ThreadEndedError(ThreadError):
-    """A thread, or its process, was used that has ended."""
+    """A thread or its process was used after it had ended."""
 
 
 class DroppedError(ThreadError):
-    """A request did not reach its recipient."""
+    """A request was dropped before it reached its recipient. `dropped` holds the `Dropped` event."""
 
     def __init__(self, dropped: Dropped) -> None:
         super().__init__(f"{dropped.name}: {dropped.extra}" if dropped.extra else dropped.name)
@@ -43,13 +32,13 @@ class DroppedError(ThreadError):
 
 
 class NoReplyError(ThreadError):
-    """No reply to a request came in time; it may have been handled."""
+    """A request timed out. The recipient may still have handled it."""
 
 
 class OverflowingError(ThreadError):
-    """Messages were sent and sent without a pause."""
+    """Too many bytes to one recipient are unacknowledged, because the sender does not await `Thread.drain`."""
 
     def __init__(self, recipient: str, octets: int, limit: int) -> None:
         super().__init__(
-            f"{octets} octets for {recipient} have no receipt, and at most {limit} may: await `drain` now and then"
+            f"{octets} bytes sent to {recipient} are unacknowledged (limit {limit}): await `drain` between sends"
         )

@@ -1,4 +1,4 @@
-"""When a thread has to wait, and for whom; and how it sleeps and wakes."""
+"""Flow control of one thread: pauses it while a recipient is full or a send window is exhausted."""
 
 import asyncio
 from collections.abc import Callable
@@ -9,7 +9,7 @@ from forebay.runtime import Clock
 
 
 class FlowGate:
-    """Of one thread."""
+    """Tracks what a thread is waiting for, and wakes its handler loop and `drain` callers."""
 
     def __init__(
         self,
@@ -18,11 +18,11 @@ class FlowGate:
         request_xon: Callable[[str], None],
         on_overdue: Callable[[str], None],
     ) -> None:
-        """`request_xon` sends ntf-xon to a recipient; `on_overdue` is told of one that is not waited for any more."""
+        """`request_xon` sends ntf-xon to a recipient. `on_overdue` is called when a wait reaches the block limit."""
         self.held = False
-        """The thread has to wait before it handles more."""
+        """Whether the thread must pause before it handles more messages."""
         self.waiters = Waiters()
-        """Who waits for the thread."""
+        """Senders that are waiting for this thread's xon."""
         self._throttle = Throttle(settings)
         self._full: set[Outbox] = set()
         self._clock = clock
@@ -35,22 +35,22 @@ class FlowGate:
 
     @property
     def blockers(self) -> list[str]:
-        """Recipients that are waited for."""
+        """Recipients that the thread is waiting for."""
         return self._throttle.blockers
 
     def xoff(self, blocker: str) -> None:
-        """A recipient is full."""
+        """Pause, because a recipient is full."""
         self._throttle.xoff(blocker, self._clock.monotonic())
         self.held = True
         self._arm()
 
     def xon(self, blocker: str) -> None:
-        """A recipient is not full any more, or has gone."""
+        """Stop waiting for a recipient that has capacity again or no longer exists."""
         if self._throttle.xon(blocker):
             self._update()
 
     def window_full(self, outbox: Outbox) -> bool:
-        """Too much of what was sent has no receipt; False when that was known."""
+        """Pause, because an outbox's window is full. Return False if that was already recorded."""
         if outbox in self._full:
             return False
         self._full.add(outbox)
@@ -58,7 +58,7 @@ class FlowGate:
         return True
 
     def received(self, outbox: Outbox) -> None:
-        """Messages have their receipts."""
+        """Resume if receipts have reopened an outbox's window."""
         if not outbox.full and outbox in self._full:
             self._full.discard(outbox)
             self._update()
@@ -76,9 +76,9 @@ class FlowGate:
                 waiter.set_result(None)
 
     async def drain(self) -> None:
-        """Wait until the thread need not wait, or has ended."""
+        """Wait until the thread may send again or has ended."""
         if not self.held:
-            # Whoever sends all the time lets others have their turn.
+            # Yield, so that a tight send loop does not starve other tasks.
             await asyncio.sleep(0)
         while self.held and not self._closed:
             waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -86,13 +86,13 @@ class FlowGate:
             await waiter
 
     def wake(self) -> None:
-        """There may be something to do."""
+        """Wake the handler loop."""
         sleeping = self._sleeping
         if sleeping is not None and not sleeping.done():
             sleeping.set_result(None)
 
     async def sleep(self) -> None:
-        """Wait until there may be something to do."""
+        """Wait for `wake`."""
         self._sleeping = asyncio.get_running_loop().create_future()
         try:
             await self._sleeping
@@ -100,13 +100,13 @@ class FlowGate:
             self._sleeping = None
 
     def _arm(self) -> None:
-        """Look after those who are waited for, even when nothing else happens."""
+        """Schedule the timer for the next ntf-xon or block limit."""
         if self._timer is None and not self._closed and (due := self._throttle.next_due()) is not None:
             delay = max(0.0, due - self._clock.monotonic())
             self._timer = asyncio.get_running_loop().call_later(delay, self._on_timer)
 
     def _on_timer(self) -> None:
-        """Ask again those who have not told xon, and give up on those who have not for too long."""
+        """Repeat ntf-xon where it is due, and stop waiting for recipients past the block limit."""
         self._timer = None
         now = self._clock.monotonic()
         for blocker in self._throttle.overdue(now):
@@ -117,7 +117,7 @@ class FlowGate:
         self._arm()
 
     def close(self) -> None:
-        """The thread has ended."""
+        """Cancel the timer and release all `drain` callers."""
         self._closed = True
         if self._timer is not None:
             self._timer.cancel()

@@ -1,4 +1,4 @@
-"""A thread as its blocking handler sees it, which runs in a thread of the operating system."""
+"""The loops that run a thread's handler, on the event loop or in an OS thread. Events go before messages."""
 
 import asyncio
 import time
@@ -19,13 +19,17 @@ R = TypeVar("R")
 
 
 TURN_SECONDS = 0.005
-"""How long one thread handles messages before others have their turn."""
+"""Time slice for which one thread handles messages before it yields."""
 CLOCK_CHECK_MESSAGES = 16
-"""Messages between two looks at the time."""
+"""Messages handled between checks of the time slice."""
 
 
 class BlockingThread:
-    """The methods of `Thread`, for a blocking handler. What waits there blocks here."""
+    """The `Thread` interface for a blocking handler, which runs in an OS thread.
+
+    `send`, `multicast`, `reply` and `stop` are queued, and run on the event loop when the handler returns or calls
+    `request`, `drain` or `flush`. Their errors are raised there, and end the thread unless the handler catches them.
+    """
 
     def __init__(self, thread: Thread, loop: asyncio.AbstractEventLoop) -> None:
         self.name = thread.name
@@ -44,35 +48,73 @@ class BlockingThread:
         flags: int = NOTIFY_DROP,
         ttl: int = DEFAULT_TTL,
     ) -> None:
-        """As `Thread.send`. What that would raise ends the thread."""
+        """Queue a message to a thread.
+
+        Args:
+            recipient: `name` or `name@domain`.
+            name: Message name.
+            body: Payload.
+            fields: Typed values by name.
+            flags: Bits of `Flag`.
+            ttl: Maximum number of routers that the message may pass.
+        """
         self._calls.append(partial(self._thread.send, recipient, name, body, fields, flags=flags, ttl=ttl))
 
     def multicast(self, group: str, name: str, body: bytes = b"", fields: Fields | None = None) -> None:
-        """As `Thread.multicast`."""
+        """Queue a message to a group.
+
+        Args:
+            group: `name` or `name@domain`.
+            name: Message name.
+            body: Payload.
+            fields: Typed values by name.
+        """
         self._calls.append(partial(self._thread.multicast, group, name, body, fields))
 
     def reply(self, request: Message, name: str, body: bytes = b"", fields: Fields | None = None) -> None:
-        """As `Thread.reply`."""
+        """Queue the reply to a request.
+
+        Args:
+            request: The request that the handler received.
+            name: Message name.
+            body: Payload.
+            fields: Typed values by name.
+        """
         self._calls.append(partial(self._thread.reply, request, name, body, fields))
 
     def request(
         self, recipient: str, name: str, body: bytes = b"", fields: Fields | None = None, *, within: float = 30.0
     ) -> Message:
-        """As `Thread.request`."""
+        """Send a request and block until its reply arrives.
+
+        Args:
+            recipient: `name` or `name@domain`.
+            name: Message name.
+            body: Payload.
+            fields: Typed values by name.
+            within: Timeout in seconds.
+
+        Returns:
+            The reply.
+
+        Raises:
+            DroppedError: The request was dropped.
+            NoReplyError: The timeout expired.
+        """
         self.flush()
         return self._wait(self._thread.request(recipient, name, body, fields, within=within))
 
     def drain(self) -> None:
-        """As `Thread.drain`."""
+        """Block until no recipient is full and no send window is exhausted."""
         self.flush()
         self._wait(self._thread.drain())
 
     def stop(self) -> None:
-        """As `Thread.stop`."""
+        """End the thread after the current message."""
         self._calls.append(self._thread.stop)
 
     def flush(self) -> None:
-        """Do what was asked for since the last time, on the event loop."""
+        """Run the queued calls on the event loop, and block until they are done."""
         if self._calls:
             self._wait(self._run_calls())
 
@@ -92,7 +134,7 @@ OnEvent: TypeAlias = Callable[[Thread, Event], Awaitable[None] | None]
 
 
 async def run(thread: Thread, handler: Handler | None, on_event: OnEvent | None) -> None:
-    """Handle what comes until the thread stops. Without a handler messages stay in the queue."""
+    """Handle events and messages until the thread stops. Without a handler, messages stay in the queue."""
     while not thread.ending:
         if thread.queue.internal:
             await _handle_events(thread, on_event)
@@ -113,7 +155,7 @@ async def _handle_events(thread: Thread, on_event: OnEvent | None) -> None:
 
 
 async def _take_turn(thread: Thread, handler: Handler) -> None:
-    """Handle messages for a while, as long as nothing else is to be done."""
+    """Handle messages until the time slice ends, an event arrives, or the thread pauses or stops."""
     queue, gate, monotonic = thread.queue, thread.gate, time.monotonic
     end = monotonic() + TURN_SECONDS
     number = 0
@@ -130,7 +172,7 @@ async def _take_turn(thread: Thread, handler: Handler) -> None:
 
 
 async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEvent | None) -> None:
-    """The same with a handler that blocks, which runs in a thread of the operating system."""
+    """Work like `run`, but call the handler in an OS thread."""
     loop = asyncio.get_running_loop()
     facade = BlockingThread(thread, loop)
     pool = ThreadPoolExecutor(1, thread_name_prefix=thread.name)
@@ -144,7 +186,7 @@ async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEve
             elif not thread.ending and not thread.queue.internal:
                 await thread.gate.sleep()
     finally:
-        # A handler that is still running may wait for the event loop, which therefore does not wait for it.
+        # A running handler may be blocked on the event loop, so waiting for it here could deadlock.
         pool.shutdown(wait=False)
 
 
@@ -155,7 +197,7 @@ def _take_blocking_turn(thread: Thread, facade: BlockingThread, handler: Blockin
         if message is None:
             return
         handler(facade, message)
-        # What the handler has sent may make the thread wait: it shall be looked at first.
+        # The handler's sends may pause the thread, so apply them before taking the next message.
         facade.flush()
         if time.monotonic() > end:
             return

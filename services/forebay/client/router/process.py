@@ -1,4 +1,4 @@
-"""A process: its threads, and its attachment to a router."""
+"""`Process`: hosts threads, registers them with a router and supervises their handlers."""
 
 import asyncio
 import secrets
@@ -28,12 +28,12 @@ from forebay.router.core.threadqueue import QueueLimits
 from forebay.runtime import Clock, ServiceError, SystemClock
 
 TICK_SECONDS = 0.5
-"""How often is looked for messages without a receipt, and for what is not used any more."""
+"""Interval of the checks for overdue receipts and idle recipients."""
 log = structlog.stdlib.get_logger(__name__)
 
 
 class Process:
-    """Holds threads that send messages to each other, and to those of other processes by way of a router.
+    """Hosts threads that exchange messages with each other and, through a router, with other processes.
 
         async with Process.connect("127.0.0.1:7720", "greeter") as process:
 
@@ -43,9 +43,9 @@ class Process:
             greeter = await process.thread("greeter", greet)
             await greeter.wait()
 
-    When the router is lost, the process attaches again, to another one if it was given several, and resolves what was
-    on its way: nothing is lost and nothing is handled twice. Leaving the context ends all threads, and waits for the
-    receipts of what they have sent.
+    If the connection fails, the process attaches again, to another router if it has several. It then retransmits
+    unacknowledged messages, and recipients discard duplicates. Leaving the context ends all threads and waits for
+    the receipts of their messages.
     """
 
     def __init__(
@@ -56,19 +56,19 @@ class Process:
         self.name = name
         self.incarnation = secrets.randbits(63)
         self.domain = DEFAULT_DOMAIN
-        """Of its threads; told by the router."""
+        """The domain of the process's threads, as reported by the router."""
         self.settings = settings
         self.clock = clock
         self.now = clock.monotonic()
-        """The time, not long ago."""
+        """Monotonic time at the last tick."""
         self.threads: dict[str, Thread] = {}
-        """By name. Those that are ending too."""
+        """Threads by name, including those that are ending."""
         self.epoch = 0
-        """Counts changes of `threads`."""
+        """Incremented on every change of `threads`."""
         self.filters = GroupFilters()
         self.outgoing = RequestBuffer(settings.request_octets)
         self.outboxes = OutboxRegistry(self.outgoing, clock)
-        """What was sent."""
+        """The unacknowledged messages of all threads."""
         self.incoming = FreightDispatcher(self)
         self._stream = RouterStream(self, [open_channel(router, tls) for router in routers])
         self._registrations = PendingRegistrations(name, self.outgoing)
@@ -85,16 +85,31 @@ class Process:
         tls: Path | None = None,
         settings: ProcessSettings | None = None,
     ) -> Self:
-        """A process of that name, for `async with`, within a running event loop.
+        """Create a process, for use with `async with` inside a running event loop.
 
-        `router` is `host:port` or `unix:/path`, or several of them, all of one domain, that are tried in turn. `tls` is
-        a folder with tls.crt, tls.key and ca.crt. Raises `AddressError`, `BadNameError` or `CertificateError`.
+        Args:
+            router: `host:port` or `unix:/path`, or several routers of one domain to try in turn.
+            name: Name of the process, shown in status output and alarms.
+            tls: Directory with tls.crt, tls.key and ca.crt. By default, use plain text.
+            settings: Limits and timeouts.
+
+        Returns:
+            The process. It attaches when its context is entered.
+
+        Raises:
+            AddressError: An address is invalid.
+            BadNameError: The name is invalid.
+            CertificateError: The TLS files are missing or invalid.
         """
         routers = [router] if isinstance(router, str) else router
         return cls(name, routers, tls, settings or ProcessSettings(), SystemClock())
 
     async def __aenter__(self) -> Self:
-        """Attach. Raises `ServiceError` when no router takes the process."""
+        """Attach to a router.
+
+        Raises:
+            ServiceError: No router accepted the process within `ProcessSettings.patience`.
+        """
         running = self.spawn(self._attach())
         attached = asyncio.ensure_future(self._stream.attached.wait())
         try:
@@ -120,7 +135,7 @@ class Process:
             await self._close()
 
     async def _attach(self) -> None:
-        """Stay attached. When no router takes the process any more, all its threads end."""
+        """Stay attached, and end all threads if no router accepts the process any more."""
         try:
             await self._stream.run()
         except ServiceError as error:
@@ -128,7 +143,7 @@ class Process:
             raise
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        """Run something until it ends, or the process does."""
+        """Run a coroutine as a task that is cancelled when the process ends."""
         task = asyncio.get_running_loop().create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
@@ -141,7 +156,7 @@ class Process:
             async with asyncio.timeout(self.settings.farewell):
                 await self.flush()
         except TimeoutError:
-            log.warning("the process ends before all receipts have come", messages=self.outboxes.unresolved())
+            log.warning("process is exiting with unacknowledged messages", messages=self.outboxes.unresolved())
         if self._stream.attached.is_set():
             self._stream.leave()
             await asyncio.wait([self._running])
@@ -163,23 +178,31 @@ class Process:
         on_event: OnEvent | None = None,
         queue: QueueLimits | None = None,
     ) -> Thread:
-        """Begin a thread, once the router knows it.
+        """Register a thread with the router and start it.
 
-        The handler is called for each message, one after the other. A coroutine function runs on the event loop; any
-        other may block, and runs in a thread of the operating system with a `BlockingThread` to send by. An exception
-        of it ends the thread. Without a handler the thread only sends. `on_event` is called with what it is told beside
-        messages: `Dropped` and `Crashed`.
+        Args:
+            name: Name of the thread, unique within the domain.
+            handler: Called for each message, one at a time. A coroutine function runs on the event loop. Any other
+                function runs in an OS thread, may block, and receives a `BlockingThread`. An exception ends the thread.
+                Omit it for a thread that only sends.
+            on_event: Called with `Dropped` and `Crashed` events.
+            queue: Queue limits. Defaults to `ProcessSettings.queue`.
 
-        Raises `BadNameError`, `RegistrationError` when the name is taken or not allowed, and `ThreadEndedError` when
-        the process has ended.
+        Returns:
+            The running thread.
+
+        Raises:
+            BadNameError: The name is invalid.
+            RegistrationError: The name is in use or not allowed, or the domain is full.
+            ThreadEndedError: The process has ended.
         """
         check_name("thread", name)
         if self._running.done():
-            raise ThreadEndedError(f"process {self.name} has ended: it begins no thread any more")
+            raise ThreadEndedError(f"process {self.name} has ended and cannot start threads")
         if name in self.threads:
             taken = pb.REGISTRATION_STATE_TAKEN
             raise RegistrationError(
-                pb.Registration(name=name, state=taken, problem=f"process {self.name} has a thread {name} already")
+                pb.Registration(name=name, state=taken, problem=f"process {self.name} already has a thread {name}")
             )
         thread = Thread(self, name, secrets.randbits(39) * MAX_INCARNATIONS, queue or self.settings.queue)
         self.threads[name] = thread
@@ -193,39 +216,43 @@ class Process:
         return thread
 
     def remove(self, thread: Thread) -> None:
-        """A name is free again."""
+        """Forget a thread and free its name. Internal."""
         if self.threads.get(thread.name) is thread:
             del self.threads[thread.name]
         self.incoming.forget(thread.address)
         self.epoch += 1
 
     def local(self, address: str) -> Thread | None:
-        """The thread of this process that has the address."""
+        """Return the thread of this process that has the address `name@domain`, or None."""
         name, domain = split(address)
         return self.threads.get(name) if domain == self.domain else None
 
     def join(self, thread: str, group: str, pattern: str) -> None:
-        """A thread takes messages of a group."""
+        """Add a thread to a group. Internal; use `Thread.join`."""
         if self.filters.join(group, thread, pattern):
             self.outgoing.membership(thread, group)
 
     def leave(self, thread: str, group: str) -> None:
-        """A thread takes no more messages of a group."""
+        """Remove a thread from a group. Internal; use `Thread.leave`."""
         if self.filters.leave(group, thread):
             self.outgoing.membership(thread, group, leave=True)
 
     async def flush(self) -> None:
-        """Wait until all that was sent has its receipt."""
+        """Wait until every message sent by this process has a receipt."""
         await self.outboxes.wait_empty(lambda _: True)
 
     async def flushed(self, thread: Thread) -> None:
-        """Wait until all that a thread has sent has its receipt."""
+        """Wait until every message sent by one thread has a receipt.
+
+        Args:
+            thread: A thread of this process.
+        """
         await self.outboxes.wait_empty(lambda owner: owner is thread)
 
-    # Called by the attachment.
+    # Called by the stream and by threads.
 
     def welcome(self, welcome: pb.Welcome) -> None:
-        """There is a way to a router: tell it all that it has to know, and send again what has no receipt."""
+        """Register all threads and groups with a new router, and retransmit. Internal."""
         self.domain = welcome.domain
         self.outgoing.restart()
         for thread in self.threads.values():
@@ -235,8 +262,8 @@ class Process:
         self.outboxes.rewind()
 
     def receive(self, response: pb.AttachResponse) -> None:
-        """What a router tells."""
-        # Those parts that are there, in the order of their numbers.
+        """Handle a response from the router. Internal."""
+        # ListFields returns only the fields that are set, in field number order.
         for part, value in response.ListFields():
             if part.name == "freight":
                 self.incoming.freight(value)
@@ -251,12 +278,14 @@ class Process:
             and not known
             and (thread := self.threads.get(registration.name))
         ):
-            # It was registered before, by a router that is gone, and meanwhile another has its name.
-            log.error("a thread has lost its name", thread=thread.address, problem=registration.problem)
+            # Another thread took the name while this process was disconnected.
+            log.error(
+                "thread stopped: the router refused its name", thread=thread.address, problem=registration.problem
+            )
             thread.stop()
 
     def send_xon(self, thread: Thread, sender: str) -> None:
-        """A thread is not full any more, and somebody waits for that."""
+        """Notify a waiting sender that a thread has capacity again. Internal."""
         local = self.local(sender)
         if local:
             local.gate.xon(thread.address)
@@ -264,7 +293,7 @@ class Process:
             self.outgoing.signal(thread.address, sender, pb.SIGNAL_KIND_XON)
 
     def request_xon(self, thread: Thread, blocker: str) -> None:
-        """A thread has waited for another for long."""
+        """Ask a recipient that a thread is waiting for to send xon when it has capacity. Internal."""
         local = self.local(blocker)
         if local is None:
             if self._stream.attached.is_set():
@@ -278,7 +307,7 @@ class Process:
     ask_xon = request_xon
 
     async def _tick(self) -> None:
-        """Send again what has waited for its receipt for too long; let go of what is not used any more."""
+        """Periodically retransmit overdue messages and discard the state of idle recipients."""
         pruned = self.now
         while True:
             await self.clock.sleep(TICK_SECONDS)
@@ -293,7 +322,7 @@ class Process:
 
 
 class PendingRegistrations:
-    """By name and incarnation. A router that is lost before it answers is told again, as of all threads."""
+    """Threads that await the router's answer, by name and incarnation. A reconnect registers them again."""
 
     def __init__(self, process: str, outgoing: RequestBuffer) -> None:
         self._process = process
@@ -301,9 +330,9 @@ class PendingRegistrations:
         self._waiting: dict[tuple[str, int], asyncio.Future[None]] = {}
 
     async def register(self, thread: Thread, running: asyncio.Task[None], *, attached: bool) -> None:
-        """Wait until a router knows a thread; `running` is done when the process has ended.
+        """Wait until the router has registered a thread. `running` completes when the process ends.
 
-        Raises `RegistrationError` when it does not let it have its name, and `ThreadEndedError`.
+        Raises `RegistrationError` or `ThreadEndedError`.
         """
         answered: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         key = (thread.name, thread.incarnation)
@@ -313,13 +342,13 @@ class PendingRegistrations:
                 self._outgoing.birth(*key)
             await asyncio.wait([answered, running], return_when=asyncio.FIRST_COMPLETED)
             if not answered.done():
-                raise ThreadEndedError(f"process {self._process} has ended before the router knew thread {thread.name}")
+                raise ThreadEndedError(f"process {self._process} has ended before thread {thread.name} was registered")
             answered.result()
         finally:
             del self._waiting[key]
 
     def answered(self, registration: pb.Registration) -> bool:
-        """A router tells what became of a thread; whether somebody has waited for that."""
+        """Complete a registration, and return whether it was pending."""
         answered = self._waiting.get((registration.name, registration.incarnation))
         if answered is None or answered.done():
             return False
@@ -331,7 +360,7 @@ class PendingRegistrations:
 
 
 class ThreadSupervisor:
-    """All threads of one process that run."""
+    """Runs the handler task of each thread, and cleans up when it ends."""
 
     def __init__(self, process: Process) -> None:
         self._process = process
@@ -339,11 +368,11 @@ class ThreadSupervisor:
         self._failure: Exception | None = None
 
     def begin(self, thread: Thread, handler: Handler | BlockingHandler | None, on_event: OnEvent | None) -> None:
-        """Have a thread run."""
+        """Start a thread's task."""
         self._tasks[thread] = self._process.spawn(self._run(thread, handler, on_event))
 
     async def stop(self, grace: float) -> None:
-        """Have all of them end, and cut off those that take longer than so many seconds."""
+        """Stop all threads, and cancel those that still run after `grace` seconds."""
         for thread in self._tasks:
             thread.stop()
         if tasks := list(self._tasks.values()):
@@ -353,13 +382,12 @@ class ThreadSupervisor:
             await asyncio.gather(*late, return_exceptions=True)
 
     def fail(self, error: Exception) -> None:
-        """Cut all of them off, since the process cannot go on."""
+        """Cancel all threads, because the process cannot continue."""
         self._failure = error
         for task in list(self._tasks.values()):
             task.cancel()
 
     async def _run(self, thread: Thread, handler: Handler | BlockingHandler | None, on_event: OnEvent | None) -> None:
-        """A thread, to its end."""
         error: Exception | None = None
         try:
             if handler is None or iscoroutinefunction(handler) or iscoroutinefunction(type(handler).__call__):
@@ -375,7 +403,7 @@ class ThreadSupervisor:
             self._ended(thread, error or self._failure)
 
     def _ended(self, thread: Thread, error: Exception | None) -> None:
-        """Nobody waits for the thread any more; senders are told of what it has not handled."""
+        """Release the thread's waiting senders, and report its unhandled messages as dropped."""
         del self._tasks[thread]
         thread.ending = True
         for message in thread.queue.clear():
@@ -389,14 +417,14 @@ class ThreadSupervisor:
         head = message.head
         if head.flags & MULTICAST:
             return
-        extra = "the thread has ended before it came to this message"
+        extra = "the thread ended before it handled this message"
         if sender := self._process.local(head.sender):
             sender.dropped(Dropped(DROP_SHUTDOWN, message.marker, thread.address, extra), head.flags)
         else:
             self._process.outgoing.drop(message, extra)
 
     async def _unregister(self, thread: Thread) -> None:
-        """The name is free again once all that the thread has sent has its receipts."""
+        """Free the thread's name once all its messages have receipts."""
         await self._process.flushed(thread)
         self._process.remove(thread)
         self._process.outgoing.death(thread.name)

@@ -1,4 +1,4 @@
-"""What waits to be told to the router."""
+"""Collects a process's outgoing parcels, receipts, signals and registrations into batched `AttachRequest`s."""
 
 from collections import deque
 from typing import TYPE_CHECKING
@@ -13,23 +13,25 @@ if TYPE_CHECKING:
 
 
 MAX_UNACKNOWLEDGED = 1024
-"""Messages whose receipts wait, at most: their senders may soon have to wait for them."""
+"""Received messages above which receipts are sent immediately, before the senders' windows fill up."""
 RECEIPT_BATCH_SECONDS = 0.005
-"""How long receipts let requests go without them, so that one is for many messages: whoever asks and is answered
-thousands of times a second does not wait for receipts, and each costs everybody on the way as much as a message.
+"""Time for which requests are sent without the pending receipts, so that one receipt covers many messages.
+
+A receipt costs every hop as much as a message, and request/reply traffic does not wait for receipts.
 """
 
 
 class RequestBuffer:
-    """Gathers until somebody takes."""
+    """Buffers everything for the router until the stream takes the next request."""
 
     def __init__(self, max_bytes: int) -> None:
-        """`max_bytes` is of the messages in one request."""
+        """`max_bytes` is the target size of the messages in one request."""
         self.wake: Callable[[], None] = lambda: None
-        """Called when there is something to take."""
+        """Called when a request is ready."""
         self.wake_later: Callable[[], None] = lambda: None
-        """Called when there is something that may wait a little: a receipt goes with what is sent later, or is for more
-        messages by then. Afterwards `flush_receipts` has to be called.
+        """Called when a receipt is pending, which may wait for other traffic.
+
+        The callee must later call `flush_receipts`.
         """
         self._max_bytes = max_bytes
         self._ready: deque[Outbox] = deque()
@@ -38,50 +40,49 @@ class RequestBuffer:
         self._signals: list[pb.Signal] = []
         self._receipts: list[pb.Receipt] = []
         self._runs: dict[int, pb.Receipt] = {}
-        """The last receipt of each incarnation that says that messages were received."""
+        """The latest RECEIVED receipt per incarnation, which consecutive parcels extend."""
         self._received = 0
-        """Messages that the receipts say were received."""
+        """Messages covered by the pending receipts."""
         self._flush_requested = False
-        """The receipts are to go now."""
         self._deferred_since: float | None = None
-        """When a request went without the receipts for the first time."""
+        """Time at which a request was first sent without the pending receipts."""
         self._alarms: list[pb.Alarm] = []
         self._deaths: list[str] = []
 
     @property
     def has_receipts(self) -> bool:
-        """There are receipts that wait."""
+        """Whether receipts are pending."""
         return bool(self._receipts)
 
     def ready(self, outbox: Outbox) -> None:
-        """An outbox has something to send."""
+        """Schedule an outbox that has something to send."""
         if not outbox.queued:
             outbox.queued = True
             self._ready.append(outbox)
             self.wake()
 
     def birth(self, name: str, incarnation: int) -> None:
-        """A thread begins."""
+        """Queue the registration of a thread."""
         self._births.append(pb.Birth(name=name, incarnation=incarnation))
         self.wake()
 
     def death(self, name: str) -> None:
-        """A thread has ended."""
+        """Queue the deregistration of a thread."""
         self._deaths.append(name)
         self.wake()
 
     def membership(self, thread: str, group: str, *, leave: bool = False) -> None:
-        """A thread joins a group, or leaves it."""
+        """Queue a change of group membership."""
         self._memberships.append(pb.Membership(thread=thread, group=group, leave=leave))
         self.wake()
 
     def signal(self, sender: str, recipient: str, kind: pb.SignalKind) -> None:
-        """Flow control between two threads."""
+        """Queue a flow control signal."""
         self._signals.append(pb.Signal(sender=sender, recipient=recipient, kind=kind, ttl=CONTROL_TTL))
         self.wake()
 
     def received(self, parcel: pb.Parcel) -> None:
-        """The messages of a parcel were received. Runs that follow each other become one receipt."""
+        """Acknowledge a parcel. Consecutive parcels share one receipt."""
         first, count, incarnation = parcel.first, parcel.count, parcel.incarnation
         self._received += count
         run = self._runs.get(incarnation)
@@ -95,7 +96,7 @@ class RequestBuffer:
             self.flush_receipts()
 
     def receipt(self, parcel: pb.Parcel, first: int, count: int, outcome: pb.Outcome, extra: str = "") -> None:
-        """What else became of messages of a parcel."""
+        """Queue a receipt for a gap or a drop, to be sent immediately."""
         receipt = self._receipt(parcel, first, count, outcome)
         receipt.flags, receipt.extra = parcel.flags, extra
         self._receipts.append(receipt)
@@ -114,13 +115,13 @@ class RequestBuffer:
         )
 
     def flush_receipts(self) -> None:
-        """The receipts are to wait no longer, if there are any."""
+        """Send any pending receipts with the next request."""
         if self._receipts:
             self._flush_requested = True
             self.wake()
 
     def drop(self, message: Message, extra: str) -> None:
-        """A message was received, and will not be handled: its thread has ended."""
+        """Report a message that was received but not handled because its thread ended."""
         head = message.head
         self._receipts.append(
             pb.Receipt(
@@ -138,18 +139,18 @@ class RequestBuffer:
         self.flush_receipts()
 
     def alarm(self, alarm: pb.Alarm) -> None:
-        """An alarm has changed."""
+        """Queue a change of an alarm."""
         self._alarms.append(alarm)
         self.wake()
 
     def take(self, now: float) -> pb.AttachRequest | None:
-        """The next request; None when there is nothing."""
+        """Return the next request, or None if there is nothing to send."""
         request = pb.AttachRequest()
         if self._births or self._memberships or self._alarms or self._deaths:
             self._add_control(request)
         elif not (self._ready or self._signals or self._flush_requested):
             return None
-        # What is empty is not touched: most requests are small, and each look at a part costs as much as its content.
+        # Skip empty fields: most requests are small, and accessing a protobuf field costs as much as filling it.
         freight = request.freight
         if self._ready:
             self._add_parcels(freight, now)
@@ -163,14 +164,14 @@ class RequestBuffer:
         return request
 
     def _due(self, now: float) -> bool:
-        """Whether the receipts go with the request of this moment."""
+        """Return whether the pending receipts go into the current request."""
         if self._deferred_since is None:
             self._deferred_since = now
         return self._flush_requested or now - self._deferred_since >= RECEIPT_BATCH_SECONDS
 
     def _add_control(self, request: pb.AttachRequest) -> None:
-        """What becomes of threads, and alarms."""
-        # A name whose former thread has ended is given up before it is taken anew.
+        """Add registrations, memberships, alarms and deregistrations."""
+        # A reused name must be deregistered in an earlier request than the one that registers it again.
         if not (self._deaths and {birth.name for birth in self._births}.intersection(self._deaths)):
             request.births.extend(self._births)
             request.memberships.extend(self._memberships)
@@ -180,7 +181,7 @@ class RequestBuffer:
         self._alarms, self._deaths = [], []
 
     def _add_parcels(self, freight: pb.Freight, now: float) -> None:
-        """Parcels of all outboxes in turn."""
+        """Add parcels from the ready outboxes, round robin."""
         parcels = freight.parcels
         nbytes, ready = 0, self._ready
         while ready and nbytes < self._max_bytes:
@@ -194,5 +195,5 @@ class RequestBuffer:
                 outbox.queued = False
 
     def restart(self) -> None:
-        """The way to the router was cut: what it was to be told about threads and signals is out of date."""
+        """Discard registrations and signals, which are stale after a reconnect."""
         self._births, self._memberships, self._signals, self._deaths = [], [], [], []

@@ -1,4 +1,4 @@
-"""What a router shows: threads, alarms, messages that pass, and itself."""
+"""Administrative client of a router: status, threads, alarms and message traces."""
 
 from collections.abc import AsyncIterator
 
@@ -8,14 +8,14 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 
 TIMEOUT = 30.0
-"""Seconds that a call may take; streams have no end."""
+"""Deadline of a unary call in seconds. Streams have no deadline."""
 PAGE_SIZE = 1000
 
 
 class RouterClient(ServiceClient):
-    """Shows a router, and clears its alarms. All methods raise `ServiceError`. To send messages, begin a `Process`.
+    """Inspects a router and clears its alarms. To send messages, use `Process`.
 
-    Made within a running event loop:
+    Create it inside a running event loop:
 
         async with RouterClient.connect("127.0.0.1:7720") as client:
             async for thread in client.threads():
@@ -23,12 +23,29 @@ class RouterClient(ServiceClient):
     """
 
     async def router(self) -> pb.GetRouterResponse:
-        """The router as it is now: its processes, links and ways to other domains."""
+        """Get the router's status.
+
+        Returns:
+            Its processes, links, routes and counters.
+
+        Raises:
+            ServiceError: The call failed.
+        """
         with service_errors():
             return await self._stub().GetRouter(pb.GetRouterRequest(), timeout=TIMEOUT)
 
     async def threads(self, prefix: str = "") -> AsyncIterator[pb.ThreadStatus]:
-        """Threads of the domain whose names have the prefix, by name; fetched by pages."""
+        """List the threads of the domain, fetching them page by page.
+
+        Args:
+            prefix: List only threads whose names start with this.
+
+        Yields:
+            The threads, sorted by name.
+
+        Raises:
+            ServiceError: A call failed.
+        """
         request = pb.ListThreadsRequest(prefix=prefix, page_size=PAGE_SIZE)
         while True:
             with service_errors():
@@ -40,7 +57,14 @@ class RouterClient(ServiceClient):
             request.page_token = response.next_page_token
 
     async def alarms(self) -> list[pb.Alarm]:
-        """Alarms that are on, the oldest first."""
+        """List the active alarms.
+
+        Returns:
+            The alarms, oldest first.
+
+        Raises:
+            ServiceError: A call failed.
+        """
         alarms: list[pb.Alarm] = []
         while True:
             with service_errors():
@@ -50,7 +74,14 @@ class RouterClient(ServiceClient):
                 return alarms
 
     async def watch_alarms(self) -> AsyncIterator[pb.Alarm]:
-        """Alarms that are on, and then every one that changes."""
+        """Watch the alarms of the domain.
+
+        Yields:
+            The active alarms, and then every alarm that is raised, changed or cleared.
+
+        Raises:
+            ServiceError: The stream failed.
+        """
         call = self._stub().WatchAlarms(pb.WatchAlarmsRequest())
         try:
             with service_errors():
@@ -61,15 +92,33 @@ class RouterClient(ServiceClient):
             call.cancel()
 
     async def clear_alarm(self, name: str, origin: str) -> pb.Alarm:
-        """Turn an alarm off."""
+        """Clear an alarm.
+
+        Args:
+            name: Name of the alarm.
+            origin: The thread, process or router that raised it.
+
+        Returns:
+            The cleared alarm.
+
+        Raises:
+            ServiceError: The alarm is not active (`NotFoundError`), or the call failed.
+        """
         request = pb.ClearAlarmRequest(name=name, origin=origin)
         with service_errors():
             return (await self._stub().ClearAlarm(request, timeout=TIMEOUT)).alarm
 
     async def trace(self, address: str = "") -> AsyncIterator[pb.TraceResponse]:
-        """Messages as they pass the router, from or for a thread or a group, `name@domain`; without it all.
+        """Watch messages as they pass the router.
 
-        The first response, which may be empty, tells that it has begun.
+        Args:
+            address: Trace only messages from or to this thread or group, as `name@domain`. By default, trace all.
+
+        Yields:
+            Batches of messages. The first, which may be empty, confirms that tracing has started.
+
+        Raises:
+            ServiceError: The stream failed.
         """
         call = self._stub().Trace(pb.TraceRequest(address=address))
         try:

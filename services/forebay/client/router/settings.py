@@ -1,4 +1,4 @@
-"""How a process and its threads are to be."""
+"""Settings of a `Process` and its threads."""
 
 from dataclasses import dataclass, field
 
@@ -12,24 +12,26 @@ MEBIBYTE = 1024 * 1024
 
 @dataclass(frozen=True)
 class ProcessSettings:
-    """One process. All times are in seconds."""
+    """Settings of a process. All times are in seconds."""
 
     queue: QueueLimits = field(default_factory=QueueLimits)
-    """When the senders to a thread have to wait, unless the thread has limits of its own."""
+    """Default queue limits of a thread."""
     flow: FlowSettings = field(default_factory=FlowSettings)
-    """How long threads wait for each other."""
+    """Flow control timers."""
     outbox: OutboxSettings = field(default_factory=OutboxSettings)
-    """How much may be on its way to one recipient, and when it is sent again."""
+    """Send window and retransmission timers, per recipient."""
     most_octets: int = 64 * MEBIBYTE
-    """Octets to one recipient that may wait to be sent or for their receipt; sending beyond it fails. Whoever awaits
-    `drain` does not get there."""
+    """Maximum bytes that may be unsent or unacknowledged per recipient; `send` raises `OverflowingError` beyond that.
+
+    A sender that awaits `drain` never reaches this limit.
+    """
     request_octets: int = MEBIBYTE
-    """Octets of messages of one gRPC message; one message may have more."""
+    """Target size in bytes of one gRPC request. A single message may exceed it."""
     backoff: BackoffSettings = field(default_factory=lambda: BackoffSettings(0.1, 2.0))
-    """Waits between tries when the router is away; it may ask for longer ones."""
+    """Delays between connection attempts. The router may ask for longer ones."""
     patience: float = 30.0
-    """How long a router may be away when the process begins. Later it is tried for ever."""
+    """Timeout for the first connection. After that, the process reconnects indefinitely."""
     farewell: float = 10.0
-    """How long the end of the process waits for handlers to return, and then for the receipts of what was sent."""
+    """Shutdown timeout, applied first to running handlers and then to outstanding receipts."""
     idle: float = 60.0
-    """How long what is known of a recipient is kept when nothing is sent to it."""
+    """Time after which the state of an idle recipient is discarded."""

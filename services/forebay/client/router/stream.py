@@ -1,4 +1,4 @@
-"""The stream to a router: attached, and attached again for as long as the process lives."""
+"""A process's `Attach` stream: connects to a router, fails over, sends heartbeats and dispatches what arrives."""
 
 import asyncio
 import math
@@ -27,12 +27,14 @@ from forebay.runtime.cancellation import cut_off, failed
 Call = grpc.aio.StreamStreamCall[Any, pb.AttachResponse]
 
 MAX_MISSED_HEARTBEATS = 3
-"""Heartbeats that fail before a router counts as gone."""
+"""Missed heartbeats after which the router is considered dead."""
 MAX_RECEIPT_DELAY = 0.01
-"""Longest wait of a receipt. It is longer than most round trips: a receipt of its own costs as much as the message did,
-and next to nothing with another one."""
+"""Maximum seconds that a receipt waits for other traffic.
+
+This exceeds most round trips: alone, a receipt costs as much as a message, but piggybacked it costs almost nothing.
+"""
 LEAVE_SECONDS = 5.0
-"""How long a router may take to end a stream that we have ended."""
+"""Time to wait for the router to close the stream after the process has left."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -53,15 +55,15 @@ class StreamHost(ThreadHost, Protocol):
 
 
 class RouterStream:
-    """Keeps one process attached to one of some routers."""
+    """Keeps a process attached to one of its routers."""
 
     def __init__(self, process: StreamHost, channels: Sequence[ClientChannel]) -> None:
-        """The channels are its own from now on, and closed with it."""
+        """Take ownership of the channels; `close` closes them."""
         settings = process.settings
         self.attached = asyncio.Event()
-        """Set while there is a way to a router."""
+        """Set while the process is attached."""
         self.attachments = 0
-        """How often there was a new one."""
+        """Number of successful attachments so far."""
         self._process = process
         self._channels = channels
         self._attempt = 0
@@ -78,21 +80,21 @@ class RouterStream:
         self._reconnect_retry = Retrying("attaching", settings.backoff, math.inf, clock)
 
     async def run(self) -> None:
-        """Attach until the process leaves. Raises `ServiceError` when no router takes it."""
+        """Attach and reattach until the process leaves. Raises `ServiceError` if no router accepts it."""
         while not self._leaving:
             channel = self._channels[self._attempt % len(self._channels)]
             self._attempt += 1
             try:
-                with cut_off(lambda: failed("the stream was given up")):
+                with cut_off(lambda: failed("the stream was cancelled")):
                     await self._attach(RouterServiceStub(channel.get()))
             except AioRpcError as error:
-                # There is another router to try: only when all have failed it is time to wait.
+                # Try the next router immediately, and back off only when all have failed.
                 if self._attempt % len(self._channels) and error.code() is grpc.StatusCode.UNAVAILABLE:
                     continue
                 await (self._reconnect_retry if self.attachments else self._initial_retry).wait_after(error)
 
     async def _attach(self, stub: RouterServiceStub) -> None:
-        """One stream, to its end."""
+        """Run one stream until it ends."""
         process = self._process
         self._call = call = stub.Attach()
         try:
@@ -109,7 +111,7 @@ class RouterStream:
     async def _read(self, call: Call) -> pb.AttachResponse:
         response = await call.read()
         if response is grpc.aio.EOF:
-            raise failed("the router has ended the stream")
+            raise failed("the router closed the stream")
         return response  # type: ignore[return-value]
 
     def _welcomed(self, welcome: pb.Welcome) -> None:
@@ -120,7 +122,7 @@ class RouterStream:
         self.attached.set()
 
     async def _exchange(self, call: Call, first: pb.AttachResponse) -> None:
-        """Write what there is to tell, and read what comes, until the stream ends or the process leaves."""
+        """Write and read until the stream ends or the process leaves."""
         heartbeat = first.welcome.heartbeat_ms / 1000
         receiving = asyncio.ensure_future(self._receive(call, first))
         beating = asyncio.ensure_future(self._heartbeat(call, heartbeat))
@@ -131,7 +133,7 @@ class RouterStream:
                 await receiving
             await asyncio.wait([receiving], timeout=LEAVE_SECONDS)
         except asyncio.InvalidStateError:
-            await receiving  # which tells why the stream has ended
+            await receiving  # raises the reason that the stream ended
         finally:
             receiving.cancel()
             beating.cancel()
@@ -166,20 +168,20 @@ class RouterStream:
             if following is grpc.aio.EOF:
                 if self._leaving:
                     return
-                raise failed("the router has ended the stream")
+                raise failed("the router closed the stream")
             response = following  # type: ignore[assignment]
 
     async def _heartbeat(self, call: Call, heartbeat: float) -> None:
-        """Give signs of life, and see that the router does."""
+        """Send heartbeats, and cancel the stream if the router is silent."""
         clock = self._process.clock
         while True:
             asleep = clock.monotonic()
             await clock.sleep(heartbeat)
             now = clock.monotonic()
-            # What kept us from looking also kept us from hearing.
+            # A stalled event loop could not read either, so that time does not count as silence.
             self._last_heard += max(0.0, now - asleep - heartbeat)
             if now - self._last_heard > MAX_MISSED_HEARTBEATS * heartbeat:
-                log.warning("the router gives no sign of life", process=self._process.name)
+                log.warning("no heartbeat from the router; reconnecting", process=self._process.name)
                 call.cancel()
                 return
             self._heartbeat_due = True
@@ -194,24 +196,24 @@ class RouterStream:
         self._process.outgoing.flush_receipts()
 
     def cut(self) -> None:
-        """Give the stream up, and attach anew."""
+        """Cancel the current stream, which causes a reconnect."""
         if self._call:
             self._call.cancel()
 
     def leave(self) -> None:
-        """The process ends."""
+        """Announce a clean shutdown to the router, and stop reconnecting."""
         self._leaving = True
         self._process.outgoing.flush_receipts()
         self._wakeup.set()
 
     async def close(self) -> None:
-        """End all connections."""
+        """Close all channels."""
         for channel in self._channels:
             await channel.close()
 
 
 class FreightDispatcher:
-    """Hands freight to threads, and tells what became of it."""
+    """Delivers incoming parcels, signals, receipts and crash notices to threads, and queues the receipts."""
 
     def __init__(self, process: StreamHost) -> None:
         self._process = process
@@ -224,8 +226,8 @@ class FreightDispatcher:
         }
 
     def freight(self, freight: pb.Freight) -> None:
-        """All that has come in one gRPC message."""
-        # Those parts that are there, in the order of their numbers.
+        """Dispatch the contents of one response."""
+        # ListFields returns only the fields that are set, in field number order.
         for part, value in freight.ListFields():
             self._parts[part.name](value)
 
@@ -248,7 +250,7 @@ class FreightDispatcher:
         thread = self._process.local(parcel.recipient)
         receipt = self._process.outgoing.receipt
         if thread is None or (thread.ending and not parcel.flags & REPLY):
-            # Who is ending drops what comes; who has ended is not known any more.
+            # A thread that is ending reports a shutdown; one that has ended is unknown.
             outcome = pb.OUTCOME_SHUTDOWN if thread else pb.OUTCOME_NO_RECIPIENT
             receipt(parcel, parcel.first, parcel.count, outcome, f"in process {self._process.name}")
             return
@@ -264,13 +266,13 @@ class FreightDispatcher:
         try:
             messages = decode(parcel, skip)
         except DecodeError:
-            log.error("octets that are no messages", sender=parcel.sender, recipient=parcel.recipient)
+            log.error("cannot decode the messages of a parcel", sender=parcel.sender, recipient=parcel.recipient)
             return
         if thread.deliver(messages, parcel.sender, parcel.flags):
             self._process.outgoing.signal(thread.address, parcel.sender, pb.SIGNAL_KIND_XOFF)
 
     def _multicast(self, parcel: pb.Parcel) -> None:
-        """To every thread that takes it. Nobody is made to wait."""
+        """Deliver to every member whose filter matches, without flow control."""
         disposition, skip, _ = self._sequences.check(parcel)
         if disposition is not Disposition.TAKE:
             return
@@ -315,9 +317,9 @@ class FreightDispatcher:
                 self._process.outgoing.ready(outbox)
 
     def _obituary(self, obituary: pb.Obituary) -> None:
-        """Nobody waits for those who have crashed; what they have not received they never will.
+        """Stop waiting for crashed threads, and drop the unacknowledged messages to them.
 
-        What came from them is remembered: a process that was only cut off is there again, and sends again.
+        Their sequence numbers are retained: a process that was only disconnected comes back and retransmits.
         """
         names = frozenset(obituary.threads)
         extra = f"process {obituary.process} has crashed: {obituary.reason}"
@@ -331,5 +333,5 @@ class FreightDispatcher:
             thread.notify(event)
 
     def forget(self, address: str) -> None:
-        """A thread of this process has ended."""
+        """Discard the sequence numbers received for a thread that has ended."""
         self._sequences.forget_recipient(address)

@@ -1,4 +1,4 @@
-"""A thread: a name, a queue, and ways to send."""
+"""`Thread`: a named endpoint with a message queue, and the tables that track its requests, recipients and outboxes."""
 
 import asyncio
 from collections.abc import Callable, Container
@@ -19,15 +19,14 @@ from forebay.router.core.threadqueue import QueueLimits, ThreadQueue
 from forebay.runtime import Clock
 
 MAX_INCARNATIONS = 2**24
-"""Incarnations that a thread has for its recipients."""
+"""Incarnation numbers reserved for one thread's recipients."""
 
 
 RECEIPT_POLL_SECONDS = 0.01
-"""How often is looked whether all receipts have come."""
 
 
 MessageId = tuple[int, int]
-"""Incarnation and sequence of the message of a request."""
+"""Incarnation and sequence number of a message."""
 Reply = asyncio.Future[Message]
 
 
@@ -65,27 +64,27 @@ class ThreadHost(Protocol):
 
 
 class Thread:
-    """Made by `Process.thread`. All methods have to be called on the event loop of the process.
+    """A named endpoint that sends and receives messages. Create it with `Process.thread`.
 
-    While a recipient of its messages is full, or too much of what it sent has no receipt, a thread handles no message;
-    events reach it all the same. `send` itself never waits: a program that sends on its own account, and not as the
-    answer to a message, awaits `drain` now and then.
+    Call all methods on the event loop of the process. While a recipient is full or a send window is exhausted, the
+    thread handles no messages, but it still receives events. `send` never waits, so code that sends from outside a
+    handler must await `drain` regularly.
     """
 
     def __init__(self, process: ThreadHost, name: str, incarnation: int, limits: QueueLimits) -> None:
-        """See `Process.thread`. `incarnation` is a multiple of `recipients.MAX_INCARNATIONS`."""
+        """Use `Process.thread` instead. `incarnation` is a multiple of `MAX_INCARNATIONS`."""
         self.name = name
         self.incarnation = incarnation
         self.address = f"{name}@{process.domain}"
         """`name@domain`."""
         self.queue: ThreadQueue[Event, Message] = ThreadQueue(limits)
-        """What it has not handled yet."""
+        """Events and messages that have not been handled yet."""
         self.gate = FlowGate(process.settings.flow, process.clock, self._request_xon, self._overdue)
-        """When it has to wait."""
+        """Flow control state."""
         self.ending = False
-        """It takes nothing any more."""
+        """Whether the thread has stopped accepting messages."""
         self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        """Done when it has ended, with the exception of its handler if there was one."""
+        """Completes when the thread has ended, with the handler's exception if it raised one."""
         self._process = process
         self._recipients = RecipientTable(self, process)
         self._requests = PendingRequests()
@@ -105,10 +104,21 @@ class Thread:
         flags: int = NOTIFY_DROP,
         ttl: int = DEFAULT_TTL,
     ) -> None:
-        """Send a message to a thread, `name` or `name@domain`.
+        """Send a message to a thread, without waiting.
 
-        flags: bits of `Flag`. ttl: routers that it may pass. Raises `BadNameError`, `FieldTypeError`,
-        `ThreadEndedError`, and `OverflowingError` when messages are sent without ever awaiting `drain`.
+        Args:
+            recipient: `name`, or `name@domain` for another domain.
+            name: Message name, which identifies its type to the handler.
+            body: Payload.
+            fields: Typed values by name.
+            flags: Bits of `Flag`. By default, a drop is reported as a `Dropped` event.
+            ttl: Maximum number of routers that the message may pass.
+
+        Raises:
+            BadNameError: The recipient's address is invalid.
+            FieldTypeError: A field has an unsupported type.
+            ThreadEndedError: This thread has ended.
+            OverflowingError: Too much was sent without awaiting `drain`.
         """
         self._emit(recipient, name, body, fields, flags, ttl)
 
@@ -122,9 +132,23 @@ class Thread:
         flags: int = 0,
         ttl: int = DEFAULT_TTL,
     ) -> None:
-        """Send a message to all members of a group, `name` or `name@domain`, that take messages of that name.
+        """Send a message to all members of a group whose filter matches its name.
 
-        It is sent once, and makes nobody wait.
+        Delivery is at most once, and slow members do not pause the sender.
+
+        Args:
+            group: `name`, or `name@domain` for another domain.
+            name: Message name.
+            body: Payload.
+            fields: Typed values by name.
+            flags: Bits of `Flag`.
+            ttl: Maximum number of routers that the message may pass.
+
+        Raises:
+            BadNameError: The group's address is invalid.
+            FieldTypeError: A field has an unsupported type.
+            ThreadEndedError: This thread has ended.
+            OverflowingError: Too much was sent without awaiting `drain`.
         """
         self._post(self._recipients.group(group), name, body, fields, flags | MULTICAST, ttl, 0)
 
@@ -138,30 +162,52 @@ class Thread:
         within: float = 30.0,
         ttl: int = DEFAULT_TTL,
     ) -> Message:
-        """Send a message to a thread and wait so many seconds for its reply.
+        """Send a message to a thread and wait for its reply. This also raises the errors of `send`.
 
-        Raises `DroppedError` as soon as it is known that the message was dropped, `NoReplyError` after the time, and
-        what `send` raises.
+        Args:
+            recipient: `name`, or `name@domain` for another domain.
+            name: Message name.
+            body: Payload.
+            fields: Typed values by name.
+            within: Timeout in seconds.
+            ttl: Maximum number of routers that the message may pass.
+
+        Returns:
+            The reply.
+
+        Raises:
+            DroppedError: The request was dropped. Raised as soon as that is known.
+            NoReplyError: The timeout expired.
         """
         to = self._recipients.find(recipient)
-        # It has to be known before it is sent: in the same process it may be dropped at once.
+        # Register before sending, because a local recipient can drop the message synchronously.
         number, reply = self._requests.begin(self._recipients.next_message_id(to), within)
         try:
             self._emit(recipient, name, body, fields, NOTIFY_DROP | REQUEST, ttl, number)
             return await reply
         except TimeoutError:
-            raise NoReplyError(f"{to.address} gave no reply to {name} within {within:g} s") from None
+            raise NoReplyError(f"{to.address} did not reply to {name} within {within:g} s") from None
         finally:
             self._requests.end(number)
 
     def reply(self, request: Message, name: str, body: bytes = b"", fields: Fields | None = None) -> None:
-        """Answer a request. Raises `ValueError` when the message is none, and what `send` raises."""
+        """Reply to a request. This also raises the errors of `send`.
+
+        Args:
+            request: The request that the handler received.
+            name: Message name.
+            body: Payload.
+            fields: Typed values by name.
+
+        Raises:
+            ValueError: The message was not sent with `request`.
+        """
         if not request.head.flags & REQUEST:
-            raise ValueError(f"{request} is no request: nobody waits for a reply to it")
+            raise ValueError(f"{request} is not a request: use send instead of reply")
         self._emit(request.head.sender, name, body, fields, REPLY, DEFAULT_TTL, request.correlation)
 
     async def drain(self) -> None:
-        """Wait until messages may be sent: no recipient is full, and not too much is on its way."""
+        """Wait until no recipient is full and no send window is exhausted."""
         await self.gate.drain()
 
     def _emit(
@@ -195,7 +241,7 @@ class Thread:
         ttl: int,
         correlation: int,
     ) -> None:
-        """By way of the router."""
+        """Send through the router."""
         outbox = recipient.outbox or self._recipients.outbox(recipient)
         outbox.put(name, bytes(body), fields and check_fields(fields), ttl, int(flags), correlation)
         if not outbox.queued:
@@ -209,50 +255,74 @@ class Thread:
     # Groups and alarms.
 
     def join(self, group: str, pattern: str = "") -> None:
-        """Take the messages of a group of this domain whose whole names match the regular expression; empty: all.
+        """Join a group of this domain. Call it again to add further patterns.
 
-        May be called again with other patterns. Raises `BadNameError`.
+        Args:
+            group: Name of the group.
+            pattern: Receive only messages whose entire name matches this regular expression. By default, receive all.
+
+        Raises:
+            BadNameError: The group name or the pattern is invalid.
         """
         check_name("group", group)
         self._process.join(self.name, group, pattern)
 
     def leave(self, group: str) -> None:
-        """Take no more messages of a group."""
+        """Leave a group.
+
+        Args:
+            group: Name of the group.
+        """
         self._process.leave(self.name, group)
 
     def raise_alarm(
         self, name: str, comment: str = "", *, severity: pb.Severity = pb.SEVERITY_WARNING, auto_off: bool = False
     ) -> None:
-        """Turn an alarm on. auto_off: this thread will turn it off by itself, by `clear_alarm`."""
+        """Raise an alarm, which operators see in `forebay router alarms`.
+
+        Args:
+            name: Name of the alarm.
+            comment: Human-readable details.
+            severity: A `Severity` value.
+            auto_off: Whether this thread will clear the alarm itself, with `clear_alarm`.
+        """
         self._process.outgoing.alarm(
             pb.Alarm(name=name, severity=severity, on=True, auto_off=auto_off, origin=self.address, comment=comment)
         )
 
     def clear_alarm(self, name: str) -> None:
-        """Turn an alarm of this thread off."""
+        """Clear an alarm that this thread raised.
+
+        Args:
+            name: Name of the alarm.
+        """
         self._process.outgoing.alarm(pb.Alarm(name=name, on=False, origin=self.address))
 
-    # The end.
+    # Shutdown.
 
     def stop(self) -> None:
-        """End once the message that is being handled is done; what is in the queue is dropped, and its senders told."""
+        """End the thread after the current message. Queued messages are dropped, and their senders are notified."""
         self.ending = True
         self.gate.wake()
 
     async def end(self) -> None:
-        """End as by `stop`, and wait until that is done, and what was sent has its receipts."""
+        """Stop the thread, and wait until it has ended and all its messages have receipts."""
         self.stop()
         await asyncio.wait([self.ended])
         await self._process.flushed(self)
 
     async def wait(self) -> None:
-        """Wait until the thread has ended. Raises the exception that its handler has raised."""
+        """Wait until the thread has ended.
+
+        Raises:
+            Exception: The exception that ended the thread, if any.
+        """
         await asyncio.shield(self.ended)
 
-    # What comes; called by the process and by threads of the same one.
+    # Called by the process and by its other threads.
 
     def push(self, message: Message, sender: "Thread") -> None:
-        """A thread of the same process sends a message."""
+        """Accept a message from a thread of the same process. Internal."""
         flags = message.head.flags
         if flags & REPLY:
             self._requests.complete(message)
@@ -268,7 +338,7 @@ class Thread:
                 self.gate.waiters.add(sender.address)
 
     def deliver(self, messages: list[Message], sender: str, flags: int) -> bool:
-        """Messages that have come from another process; whether their sender has to wait."""
+        """Accept messages from another process, and return whether their sender must pause. Internal."""
         if flags & REPLY:
             for message in messages:
                 self._requests.complete(message)
@@ -281,19 +351,19 @@ class Thread:
         return full
 
     def dropped(self, event: Dropped, flags: int) -> None:
-        """A message was dropped that had those flags."""
+        """Handle the drop of a message that was sent with `flags`. Internal."""
         if not self._requests.dropped(event) and flags & NOTIFY_DROP and not flags & REQUEST:
             self.notify(event)
 
     def report_dropped(self, outbox: Outbox, chunks: list[Chunk], notice: str, extra: str) -> None:
-        """Messages were dropped."""
+        """Report every message of the chunks as dropped. Internal."""
         for chunk in chunks:
             for sequence in range(chunk.first, chunk.first + chunk.count):
                 marker = Marker(self.address, outbox.incarnation, sequence)
                 self.dropped(Dropped(notice, marker, outbox.recipient, extra), chunk.flags)
 
     def drop_receipt(self, outbox: Outbox, chunks: list[Chunk], receipt: pb.Receipt, notice: str) -> None:
-        """Word has come that messages were dropped. Of those that were kept it counts once."""
+        """Handle a receipt that reports a drop, ignoring duplicates for retained messages. Internal."""
         kept = not receipt.flags & DROP_OK and receipt.outcome != pb.OUTCOME_SHUTDOWN
         if chunks:
             self.report_dropped(outbox, chunks, notice, receipt.extra)
@@ -302,13 +372,13 @@ class Thread:
             self.report_dropped(outbox, [chunk], notice, receipt.extra)
 
     def notify(self, event: Event) -> None:
-        """Something has happened that the thread may want to know."""
+        """Queue an event for `on_event`. Internal."""
         if not self.ending:
             self.queue.put_internal(event)
             self.gate.wake()
 
     def release(self) -> None:
-        """The queue is low: those who wait may go on."""
+        """Send xon to all waiting senders. Internal."""
         for sender in self.gate.waiters.release():
             self._process.send_xon(self, sender)
 
@@ -319,14 +389,14 @@ class Thread:
         self._process.request_xon(self, blocker)
 
     def _overdue(self, blocker: str) -> None:
-        self.raise_alarm(ALARM_BLOCK_LIMIT, f"{self.address} waits for {blocker} no more, whose queue stays full")
+        self.raise_alarm(ALARM_BLOCK_LIMIT, f"{self.address} stopped waiting for {blocker}, whose queue stays full")
 
     def forget_idle(self, before: float) -> None:
-        """Let go of recipients to whom nothing was sent since."""
+        """Discard the state of recipients that were last used before `before`. Internal."""
         self._recipients.forget_idle(before)
 
     def close(self, error: BaseException | None) -> None:
-        """It has ended: nobody waits for it any more."""
+        """Mark the thread as ended, and release everything that waits for it. Internal."""
         self.ending = True
         self.release()
         self.gate.close()
@@ -335,11 +405,11 @@ class Thread:
             self.ended.set_result(None)
         else:
             self.ended.set_exception(error)
-            self.ended.exception()  # whoever calls `wait` gets it, and nobody has to
+            self.ended.exception()  # mark it as retrieved, because calling `wait` is optional
 
 
 class PendingRequests:
-    """Each request has a number, its correlation, which its reply has too."""
+    """Requests of one thread that await a reply, by correlation number."""
 
     def __init__(self) -> None:
         self._last = 0
@@ -347,9 +417,9 @@ class PendingRequests:
         self._by_id: dict[MessageId, int] = {}
 
     def begin(self, message_id: MessageId, within: float) -> tuple[int, Reply]:
-        """A request whose message will have that mark: its number, and what gets the reply.
+        """Register a request, and return its correlation number and a future for the reply.
 
-        After so many seconds it fails with `TimeoutError`. `end` has to follow.
+        The future fails with `TimeoutError` after `within` seconds. The caller must call `end`.
         """
         self._last = number = self._last + 1
         loop = asyncio.get_running_loop()
@@ -359,19 +429,19 @@ class PendingRequests:
         return number, reply
 
     def end(self, number: int) -> None:
-        """Nobody waits for the reply any more."""
+        """Forget a request."""
         _, message_id, timer = self._open.pop(number)
         timer.cancel()
         del self._by_id[message_id]
 
     def complete(self, message: Message) -> None:
-        """A reply has come. One that nobody waits for any more is let go of."""
+        """Deliver a reply. Late replies are discarded."""
         pending = self._open.get(message.correlation)
         if pending and not pending[0].done():
             pending[0].set_result(message)
 
     def dropped(self, event: Dropped) -> bool:
-        """A message was dropped; whether it was a request."""
+        """Fail the request whose message was dropped. Return False if the message was not a pending request."""
         marker = event.original_marker
         number = self._by_id.get((marker.incarnation, marker.sequence))
         if number is None:
@@ -382,10 +452,10 @@ class PendingRequests:
         return True
 
     def close(self, name: str) -> None:
-        """The thread of that name has ended."""
+        """Fail all requests, because the thread `name` has ended."""
         for reply, _, _ in self._open.values():
             if not reply.done():
-                reply.set_exception(ThreadEndedError(f"thread {name} has ended before the reply came"))
+                reply.set_exception(ThreadEndedError(f"thread {name} has ended before the reply arrived"))
 
 
 def _expire(reply: Reply) -> None:
@@ -394,28 +464,28 @@ def _expire(reply: Reply) -> None:
 
 
 class Recipient:
-    """Whom a thread sends to."""
+    """A thread's send state for one recipient."""
 
     __slots__ = ("_head", "address", "epoch", "number", "outbox", "sequence", "target", "used")
 
     def __init__(self, address: str, number: int) -> None:
-        """`address` has its domain; `number` is the incarnation of what goes straight to the target."""
+        """`address` includes the domain. `number` is the incarnation of locally delivered messages."""
         self.address = address
         self.number = number
         self.target: Thread | None = None
-        """The thread, where it is of the same process."""
+        """The recipient's thread, if it is in the same process."""
         self.epoch = -1
-        """Of the process, when that was found out."""
+        """The process's epoch when `target` was resolved."""
         self.outbox: Outbox | None = None
-        """What is sent by way of the router; None: nothing was."""
+        """Messages sent through the router; None before the first."""
         self.sequence = 0
-        """Of the last message that went straight to the target."""
+        """Sequence number of the last locally delivered message."""
         self.used = 0.0
-        """When something began to be sent by way of the router, not long ago."""
+        """Approximate time of the last send through the router."""
         self._head = Header("", address, 0, 0, 0)
 
     def head(self, sender: str, ttl: int, flags: int) -> Header:
-        """The head of a message that goes straight to the target; messages of one kind have one in common."""
+        """Return the header of a locally delivered message, reusing the previous one if it is equal."""
         head = self._head
         if head.flags != flags or head.ttl != ttl or not head.sender:
             head = self._head = Header(sender, self.address, self.number, ttl, flags)
@@ -423,20 +493,20 @@ class Recipient:
 
 
 class RecipientTable:
-    """All recipients of one thread, by the addresses that it used."""
+    """The recipients of one thread, by the addresses that it has used."""
 
     def __init__(self, thread: Thread, process: ThreadHost) -> None:
         self.known: dict[str, Recipient] = {}
-        """Whose `epoch` is that of the process are up to date."""
+        """An entry is current if its `epoch` equals that of the process."""
         self._thread = thread
         self._process = process
         self._groups: dict[str, Recipient] = {}
         self._incarnations = 0
 
     def find(self, address: str) -> Recipient:
-        """A recipient, with or without a domain, and whether it is of this process now.
+        """Return the recipient for an address, resolving whether it is local.
 
-        Raises `BadNameError`, and `ThreadEndedError` when the thread has ended.
+        Raises `BadNameError` or `ThreadEndedError`.
         """
         self._check()
         recipient = self.known.get(address)
@@ -449,7 +519,7 @@ class RecipientTable:
         return recipient
 
     def group(self, address: str) -> Recipient:
-        """A group, likewise; members of this process are reached by way of the router as well."""
+        """Return the recipient for a group. Even local members are reached through the router."""
         self._check()
         group = self._groups.get(address)
         if group is None:
@@ -459,18 +529,18 @@ class RecipientTable:
 
     def _check(self) -> None:
         if self._thread.ended.done():
-            raise ThreadEndedError(f"thread {self._thread.name} has ended: it sends nothing any more")
+            raise ThreadEndedError(f"thread {self._thread.name} has ended and cannot send")
 
     def _next_incarnation(self) -> int:
         self._incarnations += 1
         if self._incarnations >= MAX_INCARNATIONS:
             raise ThreadEndedError(
-                f"thread {self._thread.name} has had {self._incarnations} recipients: end it, and begin another"
+                f"thread {self._thread.name} reached its lifetime limit of {self._incarnations} recipients: start a new one"
             )
         return self._thread.incarnation + self._incarnations
 
     def outbox(self, recipient: Recipient) -> Outbox:
-        """The outbox to a recipient, opened when there is none."""
+        """Return the outbox of a recipient, creating it if needed."""
         if recipient.outbox is None:
             outbox = Outbox(
                 self._thread.address, recipient.address, self._next_incarnation(), self._process.settings.outbox
@@ -480,14 +550,14 @@ class RecipientTable:
         return recipient.outbox
 
     def next_message_id(self, recipient: Recipient) -> tuple[int, int]:
-        """Incarnation and sequence of the next message to a recipient."""
+        """Return the incarnation and sequence number of the next message to a recipient."""
         if recipient.target is not None:
             return recipient.number, recipient.sequence + 1
         outbox = self.outbox(recipient)
         return outbox.incarnation, outbox.next
 
     def forget_idle(self, before: float) -> None:
-        """Let go of those to whom nothing was sent since, and all of whose messages have their receipts."""
+        """Discard recipients that were last used before `before` and have no unacknowledged messages."""
         for recipients in (self.known, self._groups):
             for address, recipient in list(recipients.items()):
                 outbox = recipient.outbox
@@ -498,7 +568,7 @@ class RecipientTable:
 
 
 class OutboxRegistry:
-    """The outboxes of all threads, those that have ended too."""
+    """The outboxes of all threads of a process, including threads that have ended."""
 
     def __init__(self, outgoing: RequestBuffer, clock: Clock) -> None:
         self._outgoing = outgoing
@@ -506,45 +576,45 @@ class OutboxRegistry:
         self._outboxes: dict[int, OwnedOutbox] = {}
 
     def add(self, outbox: Outbox, thread: Thread) -> None:
-        """A thread begins to send to somebody."""
+        """Register a thread's outbox."""
         self._outboxes[outbox.incarnation] = outbox, thread
 
     def remove(self, outbox: Outbox) -> None:
-        """It is used no more."""
+        """Unregister an outbox."""
         self._outboxes.pop(outbox.incarnation, None)
 
     def get(self, incarnation: int) -> OwnedOutbox | None:
-        """The one of that incarnation, and whose it is."""
+        """Return the outbox with this incarnation, and its thread."""
         return self._outboxes.get(incarnation)
 
     def to(self, recipients: Container[str]) -> list[OwnedOutbox]:
-        """Those to one of these recipients."""
+        """Return the outboxes to any of the recipients."""
         return [owned for owned in self._outboxes.values() if owned[0].recipient in recipients]
 
     def rewind(self) -> None:
-        """The way to the router was cut: what has no receipt is sent again."""
+        """Schedule all unacknowledged messages for retransmission, after a reconnect."""
         for outbox, _ in self._outboxes.values():
             outbox.rewind()
             if outbox.waiting:
                 self._outgoing.ready(outbox)
 
     def repeat(self, now: float) -> None:
-        """Send again what has waited for its receipt for too long."""
+        """Schedule the retransmission of messages whose receipts are overdue."""
         for outbox, _ in self._outboxes.values():
             if outbox.overdue(now):
                 self._outgoing.ready(outbox)
 
     def prune(self) -> None:
-        """Let go of what threads that have ended left behind."""
+        """Remove the empty outboxes of threads that have ended."""
         finished = [outbox for outbox, owner in self._outboxes.values() if owner.ended.done() and outbox.empty]
         for outbox in finished:
             self.remove(outbox)
 
     def unresolved(self) -> int:
-        """Messages that have no receipt."""
+        """Return the number of unacknowledged messages."""
         return sum(outbox.messages for outbox, _ in self._outboxes.values())
 
     async def wait_empty(self, predicate: Callable[[Thread], bool]) -> None:
-        """Wait until all that the chosen threads have sent has its receipt."""
+        """Wait until all messages of the threads that match `predicate` have receipts."""
         while any(not outbox.empty for outbox, owner in self._outboxes.values() if predicate(owner)):
             await self._clock.sleep(RECEIPT_POLL_SECONDS)

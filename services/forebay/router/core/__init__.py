@@ -1,1 +1,1 @@
-"""What the router and its clients have in common: addresses, messages, and the rules by which they flow. No I/O."""
+"""Logic shared by the router and its client library: addresses, messages, sequencing and flow control. No I/O."""

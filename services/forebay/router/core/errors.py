@@ -1,10 +1,4 @@
-"""Errors of the router's core.
-
-ForebayError
-└── CoreError
-    ├── BadNameError    a name that no thread, group or domain may have
-    └── FieldTypeError  a field of a message whose value is of no type that travels
-"""
+"""Validation errors for names and message fields."""
 
 from forebay.runtime.errors import ForebayError
 
@@ -14,16 +8,15 @@ class CoreError(ForebayError):
 
 
 class BadNameError(CoreError):
-    """A name that no thread, group, process or domain may have; the message gives the remedy."""
+    """The name of a thread, group, process or domain, or a group filter, is invalid."""
 
 
 class FieldTypeError(CoreError):
-    """A field of a message has a value of a type that does not travel."""
+    """A message field has a value of an unsupported type."""
 
     def __init__(self, field: str, value: object) -> None:
         super().__init__(
-            f"field {field} is of type {type(value).__name__}: give a whole number of 64 bits, a float, text, octets "
-            "or a truth value"
+            f"field {field} is of type {type(value).__name__}: use a 64-bit int, float, str, bytes or bool"
         )
         self.field = field
         self.value = value

@@ -1,4 +1,4 @@
-"""What a thread is told beside messages: typed events, each with the name of the control message that it stands for."""
+"""Events that a thread receives in addition to messages."""
 
 from dataclasses import dataclass
 
@@ -7,28 +7,28 @@ from forebay.router.core.message import Marker
 
 @dataclass(frozen=True)
 class Dropped:
-    """A message of the thread was dropped."""
+    """A message that this thread sent was dropped."""
 
     name: str
-    """Why: skal-drop-no-recipient, skal-drop-no-network, skal-msg-drop-shutdown or skal-drop-ttl."""
+    """The reason: skal-drop-no-recipient, skal-drop-no-network, skal-msg-drop-shutdown or skal-drop-ttl."""
     original_marker: Marker
-    """Marks the message."""
+    """Identifies the dropped message."""
     recipient: str
-    """Whom the message was for, as `name@domain`."""
+    """The intended recipient, as `name@domain`."""
     extra: str
-    """Where it was dropped, and why, for people."""
+    """Human-readable location and cause of the drop."""
 
 
 @dataclass(frozen=True)
 class Crashed:
-    """A process has crashed, anywhere."""
+    """A process in this or any linked domain has crashed."""
 
     process: str
-    """Its name."""
+    """Name of the process."""
     threads: tuple[str, ...]
     """Its threads, as `name@domain`."""
     reason: str
-    """How it was noticed."""
+    """The way the crash was detected: `link closed` or `no heartbeat`."""
     name: str = "skal-process-crashed"
 
 

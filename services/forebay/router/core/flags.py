@@ -1,4 +1,4 @@
-"""What a message is allowed and asked to do."""
+"""Delivery flags of a message."""
 
 from enum import IntFlag
 
@@ -6,26 +6,26 @@ from forebay.pb.router.v1 import router_pb2 as pb
 
 
 class Flag(IntFlag):
-    """Bits that may be put together by `|`."""
+    """Delivery options of a message. Combine them with `|`."""
 
     NONE = 0
     OUT_OF_ORDER_OK = pb.FLAG_OUT_OF_ORDER_OK
-    """It may overtake others of its sender, and be overtaken."""
+    """The message may be delivered out of order."""
     DROP_OK = pb.FLAG_DROP_OK
-    """It is sent once: when it is lost on the way, nobody repeats it."""
+    """The message is sent once and never retransmitted."""
     NOTIFY_DROP = pb.FLAG_NOTIFY_DROP
-    """The sender is told when it is dropped."""
+    """The sender receives a `Dropped` event if the message is dropped."""
     URGENT = pb.FLAG_URGENT
-    """The recipient handles it before those that are not urgent."""
+    """The recipient handles the message before non-urgent ones."""
     MULTICAST = pb.FLAG_MULTICAST
-    """It goes to all members of a group. Set by `Thread.multicast`."""
+    """The message is addressed to a group. Set by `Thread.multicast`."""
     REQUEST = pb.FLAG_REQUEST
-    """Its sender waits for a reply. Set by `Thread.request`."""
+    """The sender awaits a reply. Set by `Thread.request`."""
     REPLY = pb.FLAG_REPLY
-    """It is the reply to a request. Set by `Thread.reply`."""
+    """The message is a reply. Set by `Thread.reply`."""
 
 
-# The enumeration's own operators take half a microsecond: too long for what is done with every message.
+# Plain ints for the per-message path, where IntFlag's operators (half a microsecond each) are too slow.
 OUT_OF_ORDER_OK = int(Flag.OUT_OF_ORDER_OK)
 DROP_OK = int(Flag.DROP_OK)
 NOTIFY_DROP = int(Flag.NOTIFY_DROP)

@@ -1,8 +1,8 @@
-"""Who waits for whom: xoff, xon and ntf-xon.
+"""State of xon/xoff flow control between threads.
 
-Whoever pushes into a full queue tells the sender xoff, and the owner of the queue ntf-xon. The owner tells xon to all
-who wait once its queue is low; one xon ends all xoffs of that owner. A sender that waits repeats ntf-xon, so that a
-signal that was lost delays it, and no more.
+A push into a full queue sends xoff to the sender and registers it with the queue's owner (ntf-xon, "notify with xon").
+When the queue falls below its low watermark, the owner sends xon to all waiting senders; one xon cancels all its xoffs.
+A waiting sender repeats ntf-xon, so a lost signal only delays it.
 """
 
 from dataclasses import dataclass
@@ -10,15 +10,17 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class FlowSettings:
-    """How long to wait, in seconds."""
+    """Flow control timers, in seconds."""
 
     repeat: float = 0.05
-    """Before the first repeat of ntf-xon; each next one waits twice as long."""
+    """Delay before a paused sender first repeats ntf-xon. The delay then doubles."""
     longest_repeat: float = 1.0
-    """Between two repeats, at most."""
+    """Maximum delay between repeats."""
     block_limit: float = 30.0
-    """After which a thread that waits goes on whatever its recipient says, and an alarm is raised: two threads that are
-    full of each other's messages would wait for ever."""
+    """Time after which a paused sender resumes anyway and raises an alarm.
+
+    This breaks the deadlock of two threads that have filled each other's queues.
+    """
 
 
 @dataclass(slots=True)
@@ -29,7 +31,7 @@ class _Block:
 
 
 class Throttle:
-    """The sender's side: recipients that have told it to wait. Times are of a monotonic clock, in seconds."""
+    """The sender's side: the recipients that have sent xoff. Times are monotonic seconds."""
 
     __slots__ = ("_blocks", "_settings")
 
@@ -39,30 +41,30 @@ class Throttle:
 
     @property
     def blocked(self) -> bool:
-        """There is a recipient that said xoff, and not yet xon."""
+        """Whether any recipient has sent xoff and no xon since."""
         return bool(self._blocks)
 
     @property
     def blockers(self) -> list[str]:
-        """Who they are."""
+        """The addresses of those recipients."""
         return list(self._blocks)
 
     def xoff(self, blocker: str, now: float) -> None:
-        """A recipient is full. Further xoffs of the same one change nothing."""
+        """Start waiting for a recipient. A repeated xoff changes nothing."""
         if blocker not in self._blocks:
             self._blocks[blocker] = _Block(now, now + self._settings.repeat, self._settings.repeat)
 
     def xon(self, blocker: str) -> bool:
-        """A recipient is not full any more, or has gone; whether it had been waited for."""
+        """Stop waiting for a recipient, and return whether it was being waited for."""
         return self._blocks.pop(blocker, None) is not None
 
     def next_due(self) -> float | None:
-        """When `repeats` or `overdue` has something to tell; None while nobody is waited for."""
+        """Return the time at which `repeats` or `overdue` next has a result, or None if nothing is blocked."""
         limit = self._settings.block_limit
         return min((min(block.due, block.since + limit) for block in self._blocks.values()), default=None)
 
     def repeats(self, now: float) -> list[str]:
-        """Blockers to which ntf-xon has to be sent again now."""
+        """Return the recipients to which ntf-xon must be repeated now."""
         found = []
         for blocker, block in self._blocks.items():
             if block.due <= now:
@@ -72,7 +74,7 @@ class Throttle:
         return found
 
     def overdue(self, now: float) -> list[str]:
-        """Blockers that have been waited for too long; they are not waited for any more."""
+        """Remove and return the recipients that have reached the block limit."""
         limit = self._settings.block_limit
         found = [blocker for blocker, block in self._blocks.items() if block.since + limit <= now]
         for blocker in found:
@@ -92,15 +94,15 @@ class Waiters:
         return bool(self._waiting)
 
     def add(self, sender: str) -> None:
-        """A sender wants to be told: ntf-xon."""
+        """Register a sender for the next xon."""
         self._waiting[sender] = None
 
     def discard(self, sender: str) -> None:
-        """A sender has gone."""
+        """Forget a sender."""
         self._waiting.pop(sender, None)
 
     def release(self) -> list[str]:
-        """All of them, who get an xon now."""
+        """Remove and return all waiting senders."""
         waiting = list(self._waiting)
         self._waiting.clear()
         return waiting

@@ -1,4 +1,4 @@
-"""Messages as threads see them, and as they travel."""
+"""The `Message` class, and its encoding in parcels."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
@@ -10,30 +10,30 @@ from forebay.router.core.flags import Flag
 from forebay.runtime.protowire import VARINT, opening, tag, varint
 
 FieldValue: TypeAlias = int | float | str | bytes | bool
-"""What a field of a message can be; whole numbers have 64 bits."""
+"""The types of a message field. Integers are signed and 64 bits wide."""
 Fields: TypeAlias = Mapping[str, FieldValue]
 
 _MIN_INT, _MAX_INT = -(2**63), 2**63 - 1
 _NAME, _BODY, _CORRELATION, _MESSAGES = 1, 2, 4, 1
-"""Numbers of the fields on the wire."""
+"""Protobuf field numbers."""
 
 
 class Marker(NamedTuple):
-    """Marks one message among all."""
+    """The globally unique ID of a message."""
 
     sender: str
-    """The thread that sent it, as `name@domain`."""
+    """The sending thread, as `name@domain`."""
     incarnation: int
-    """Number that this thread chose when it began to send to the recipient."""
+    """ID that the sender chose for its stream of messages to this recipient."""
     sequence: int
-    """Number of the message among those."""
+    """Sequence number within that stream."""
 
     def __str__(self) -> str:
         return f"{self.sender}#{self.incarnation:x}.{self.sequence}"
 
 
 class Header(NamedTuple):
-    """What messages of one parcel have in common."""
+    """The fields that all messages of a parcel share."""
 
     sender: str
     recipient: str
@@ -56,45 +56,45 @@ class Message:
         fields: Fields | Mapping[str, pb.Value] | None = None,
         correlation: int = 0,
     ) -> None:
-        """`fields` may still be as they travelled; they are read when they are asked for."""
+        """`fields` may be in protobuf form; they are converted on first access."""
         self.head = head
         self.sequence = sequence
         self.name = name
-        """What it is about."""
+        """The message name, which identifies its type."""
         self.body = body
-        """What it says."""
+        """The payload."""
         self._fields = fields
         self.correlation = correlation
-        """Of a request and of its reply: the number that belongs to both."""
+        """Number that matches a reply to its request."""
 
     @property
     def sender(self) -> str:
-        """The thread that sent it, as `name@domain`."""
+        """The sending thread, as `name@domain`."""
         return self.head.sender
 
     @property
     def recipient(self) -> str:
-        """The thread, or the group, that it was sent to, as `name@domain`."""
+        """The thread or group that the message was sent to, as `name@domain`."""
         return self.head.recipient
 
     @property
     def ttl(self) -> int:
-        """Routers that it could still have passed."""
+        """Number of further routers that the message could have passed."""
         return self.head.ttl
 
     @property
     def flags(self) -> Flag:
-        """What it was allowed and asked to do."""
+        """The delivery flags."""
         return Flag(self.head.flags)
 
     @property
     def marker(self) -> Marker:
-        """Marks this message among all."""
+        """The unique ID of the message."""
         return Marker(self.head.sender, self.head.incarnation, self.sequence)
 
     @property
     def fields(self) -> Fields:
-        """What it says, by name."""
+        """The typed values, by name."""
         fields = self._fields
         if not fields:
             return {}
@@ -103,18 +103,18 @@ class Message:
         return cast("Fields", fields)
 
     def __repr__(self) -> str:
-        return f"<Message {self.name} from {self.sender} to {self.recipient}, {len(self.body)} octets>"
+        return f"<Message {self.name} from {self.sender} to {self.recipient}, {len(self.body)} bytes>"
 
 
 def _read_value(value: Any) -> FieldValue:
     kind = value.WhichOneof("kind")
-    # A kind that a newer sender knows, and we do not, shows as none.
+    # A type added by a newer sender is read as an empty string.
     read: FieldValue = getattr(value, kind) if kind else ""
     return read
 
 
 def check_fields(fields: Fields) -> dict[str, FieldValue]:
-    """A copy of fields. Raises `FieldTypeError` for a value that does not travel."""
+    """Return a copy of the fields. Raises `FieldTypeError` for an unsupported value."""
     for name, value in fields.items():
         fits = _MIN_INT <= value <= _MAX_INT if isinstance(value, int) else isinstance(value, float | str | bytes)
         if not fits:
@@ -137,9 +137,9 @@ def _put_value(field: pb.Value, value: FieldValue) -> None:
 
 @lru_cache(maxsize=16_384)
 def plain_prefix(name: str, length: int, trailing: int = 0) -> bytes:
-    """What stands, in `Messages`, before the body of a message with a name and a body of so many octets, and no fields.
+    """Return the bytes that precede the body in the `Messages` encoding of a message without fields.
 
-    more: octets that come behind the body.
+    `length` is the size of the body, and `trailing` the size of what follows it.
     """
     text = name.encode()
     head = opening(_NAME, len(text)) + text + opening(_BODY, length)
@@ -147,13 +147,13 @@ def plain_prefix(name: str, length: int, trailing: int = 0) -> bytes:
 
 
 def encode_correlated(name: str, body: bytes, correlation: int) -> tuple[bytes, bytes, bytes]:
-    """A request or a reply without fields, in `Messages`, in pieces."""
+    """Return the parts of the `Messages` encoding of a request or reply without fields."""
     end = tag(_CORRELATION, VARINT) + varint(correlation)
     return plain_prefix(name, len(body), len(end)), body, end
 
 
 def encode(name: str, body: bytes, fields: Fields, correlation: int = 0) -> bytes:
-    """A message with fields, in `Messages`."""
+    """Return the `Messages` encoding of a message with fields."""
     message = pb.Message(name=name, body=body, correlation=correlation)
     for key, value in fields.items():
         _put_value(message.fields[key], value)
@@ -162,7 +162,7 @@ def encode(name: str, body: bytes, fields: Fields, correlation: int = 0) -> byte
 
 
 def decode(parcel: pb.Parcel, skip: int = 0) -> list[Message]:
-    """The messages of a parcel without the first few. Raises `DecodeError` when they are not what the head says."""
+    """Return the messages of a parcel, except the first `skip`. Raises `DecodeError` if they are malformed."""
     head = Header(parcel.sender, parcel.recipient, parcel.incarnation, parcel.ttl, parcel.flags)
     contents: Sequence[pb.Message] | Iterable[pb.Message] = pb.Messages.FromString(parcel.messages).messages
     if skip:

@@ -1,4 +1,4 @@
-"""Messages of one thread to one recipient, kept until the recipient's library has them."""
+"""The send window from one thread to one recipient: numbers, batches and retransmits messages until acknowledged."""
 
 from collections import deque
 from collections.abc import Iterator
@@ -10,7 +10,7 @@ from forebay.router.core.message import Fields, encode, encode_correlated, plain
 
 PARCEL_MESSAGES = 1024
 PARCEL_BYTES = 256 * 1024
-"""Sizes at which a parcel is closed, or a quarter of the window where that is less; a message may have more octets."""
+"""Size at which a parcel is closed. Both limits are capped at a quarter of the window. One message may be larger."""
 ALONE_BYTES = 1 << 20
 """A larger message gets its own parcel, so that neighbours cannot push it over the recipient's receive limit."""
 _SENT_ONCE = DROP_OK | MULTICAST
@@ -18,20 +18,20 @@ _SENT_ONCE = DROP_OK | MULTICAST
 
 @dataclass(frozen=True)
 class OutboxSettings:
-    """How much may be on its way, and when it is sent again."""
+    """The send window and retransmission timers for one recipient."""
 
     window_messages: int = 16_384
-    """Messages to one recipient without a receipt, from which on their sender has to wait."""
+    """Unacknowledged messages at which the sender pauses."""
     window_octets: int = 8 * 1024 * 1024
-    """Octets of them, likewise."""
+    """Unacknowledged bytes at which the sender pauses."""
     repeat: float = 3.0
-    """Seconds without a receipt after which messages are sent again; each next time it is twice as long."""
+    """Seconds without a receipt before the first retransmission. The timeout then doubles."""
     longest_repeat: float = 60.0
-    """Seconds between two repeats, at most."""
+    """Maximum seconds between retransmissions."""
 
 
 class Chunk:
-    """Consecutive messages that travel together."""
+    """Consecutive messages that are sent as one parcel."""
 
     __slots__ = ("count", "first", "flags", "messages", "sent", "ttl")
 
@@ -42,60 +42,60 @@ class Chunk:
         self.flags = flags
         self.messages = messages
         self.sent: float | None = None
-        """When it was handed out last, by the monotonic clock; None: it waits to be."""
+        """Monotonic time of the last transmission; None while the chunk is queued."""
 
 
 class Outbox:
-    """Numbers messages, closes them into chunks, hands these out, and forgets them at their receipt."""
+    """Numbers messages, groups them into chunks, and retains each chunk until its receipt arrives."""
 
     def __init__(self, sender: str, recipient: str, incarnation: int, settings: OutboxSettings) -> None:
-        """Both addresses have their domains."""
+        """Both addresses include the domain."""
         self.sender = sender
         self.recipient = recipient
         self.incarnation = incarnation
         self.next = 1
-        """Sequence of the next message."""
+        """Sequence number of the next message."""
         self.messages = 0
-        """Messages in closed chunks that have no receipt."""
+        """Unacknowledged messages in closed chunks."""
         self.nbytes = 0
-        """Octets of them."""
+        """Size of those messages."""
         self.full = False
-        """The sender has to wait."""
+        """Whether the sender must pause."""
         self.queued = False
-        """For whoever hands out: it knows that something is waiting."""
+        """Set by the caller while this outbox is in its ready queue."""
         self._settings = settings
         self._max_messages = max(1, min(PARCEL_MESSAGES, settings.window_messages // 4))
         self._max_bytes = max(1, min(PARCEL_BYTES, settings.window_octets // 4))
         self._first_open = 1
-        """Sequence of the first message that is in no chunk yet."""
+        """Sequence number of the first message that is not in a chunk yet."""
         self._parts: list[bytes] = []
         self._open_count = 0
         self._open_bytes = 0
         self._ttl = self._flags = 0
         self._queue: deque[Chunk] = deque()
         self._unresolved: dict[int, Chunk] = {}
-        """Chunks that have no receipt, by their first sequence and in its order; without those that are sent once."""
+        """Unacknowledged chunks in order, by first sequence number. Excludes chunks that are sent only once."""
         self._timeout = settings.repeat
         self._rewound: tuple[int, float] = (0, 0.0)
 
     @property
     def waiting(self) -> bool:
-        """There is something to hand out."""
+        """Whether there is something to send."""
         return bool(self._open_count or self._queue)
 
     @property
     def empty(self) -> bool:
-        """Nothing is left to hand out or to wait for."""
+        """Whether everything is sent and acknowledged."""
         return not (self._open_count or self._queue or self._unresolved)
 
     def _update_full(self) -> None:
-        """Full at the window, and until half of it is left. What is in no chunk yet does not count."""
+        """Become full at the window limit, and stay full until half of it is free. The open chunk does not count."""
         settings = self._settings
         part = 2 if self.full else 1
         self.full = self.messages * part >= settings.window_messages or self.nbytes * part >= settings.window_octets
 
     def put(self, name: str, body: bytes, fields: Fields | None, ttl: int, flags: int, correlation: int = 0) -> int:
-        """Add a message; its sequence."""
+        """Add a message, and return its sequence number."""
         encoded = encode(name, body, fields, correlation) if fields else b""
         size = len(encoded or body)
         if self._open_count and (flags != self._flags or ttl != self._ttl or size > ALONE_BYTES):
@@ -131,7 +131,7 @@ class Outbox:
         self._update_full()
 
     def take(self, now: float) -> pb.Parcel | None:
-        """The next chunk to send, as it travels; None when there is nothing."""
+        """Return the next parcel to send, or None."""
         if not self._queue:
             if not self._open_count:
                 return None
@@ -153,7 +153,7 @@ class Outbox:
         )
 
     def resolve(self, first: int, count: int) -> list[Chunk]:
-        """A receipt has come: the chunks that it is about, which are forgotten."""
+        """Remove and return the chunks that a receipt covers."""
         found = []
         end = first + count
         while first < end:
@@ -170,7 +170,7 @@ class Outbox:
         return found
 
     def _scan(self, first: int, end: int) -> list[Chunk]:
-        """Chunks within a range some of whose parts had their receipt before."""
+        """Remove and return the chunks of a range that is already partly acknowledged."""
         keys = [key for key, chunk in self._unresolved.items() if first <= key and key + chunk.count <= end]
         return [self._unresolved.pop(key) for key in keys]
 
@@ -182,13 +182,13 @@ class Outbox:
             self._queue.remove(chunk)
 
     def rewind(self) -> None:
-        """The way was cut: all without a receipt is to be sent again."""
+        """Queue all unacknowledged chunks for retransmission."""
         self._requeue(list(self._unresolved.values()))
 
     def gap(self, sequence: int, now: float) -> bool:
-        """The recipient lacks this, and what came behind it; whether something is to be sent again.
+        """Queue a retransmission from `sequence`, which the recipient is missing, and return whether there is any.
 
-        Every parcel that comes behind a gap tells of it: what was just sent again is not sent once more.
+        Every parcel after a gap reports it, so repeated reports within the retransmission timeout are ignored.
         """
         known, since = self._rewound
         if sequence == known and now - since < self._settings.repeat:
@@ -199,7 +199,7 @@ class Outbox:
         return bool(again)
 
     def overdue(self, now: float) -> bool:
-        """Whether messages have waited too long for a receipt; they are to be sent again then."""
+        """Queue a retransmission if the oldest receipt is overdue, and return whether it was."""
         oldest = next(iter(self._unresolved.values()), None)
         if oldest is None or oldest.sent is None or now - oldest.sent < self._timeout:
             return False
@@ -214,7 +214,7 @@ class Outbox:
         self._queue = deque(sorted([*self._queue, *sent], key=lambda chunk: chunk.first))
 
     def abandon(self) -> Iterator[Chunk]:
-        """Forget everything, since the recipient is gone; all that had no receipt."""
+        """Empty the outbox, because the recipient no longer exists, and return the unacknowledged chunks."""
         if self._open_count:
             self._close()
         left = {chunk.first: chunk for chunk in self._queue} | self._unresolved

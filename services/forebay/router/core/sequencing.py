@@ -1,4 +1,4 @@
-"""What the recipient's library takes of what comes: each message once, and in order unless that does not matter."""
+"""Duplicate and gap detection at the recipient, so that each message is delivered once and in order."""
 
 from collections import OrderedDict
 from enum import Enum
@@ -8,30 +8,30 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.flags import OUT_OF_ORDER_OK
 
 MAX_SOURCES = 65_536
-"""Senders that are remembered; whoever was silent for longest is forgotten first."""
+"""Sender streams to track. The least recently active is evicted first."""
 MAX_EARLY_RUNS = 1024
-"""Runs of messages that may be taken ahead of others, from one sender."""
+"""Runs of out-of-order messages to track per sender."""
 
 
 class Disposition(Enum):
-    """What becomes of a parcel."""
+    """The action to take for a parcel."""
 
     TAKE = "take"
-    """Its messages are new, but for the first `skip`."""
+    """Deliver its messages, except the first `skip`."""
     DUPLICATE = "repeat"
-    """All of them were taken before; the sender has to be told so again."""
+    """All messages were delivered before; acknowledge them again."""
     GAP = "gap"
-    """Others have to come before: the sender has to send again from `expected`."""
+    """Earlier messages are missing; the sender must retransmit from `expected`."""
 
 
 class Decision(NamedTuple):
-    """A verdict on a parcel."""
+    """The result of checking a parcel's sequence numbers."""
 
     disposition: Disposition
     skip: int = 0
-    """Messages at the front that are passed over."""
+    """Number of leading duplicates."""
     expected: int = 0
-    """With GAP: sequence that has to come first."""
+    """With GAP: the first missing sequence number."""
 
 
 _TAKE_ALL = Decision(Disposition.TAKE)
@@ -39,20 +39,20 @@ _DUPLICATE = Decision(Disposition.DUPLICATE)
 
 
 class SenderSequence:
-    """What has come from one incarnation of a sender to one recipient."""
+    """The sequence numbers that one recipient has received from one incarnation of a sender."""
 
     __slots__ = ("_early", "expected")
 
     def __init__(self, expected: int) -> None:
         self.expected = expected
-        """Lowest sequence that has not come, and still may."""
+        """Lowest sequence number that is still outstanding."""
         self._early: dict[int, int] = {}
-        """Runs that were taken ahead: first sequence and the one after the last."""
+        """Runs accepted out of order, from first sequence number to exclusive end."""
 
     def check(self, first: int, count: int, floor: int, *, any_order: bool) -> Decision:
-        """Look at a run of messages, and remember it if it is taken.
+        """Classify a run of messages, and record it if it is accepted.
 
-        floor: lowest sequence that may still come. any_order: it need not wait for others.
+        `floor` is the lowest sequence number that the sender may still send. With `any_order`, a gap is allowed.
         """
         end = first + count
         if (floor := min(floor, first)) > self.expected:
@@ -69,14 +69,14 @@ class SenderSequence:
         return Decision(Disposition.GAP, expected=self.expected)
 
     def follow(self, first: int, count: int) -> bool:
-        """Take a run if it is the very next and nothing was taken ahead: that is how nearly all come."""
+        """Accept a run if it is the next one and none was accepted out of order. This is the fast path."""
         if first != self.expected or self._early:
             return False
         self.expected = first + count
         return True
 
     def _reach(self, sequence: int) -> None:
-        """All before this have come; so have runs behind it that were taken ahead."""
+        """Advance to a sequence number, and past any early runs that follow it."""
         self.expected = sequence
         early = self._early
         while early and (first := min(early)) <= self.expected:
@@ -84,7 +84,7 @@ class SenderSequence:
 
 
 class SequenceTracker:
-    """The sources of all that comes to one process."""
+    """Tracks the sequence numbers of all messages that one process receives."""
 
     def __init__(self) -> None:
         self._sources: OrderedDict[tuple[str, int, str], SenderSequence] = OrderedDict()
@@ -93,7 +93,7 @@ class SequenceTracker:
         return len(self._sources)
 
     def check(self, parcel: pb.Parcel) -> Decision:
-        """Look at a parcel, and remember it if it is taken."""
+        """Classify a parcel, and record it if it is accepted."""
         key = (parcel.sender, parcel.incarnation, parcel.recipient)
         first, floor = parcel.first, parcel.floor
         if source := self._sources.get(key):
@@ -101,7 +101,7 @@ class SequenceTracker:
             if source.follow(first, parcel.count):
                 return _TAKE_ALL
         else:
-            # What is below was dropped, or received by another who had the recipient's name.
+            # Lower numbers were dropped, or received by an earlier thread of the same name.
             source = self._open(key, min(floor, first))
         return source.check(first, parcel.count, floor, any_order=parcel.flags & OUT_OF_ORDER_OK != 0)
 
@@ -112,6 +112,6 @@ class SequenceTracker:
         return source
 
     def forget_recipient(self, recipient: str) -> None:
-        """A thread of ours has ended: whoever takes its name has received nothing."""
+        """Discard the state of a thread that has ended, so that a successor of the same name starts clean."""
         for key in [key for key in self._sources if key[2] == recipient]:
             del self._sources[key]

@@ -1,4 +1,7 @@
-"""Names of the router's own messages and alarms, and what they stand for."""
+"""Names of the router's signals, drop notices and alarms.
+
+The `skal-` prefix comes from SKAL, the message-passing framework whose routing design the router follows.
+"""
 
 from forebay.pb.router.v1 import router_pb2 as pb
 
@@ -17,7 +20,7 @@ DROP_NO_NETWORK = "skal-drop-no-network"
 DROP_SHUTDOWN = "skal-msg-drop-shutdown"
 DROP_TTL = "skal-drop-ttl"
 DROP_FULL = "skal-drop-full"
-"""No notice, but counted like one: what a router cannot take, since too much waits already."""
+"""Counts messages refused because an outlet is at its limit. The sender gets no notice."""
 
 DROP_NAMES: dict[int, str] = {
     pb.OUTCOME_NO_RECIPIENT: DROP_NO_RECIPIENT,
@@ -25,7 +28,7 @@ DROP_NAMES: dict[int, str] = {
     pb.OUTCOME_SHUTDOWN: DROP_SHUTDOWN,
     pb.OUTCOME_TTL: DROP_TTL,
 }
-"""The notice that a sender gets, by what became of its message."""
+"""The drop notice for each receipt outcome."""
 
 ALARM_DUPLICATE_THREAD = "skal-conflict-duplicate-thread"
 ALARM_BAD_GROUP = "skal-protocol-bad-group"
@@ -39,6 +42,6 @@ ALARM_STALLED = "skal-process-stalled"
 ALARM_LINK_DOWN = "skal-link-down"
 
 DEFAULT_TTL = 4
-"""Routers that a message may pass."""
+"""Number of routers that a message may pass."""
 CONTROL_TTL = 16
-"""The same for signals and receipts: more than any message has passed, since they have to get back."""
+"""TTL of signals and receipts. It is higher because they must get back to the sender."""

@@ -1,4 +1,4 @@
-"""The queue of a thread: internal, then urgent, then regular."""
+"""The input queue of a thread, with three priorities: internal events, urgent messages and regular messages."""
 
 from collections import deque
 from collections.abc import Sequence
@@ -11,46 +11,46 @@ M = TypeVar("M")
 
 @dataclass(frozen=True)
 class QueueLimits:
-    """When senders have to wait, in messages that are not internal."""
+    """Watermarks of a thread's queue, in messages. Events do not count."""
 
     high: int = 4096
-    """From here on the queue is full: it still takes what comes, but its senders are told to wait."""
+    """Length at which senders are paused. The queue still accepts messages that are in flight."""
     low: int = 2048
-    """Below this they may go on."""
+    """Length below which senders resume."""
 
     def __post_init__(self) -> None:
         if not 0 < self.low <= self.high:
-            raise ValueError(f"low is {self.low} and high is {self.high}: give 0 < low <= high")
+            raise ValueError(f"low is {self.low} and high is {self.high}: they must satisfy 0 < low <= high")
 
 
 class ThreadQueue(Generic[I, M]):
-    """Takes everything; tells when it is full, and when not any more. `I` is internal, `M` are messages."""
+    """An unbounded queue with watermarks. `I` is the type of internal events, and `M` that of messages."""
 
     __slots__ = ("_high", "_low", "_regular", "_urgent", "internal")
 
     def __init__(self, limits: QueueLimits) -> None:
         self._high, self._low = limits.high, limits.low
         self.internal: deque[I] = deque()
-        """What goes first."""
+        """Events, which are handled before any message."""
         self._urgent: deque[M] = deque()
         self._regular: deque[M] = deque()
 
     def __len__(self) -> int:
-        """Messages; what is internal does not count."""
+        """Return the number of messages, not counting events."""
         return len(self._urgent) + len(self._regular)
 
     @property
     def full(self) -> bool:
-        """Senders have to wait."""
+        """Whether senders must pause."""
         return len(self._urgent) + len(self._regular) >= self._high
 
     @property
     def low(self) -> bool:
-        """Senders that wait may go on."""
+        """Whether paused senders may resume."""
         return len(self._urgent) + len(self._regular) < self._low
 
     def put_internal(self, item: I) -> None:
-        """Add something internal."""
+        """Add an event."""
         self.internal.append(item)
 
     def put(self, message: M, *, urgent: bool) -> None:
@@ -62,17 +62,17 @@ class ThreadQueue(Generic[I, M]):
         (self._urgent if urgent else self._regular).extend(messages)
 
     def take_internal(self) -> I | None:
-        """The next internal thing, if there is one."""
+        """Remove and return the next event, if any."""
         return self.internal.popleft() if self.internal else None
 
     def take(self) -> M | None:
-        """The next message, if there is one."""
+        """Remove and return the next message, if any."""
         if self._urgent:
             return self._urgent.popleft()
         return self._regular.popleft() if self._regular else None
 
     def clear(self) -> list[M]:
-        """Remove all messages, in the order in which they would have been taken."""
+        """Remove and return all messages, in delivery order."""
         left = [*self._urgent, *self._regular]
         self._urgent.clear()
         self._regular.clear()

@@ -1,1 +1,1 @@
-"""Links to other routers: of the same domain, and of others."""
+"""Links between routers, within a domain and across domains, over gRPC or UDP."""

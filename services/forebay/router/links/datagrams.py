@@ -1,7 +1,7 @@
-"""Messages over UDP: sealed by a key, in fragments, of which those that are lost are asked for again.
+"""The UDP wire format of links: authenticated datagrams, fragmentation, and retransmission on request (NACK).
 
-A caller knocks, and gets a cookie that it has to show from then on, so that nobody who has recorded datagrams can open
-a session by sending them once more. Messages are numbered within a session and handed out in their order.
+The caller sends INIT and receives a cookie that it must include from then on, so replaying recorded datagrams cannot
+open a session. Messages are numbered per session and direction, and are delivered in order.
 """
 
 import hashlib
@@ -15,67 +15,67 @@ from typing import NamedTuple
 MAGIC = b"FR1"
 MAC_BYTES = 16
 FRAGMENT_BYTES = 1200
-"""Of a message in one datagram, which then fits into every network's packets."""
+"""Payload per datagram, small enough for common path MTUs."""
 MAX_FRAGMENTS = 20_000
-"""Of one message: 24 MB."""
+"""Fragments per message, which limits a message to 24 MB."""
 RETAINED_MESSAGES = 64
-"""Messages whose fragments may be asked for again."""
+"""Recent messages that are retained for retransmission."""
 NACK_SECONDS = 0.05
-"""Silence after which lacking fragments are asked for, and asked for again."""
+"""Silence after which missing fragments are requested, and the interval between such requests."""
 SKIP_SECONDS = 3.0
-"""After which a message that lacks fragments is passed over; whoever sent it sends what it said anew."""
+"""Time after which an incomplete message is skipped. The link window then retransmits its contents."""
 MAX_NACKED = 500
-"""Fragments that are asked for at once."""
+"""Fragments requested in one NACK."""
 
 _HEADER = struct.Struct("!3sBBQQIHH")
 
 
 class Kind(IntEnum):
-    """What a datagram is."""
+    """The type of a datagram."""
 
     INIT = 1
-    """Somebody wants to open a session."""
+    """Request to open a session."""
     COOKIE = 2
-    """The answer: what has to be shown from now on."""
+    """Reply to INIT, with the cookie for all later datagrams."""
     DATA = 3
     """A fragment of a message."""
     NACK = 4
-    """Fragments of that message have not come; an empty list: none has."""
+    """List of a message's missing fragments; an empty list means all."""
 
 
 class Datagram(NamedTuple):
-    """One datagram, without its seal."""
+    """A datagram without its MAC."""
 
     kind: Kind
     caller: bool
-    """It is from the one who has opened the session, so that none can be sent back."""
+    """Whether the session's initiator sent it. This prevents reflection."""
     session: int
-    """Number that the caller chose."""
+    """Session ID, chosen by the caller."""
     cookie: int
     sequence: int = 0
-    """Number of the message within the session and its direction, from 1."""
+    """Message number within the session and direction, from 1."""
     position: int = 0
-    """Number of the fragment, from 0."""
+    """Fragment number, from 0."""
     total: int = 0
-    """Fragments of the message."""
+    """Number of fragments in the message."""
     payload: bytes = b""
 
 
 class DatagramCodec:
-    """Seals datagrams by a key that both ends have, and opens them."""
+    """Encodes and verifies datagrams with a keyed BLAKE2b MAC. It does not encrypt them."""
 
     def __init__(self, key: bytes) -> None:
-        """`key` is 1 to 64 octets of a secret."""
+        """`key` is a shared secret of 1 to 64 bytes."""
         self._key = key
 
     def encode(self, datagram: Datagram) -> bytes:
-        """As it is sent."""
+        """Serialize a datagram and append its MAC."""
         kind, caller, *numbers, payload = datagram
         content = _HEADER.pack(MAGIC, kind, caller, *numbers) + payload
         return content + self._mac(content)
 
     def decode(self, data: bytes) -> Datagram | None:
-        """What has come; None when it is not sealed by our key."""
+        """Parse a datagram. Return None if it is malformed or its MAC is wrong."""
         content, mac = data[:-MAC_BYTES], data[-MAC_BYTES:]
         if len(content) < _HEADER.size or not hmac.compare_digest(self._mac(content), mac):
             return None
@@ -90,7 +90,7 @@ class DatagramCodec:
 
 
 class Fragmenter:
-    """One direction of a session, as its sender sees it."""
+    """The sending half of a session."""
 
     def __init__(self, caller: bool, session: int, cookie: int) -> None:
         self._blank = Datagram(Kind.DATA, caller, session, cookie)
@@ -98,7 +98,7 @@ class Fragmenter:
         self._retained: OrderedDict[int, list[Datagram]] = OrderedDict()
 
     def split(self, message: bytes) -> list[Datagram]:
-        """The fragments of a message."""
+        """Split a message into fragments, and retain them for retransmission."""
         payloads = [
             message[position : position + FRAGMENT_BYTES] for position in range(0, len(message), FRAGMENT_BYTES)
         ] or [b""]
@@ -113,7 +113,7 @@ class Fragmenter:
         return fragments
 
     def retransmit(self, nack: Datagram) -> list[Datagram]:
-        """Fragments that the other side has asked for, as far as they are still here."""
+        """Return the fragments that a NACK requests, if they are still retained."""
         retained = self._retained.get(nack.sequence, [])
         indexes = struct.unpack(f"!{len(nack.payload) // 2}H", nack.payload[: len(nack.payload) // 2 * 2])
         return (
@@ -135,10 +135,10 @@ class _Partial:
 
 
 class Reassembler:
-    """One direction of a session, as its receiver sees it."""
+    """The receiving half of a session."""
 
     def __init__(self, caller: bool, session: int, cookie: int) -> None:
-        """`caller` tells whether the other side is the caller."""
+        """`caller` is whether the other side initiated the session."""
         self._blank = Datagram(Kind.NACK, not caller, session, cookie)
         self._expected = 1
         self._highest = 0
@@ -146,7 +146,7 @@ class Reassembler:
         self._complete: dict[int, bytes] = {}
 
     def take(self, fragment: Datagram, now: float) -> list[bytes]:
-        """A fragment has come: the messages whose turn it is then."""
+        """Add a fragment, and return the messages that can now be delivered in order."""
         sequence = fragment.sequence
         if not self._fits(fragment) or sequence in self._complete:
             return []
@@ -174,7 +174,7 @@ class Reassembler:
         return found
 
     def missing(self, now: float) -> list[Datagram]:
-        """What has to be asked for now."""
+        """Return the NACKs that are due."""
         found = []
         for sequence, partial in self._partial.items():
             if now - partial.touched >= NACK_SECONDS:
@@ -185,7 +185,7 @@ class Reassembler:
         return found
 
     def skip(self, now: float) -> list[bytes]:
-        """Pass over what has lacked something for too long: the messages whose turn it is then."""
+        """Skip the next message if it has been incomplete for too long, and return those that can then be delivered."""
         partial = self._partial.get(self._expected)
         if partial is None or now - partial.since < SKIP_SECONDS:
             return []

@@ -1,4 +1,4 @@
-"""Calling other routers, and calling again."""
+"""Outgoing links: connects to other routers, reconnects with backoff, and follows changes of peer addresses."""
 
 import asyncio
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
@@ -29,9 +29,9 @@ from forebay.runtime.status import from_rpc_error
 from forebay.runtime.tasks import Supervisor
 
 HELLO_SECONDS = 5.0
-"""How long a router may take to introduce itself over UDP, or when it is only asked who it is."""
+"""Timeout for the other router's hello, over UDP or in a probe."""
 POLL_SECONDS = 0.2
-"""How often is looked whether a router that has called us is still there, and whether any link is in doubt."""
+"""Interval of the checks for lost incoming links and for redundant links."""
 
 LINK = f"/{pb.DESCRIPTOR.services_by_name['RouterService'].full_name}/Link"
 
@@ -42,21 +42,21 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class LinkDialer:
-    """One link that this router makes, to one of several addresses."""
+    """Maintains one outgoing link, trying its addresses in turn."""
 
     def __init__(
         self, neighbours: NeighbourTable, settings: LinkSettings, clock: Clock, udp: UdpEndpoint | None = None
     ) -> None:
-        """udp: what links over UDP go out by. Raises `AddressError` or `CertificateError`."""
+        """`udp` is the socket for UDP links. Raises `AddressError` or `CertificateError`."""
         self.settings = settings
         self.problem = ""
-        """What keeps the link from being up; empty: it is, or was not tried yet, or there is nothing to link."""
+        """The last connection error; empty if the link is up, untried or unnecessary."""
         self.is_self = False
-        """Its address is this router's own, as that of one of its domain's routers may be."""
+        """Whether the address leads to this router itself, as a peer address may."""
         self.neighbour: Neighbour | None = None
-        """The router that it was linked to last."""
+        """The router that was last linked."""
         self.task: asyncio.Task[None] | None = None
-        """Which calls; None before it does."""
+        """The task that executes `run`, once started."""
         self._neighbours = neighbours
         self._clock = clock
         self._attempt = 0
@@ -70,37 +70,37 @@ class LinkDialer:
         )
         self._channels = [self._channel(address) for address in settings.addresses]
         self._stream: LinkStream | None = None
-        """Which it has made, and is in use."""
+        """The gRPC stream that this dialer opened, while it is in use."""
         self._udp = udp
         self._backoff = Backoff(neighbours.settings.backoff, clock, Random())  # noqa: S311 spreads routers
         self.probe_backoff = Backoff(neighbours.settings.backoff, clock, Random())  # noqa: S311 spreads routers
-        """When to look again whether it has gone astray."""
+        """Schedules the calls of `is_misdirected`."""
 
     def _channel(self, address: str) -> ClientChannel:
         return ClientChannel(f"dns:///{parse_address(address)}", self._certificates, self._options)
 
     @property
     def up(self) -> bool:
-        """Whether the router at the other end is linked, whoever has called."""
+        """Whether the other router is linked, whichever side connected."""
         return self.neighbour is not None and self.neighbour.state is LinkState.UP
 
     @property
     def owns_stream(self) -> bool:
-        """Whether it has made the stream in use."""
+        """Whether this dialer opened the stream in use."""
         return self._stream is not None
 
     @property
     def failed(self) -> bool:
-        """Whether it was tried in vain."""
+        """Whether the link is down after a failed attempt."""
         return not self.up and bool(self.problem)
 
     def leads_to(self, other: Neighbour) -> bool:
-        """Whether it was linked last to that router."""
+        """Return whether `other` is the router that was last linked."""
         neighbour = self.neighbour
         return neighbour is not None and (neighbour.domain, neighbour.router) == (other.domain, other.router)
 
     async def run(self) -> None:
-        """Call, and call again, for ever."""
+        """Connect and reconnect until cancelled."""
         while True:
             await self._until_wanted()
             turn = self._attempt % len(self._channels)
@@ -127,13 +127,13 @@ class LinkDialer:
             channel.renew()
 
     async def _until_wanted(self) -> None:
-        """Wait while the router at the other end is reached already: it may have called us, or be this one."""
+        """Wait while no connection is needed, because the other router has connected or is this router."""
         while self.is_self or self._reached():
             self.problem = ""
             await self._clock.sleep(POLL_SECONDS)
 
     def _reached(self) -> bool:
-        """Whether it is; after the other router was given up, or has begun anew, it is known as another."""
+        """Return whether the other router is linked. It has a new `Neighbour` after a restart or a timeout."""
         other = self.neighbour
         if other is None:
             return False
@@ -143,7 +143,7 @@ class LinkDialer:
     async def _call(self, channel: ClientChannel) -> None:
         with open_call(channel) as call:
             if self.settings.peer and (there := self._known(await self._exchange_hello(call, channel))):
-                # By whichever link: another stream would only end that.
+                # Already linked by another stream, which a new one would only replace.
                 self.neighbour, self.problem = there, ""
                 self._backoff.reset()
                 return
@@ -155,24 +155,24 @@ class LinkDialer:
                         await call.write(request)
             finally:
                 self._stream = None
-            self.problem = "the link was ended"
+            self.problem = "the link was closed"
 
     async def _exchange_hello(self, call: Call, channel: ClientChannel, number: int = 0) -> pb.LinkHello:
-        """Introduce ourselves, and have the other router do so; without a number there is no link yet."""
+        """Send a hello and return the reply. With link number 0, this only identifies the other router."""
         await call.write(pb.LinkRequest(hello=self._neighbours.hello(number, self.settings.cost)))
         hello = (await read(call)).hello
         try:
             self._check(hello)
         except UnavailableError:
-            # Its name may lead to the right one by now, but the connection stays where it is.
+            # The name may resolve to the right router by now, but only a new connection finds that out.
             channel.renew()
             raise
         return hello
 
     async def is_misdirected(self) -> bool:
-        """Whether a link to a peer is better called again: its address, looked up anew, leads to where there is none.
+        """Return whether to reconnect, because the peer's address now resolves to a different router.
 
-        One that carries a link is left alone as long as there is nobody else to be linked instead.
+        A dialer that owns a stream reconnects only if that router is not linked yet.
         """
         hello = await self._probe()
         if hello is None:
@@ -183,7 +183,7 @@ class LinkDialer:
         return linked is None if self.owns_stream else linked is not self.neighbour
 
     async def _probe(self) -> pb.LinkHello | None:
-        """Who is at the address of a peer by now; None when nobody answers, or this router itself."""
+        """Return the hello of the router now at the peer's address, or None if there is none or it is this router."""
         channel = self._channel(self.settings.addresses[0])
         try:
             with translate_cancellation(), open_call(channel) as call:
@@ -195,7 +195,7 @@ class LinkDialer:
             await channel.close()
 
     def redial(self) -> None:
-        """Call anew, over another connection."""
+        """Drop the connection, so that the address is resolved and dialed again."""
         self._channels[0].renew()
         self.neighbour, self.is_self = None, False
         if self._stream:
@@ -203,7 +203,7 @@ class LinkDialer:
 
     async def _call_udp(self, address: str) -> None:
         if self._udp is None:
-            raise UnavailableError("this router has no address for UDP: give the Router listeners.udp with a key")
+            raise UnavailableError("this router has no UDP listener: set the Router's listeners.udp with a key")
         number = self._number()
         session = await self._udp.call(address, number)
         try:
@@ -215,9 +215,11 @@ class LinkDialer:
             async with aclosing(stream.run(aiter(session))) as outgoing:
                 async for request in outgoing:
                     await session.write(request)
-            self.problem = "the link was ended"
+            self.problem = "the link was closed"
         except TimeoutError:
-            raise UnavailableError(f"{address} has not introduced itself over UDP: it may not let us in") from None
+            raise UnavailableError(
+                f"{address} sent no hello over UDP: check that its spec.domains admits this router"
+            ) from None
         finally:
             session.close()
 
@@ -225,32 +227,32 @@ class LinkDialer:
         return int(self._clock.wall() * 1_000_000)
 
     def _known(self, hello: pb.LinkHello) -> Neighbour | None:
-        """The router that has introduced itself, if there is a link to it already."""
+        """Return the neighbour that sent a hello, if it is already linked."""
         known = self._neighbours.find(hello.domain, hello.router)
         return known if known and known.state is LinkState.UP and known.incarnation == hello.incarnation else None
 
     def _check(self, hello: pb.LinkHello) -> None:
-        """Whether a router is of the domain that is wanted. Raises `UnavailableError`."""
+        """Raise `UnavailableError` if the other router is not in the expected domain."""
         settings = self.settings
         if settings.domain and hello.domain != settings.domain:
             raise UnavailableError(
-                f"{', '.join(settings.addresses)}: its router is of domain {hello.domain}, not {settings.domain}: "
-                "give the address of another, or the domain as it is"
+                f"{', '.join(settings.addresses)}: the router there is in domain {hello.domain}, not {settings.domain}: "
+                "correct the address or the domain"
             )
 
     def _linked(self, hello: pb.LinkHello, number: int) -> LinkStream:
-        """The other router has introduced itself, and is the right one."""
+        """Establish the link after a valid hello, and return its stream."""
         settings = self.settings
         hello.link, hello.cost = number, settings.cost
         neighbour = self.neighbour = self._neighbours.open(hello, None, settings.retry)
         neighbour.window.limit = UDP_MAX_FRAMES if settings.udp else MAX_FRAMES
         self.problem = ""
         self._backoff.reset()
-        log.info("linked", link=settings.name, router=hello.router, domain=hello.domain)
+        log.info("link established", link=settings.name, router=hello.router, domain=hello.domain)
         return LinkStream(self._neighbours, neighbour, self._clock)
 
     async def close(self) -> None:
-        """Call no more, and end all connections."""
+        """Stop dialing and close all connections."""
         if self.task:
             self.task.cancel()
             await asyncio.wait([self.task])
@@ -259,11 +261,11 @@ class LinkDialer:
 
 
 async def accept_udp(session: UdpSession, neighbours: NeighbourTable, clock: Clock) -> None:
-    """A link that another router has made over UDP, to its end."""
+    """Serve an incoming UDP link until it ends."""
     try:
         async with asyncio.timeout(HELLO_SECONDS):
             hello = await read_hello(session)
-        # Whoever has the key has no certificate.
+        # A UDP caller is authenticated by the key alone, so it has no principals.
         neighbour = neighbours.open(hello, ())
         neighbour.window.limit = UDP_MAX_FRAMES
         stream = LinkStream(neighbours, neighbour, clock)
@@ -271,13 +273,13 @@ async def accept_udp(session: UdpSession, neighbours: NeighbourTable, clock: Clo
         async for request in stream.run(aiter(session)):
             await session.write(request)
     except (ServiceError, TimeoutError, DecodeError) as error:
-        log.warning("a link over UDP has ended", peer=str(session.address), problem=str(error))
+        log.warning("UDP link closed", peer=str(session.address), problem=str(error))
     finally:
         session.close()
 
 
 class DialerSet:
-    """By name. Those whose settings stay the same are left alone when others change."""
+    """The dialers of all configured links, by name. A dialer whose settings are unchanged keeps running."""
 
     def __init__(self, neighbours: NeighbourTable, clock: Clock, tasks: Supervisor) -> None:
         self._neighbours = neighbours
@@ -291,13 +293,13 @@ class DialerSet:
 
     @property
     def suspended(self) -> Sequence[LinkSettings]:
-        """Links that are not to be made."""
+        """The links that are configured but suspended."""
         return self._suspended
 
     async def configure(
         self, wanted: Sequence[LinkSettings], udp: UdpEndpoint | None, *, rebound: bool = False
     ) -> None:
-        """Make what is new, end what is not wanted any more. anew: links over UDP are made again, by another endpoint.
+        """Start and stop dialers to match `wanted`. With `rebound`, restart UDP links on the new socket.
 
         Raises `AddressError` or `CertificateError`.
         """
@@ -317,7 +319,7 @@ class DialerSet:
         dialer.task = self._tasks.spawn(f"link {settings.name}", dialer.run, self._neighbours.settings.backoff)
 
     async def _stop(self, dialer: LinkDialer, wanted: Iterable[LinkSettings]) -> None:
-        """End a link. What waits for a router that another link leads to, or will when it is made anew, waits on."""
+        """Stop a dialer. Its neighbour's queue survives if another or a recreated link leads to the same router."""
         await dialer.close()
         other, ended = dialer.neighbour, dialer.settings
         is_recreated = any(each.name == ended.name or {*each.addresses} & {*ended.addresses} for each in wanted)
@@ -325,14 +327,14 @@ class DialerSet:
             self._neighbours.dismiss(other)
 
     async def probe_loop(self) -> None:
-        """Have links to peers that may have gone astray look where their names lead by now, for ever.
+        """Probe redundant peer links until cancelled, and redial those whose address now resolves elsewhere.
 
-        A name may lead for a while to an address that another router has by now, and a connection stays where it is.
+        A DNS name can briefly point to an IP address that another router has taken over, and a connection stays there.
         """
         while True:
             await self._clock.sleep(POLL_SECONDS)
-            # One after the other: when the first has gone elsewhere, the second is in no doubt. Those that carry
-            # nothing come first: nothing is cut when they go.
+            # Probe one at a time, because redialing one resolves the redundancy of the other. Dialers without a
+            # stream go first, because redialing them interrupts nothing.
             for dialer in sorted(self, key=lambda each: each.owns_stream):
                 if not self._is_redundant(dialer):
                     dialer.probe_backoff.reset()
@@ -342,7 +344,7 @@ class DialerSet:
                         dialer.redial()
 
     def _is_redundant(self, dialer: LinkDialer) -> bool:
-        """Whether it leads to where no link is needed: to this router itself, or to where another to a peer leads."""
+        """Return whether a dialer leads to this router itself, or to the same peer as another dialer."""
         if dialer.is_self:
             return True
         other = dialer.neighbour if dialer.settings.peer and dialer.up else None
@@ -350,14 +352,14 @@ class DialerSet:
         return other is not None and any(each.leads_to(other) for each in rivals)
 
     async def close(self) -> None:
-        """End all links."""
+        """Close all links."""
         for name in list(self._dialers):
             await self._dialers.pop(name).close()
 
 
 @contextmanager
 def open_call(channel: ClientChannel) -> Iterator[Call]:
-    """A stream to whoever is there, which ends with this."""
+    """Open a `Link` stream, and cancel it when the context ends."""
     make = channel.get().stream_stream(LINK, pb.LinkRequest.SerializeToString, pb.LinkRequest.FromString)
     call: Call = make()
     try:
@@ -367,23 +369,23 @@ def open_call(channel: ClientChannel) -> Iterator[Call]:
 
 
 async def incoming(call: Call) -> AsyncIterator[pb.LinkRequest]:
-    """What comes. Raises `AioRpcError` at its end."""
+    """Yield incoming messages. Raises `AioRpcError` when the stream ends."""
     while True:
         yield await read(call)
 
 
 async def read(call: Call) -> pb.LinkRequest:
-    """What comes next. Raises `AioRpcError` when nothing does."""
+    """Return the next message. Raises `AioRpcError` if the stream has ended."""
     message: Any = await call.read()
     if message is grpc.aio.EOF:
-        raise failed("the other router has ended the link")
+        raise failed("the other router closed the link")
     request: pb.LinkRequest = message
     return request
 
 
 @contextmanager
 def translate_cancellation() -> Iterator[None]:
-    """A stream that was cancelled on our side has failed; for gRPC, and its caller, it would be cancelled."""
+    """Turn the local cancellation of a stream into an error, so that it does not cancel the calling task."""
     try:
         with cut_off(lambda: AlreadyExistsError("another link to the same router is in use")):
             yield

@@ -1,4 +1,4 @@
-"""One Link stream, of whichever side: what comes goes to the neighbour, and what that has to tell goes out."""
+"""Runs one `Link` stream, on either side and over either transport."""
 
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator
@@ -9,10 +9,13 @@ from forebay.runtime.clock import Clock
 
 
 class LinkStream:
-    """Requests and responses are alike on the wire, and are both taken for requests here."""
+    """Passes incoming messages to a `Neighbour`, and yields its outgoing ones.
+
+    Requests and responses have the same encoding, so both are handled as `LinkRequest`.
+    """
 
     def __init__(self, neighbours: NeighbourTable, neighbour: Neighbour, clock: Clock) -> None:
-        """The neighbour has been opened for this stream."""
+        """`neighbour` must just have been opened for this stream."""
         self._neighbours = neighbours
         self._neighbour = neighbour
         self._link = neighbour.link
@@ -23,12 +26,12 @@ class LinkStream:
         neighbour.end = self.end
 
     def end(self) -> None:
-        """Another stream takes its place, or nothing comes any more."""
+        """End the stream, because it was replaced or has timed out."""
         self._ended = True
         self._wakeup.set()
 
     async def run(self, incoming: AsyncIterator[pb.LinkRequest]) -> AsyncGenerator[pb.LinkRequest, None]:
-        """What has to go out, until either side ends the stream. Raises what reading raises."""
+        """Yield outgoing messages until either side ends the stream. Errors of `incoming` propagate."""
         neighbour, clock = self._neighbour, self._clock
         reading = asyncio.ensure_future(self._read(incoming))
         reading.add_done_callback(lambda _: self._wakeup.set())

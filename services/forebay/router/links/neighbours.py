@@ -1,4 +1,4 @@
-"""Another router: what it has told us, and what is to be told to it."""
+"""State of all linked routers, and the exchange of threads, routes, alarms and messages with them."""
 
 import enum
 import secrets
@@ -20,7 +20,7 @@ from forebay.router.switch import Switch
 from forebay.runtime.errors import AlreadyExistsError, FieldViolation, InvalidArgumentError, PermissionDeniedError
 
 ITSELF = "ITSELF"
-"""Reason of the refusal when a router has called its own address."""
+"""Error reason when a router has dialed its own address."""
 
 
 log = structlog.stdlib.get_logger(__name__)
@@ -30,33 +30,33 @@ Key = tuple[str, str]
 
 
 class LinkState(enum.Enum):
-    """Whether it can be reached."""
+    """The reachability of a neighbour."""
 
     UP = "up"
     SUSPECT = "suspect"
-    """Its stream is gone; another may come soon. What is for it waits."""
+    """The stream was lost. Messages are queued in case a new one arrives soon."""
     DOWN = "down"
 
 
 class Neighbour:
-    """A router that there is a link to, over as many streams as it takes. No I/O."""
+    """A linked router. Its queues outlive individual streams. No I/O."""
 
     def __init__(self, neighbours: "NeighbourTable", hello: pb.LinkHello, outlet: Outlet, retry: RetrySettings) -> None:
         self.router = hello.router
         self.domain = hello.domain
         self.incarnation = hello.incarnation
         self.inside = hello.domain == neighbours.domain
-        """It is of our domain."""
+        """Whether it is a peer, i.e. in this router's domain."""
         self.outlet = outlet
         self.state = LinkState.DOWN
         self.link = 0
-        """Number of the stream in use."""
+        """Link number of the stream in use."""
         self.cost = hello.cost
         self.last_heard = 0.0
         self.wanted = True
-        """It has called, or a link of ours leads to it; False once none of ours does any more."""
+        """False once the last outgoing link to it is removed. Its loss then raises no alarm."""
         self.lost_at = 0.0
-        """When the last stream was lost, by the monotonic clock."""
+        """Monotonic time at which the last stream was lost."""
         self.end: Callable[[], None] = lambda: None
         """Ends the stream in use."""
         self.window = LinkWindow(retry, secrets.randbits(63))
@@ -72,10 +72,10 @@ class Neighbour:
     def __repr__(self) -> str:
         return f"<Neighbour {self.router}@{self.domain} {self.state.value}>"
 
-    # What is told to it.
+    # Sending.
 
     def begin(self, link: int, now: float) -> None:
-        """There is a new stream: tell everything, and send again what was on its way."""
+        """Switch to a new stream, and retransmit all unacknowledged frames."""
         self.link, self.last_heard, self.state = link, now, LinkState.UP
         self._retransmit = self.window.retransmit(now)
         self._threads = pb.ThreadChanges()
@@ -84,29 +84,29 @@ class Neighbour:
         self.outlet.wake()
 
     def send_threads(self, entries: list[ThreadRecord], groups: list[str]) -> None:
-        """All threads and groups of ours."""
+        """Queue the complete list of local threads and groups."""
         self._threads = pb.ThreadChanges(added=map(thread_entry, entries), complete=True, groups_added=groups)
         self.outlet.wake()
 
     def send_routes(self, routes: list[pb.Route]) -> None:
-        """All ways that we offer."""
+        """Queue the complete list of advertised routes."""
         self._routes = pb.RouteChanges(routes=routes)
         self.outlet.wake()
 
     def send_alarm(self, alarm: pb.Alarm) -> None:
-        """An alarm has changed."""
+        """Queue a change of an alarm."""
         copy = pb.Alarm()
         copy.CopyFrom(alarm)
         self._alarms.append(copy)
         self.outlet.wake()
 
     def thread_added(self, entry: ThreadRecord) -> None:
-        """A thread of ours has begun."""
+        """Queue the announcement of a new local thread."""
         self._threads.added.append(thread_entry(entry))
         self.outlet.wake()
 
     def thread_removed(self, name: str) -> None:
-        """A thread of ours has ended."""
+        """Queue the announcement that a local thread has ended."""
         added = [entry for entry in self._threads.added if entry.name != name]
         if len(added) < len(self._threads.added):
             del self._threads.added[:]
@@ -115,7 +115,7 @@ class Neighbour:
         self.outlet.wake()
 
     def group_changed(self, group: str, *, here: bool) -> None:
-        """A group has its first member with us, or none any more. The latest word counts."""
+        """Queue a change of local group membership, replacing any queued change of that group."""
         for names in (self._threads.groups_added, self._threads.groups_removed):
             if group in names:
                 names.remove(group)
@@ -123,7 +123,7 @@ class Neighbour:
         self.outlet.wake()
 
     def take(self, now: float) -> pb.LinkRequest | None:
-        """The next message to it; None when there is nothing."""
+        """Return the next message to send, or None."""
         frame = self._retransmit.pop(0) if self._retransmit else self._frame(now)
         received = self.window.received
         if frame is None and not self._beat and received == self._acknowledged:
@@ -136,7 +136,7 @@ class Neighbour:
         return request
 
     def _frame(self, now: float) -> Frame | None:
-        """What is new."""
+        """Build a frame from the queued data, if there is any and the window is open."""
         if self.window.full:
             return None
         freight = self.outlet.take()
@@ -147,17 +147,17 @@ class Neighbour:
         self._threads, self._routes, self._alarms = pb.ThreadChanges(), None, []
         return self.window.send(request, now)
 
-    # What it tells.
+    # Receiving.
 
     def handle(self, request: pb.LinkRequest | pb.LinkResponse, now: float) -> None:
-        """A message of its."""
+        """Handle a message from the neighbour."""
         self.last_heard = now
         self.window.acknowledge(request.received)
         if not request.number:
             return
         if self.window.accept(request):
             self._learn(request)
-        # What has come before was not known to have: it is acknowledged once more.
+        # Acknowledge duplicates too, because the earlier acknowledgement may have been lost.
         self._acknowledged = -1
         self.outlet.wake()
 
@@ -173,20 +173,20 @@ class Neighbour:
             neighbours.learn_freight(self, request.freight)
 
     def tick(self, now: float) -> None:
-        """Send again what was lost on the way."""
+        """Queue overdue frames for retransmission."""
         if not self._retransmit and (again := self.window.overdue(now)):
             self._retransmit = again
             self.outlet.wake()
 
     def beat(self) -> None:
-        """A sign of life is due, unless something was written since the last time."""
+        """Queue a heartbeat, unless something was sent since the last call."""
         if not self._wrote:
             self._beat = True
             self.outlet.wake()
         self._wrote = False
 
     def take_undelivered(self) -> list[pb.Freight]:
-        """What was on its way, or waited to be, when the router was given up."""
+        """Remove and return all unacknowledged and unsent freight."""
         undelivered = self.window.abandon()
         self._retransmit = []
         while (freight := self.outlet.take()) is not None:
@@ -195,7 +195,7 @@ class Neighbour:
 
 
 def thread_entry(entry: ThreadRecord) -> pb.ThreadEntry:
-    """A thread as it is told."""
+    """Convert a thread record to its wire form."""
     return pb.ThreadEntry(
         name=entry.name, incarnation=entry.incarnation, since_ms=entry.since_ms, process=entry.process
     )
@@ -204,9 +204,10 @@ def thread_entry(entry: ThreadRecord) -> pb.ThreadEntry:
 def check_hello(
     hello: pb.LinkHello, ours: pb.LinkHello, principals: Iterable[str] | None, settings: LinksSettings
 ) -> None:
-    """See that the router of `hello` may link to ours. principals: names in its certificate; None: we have called.
+    """Check that the router that sent `hello` may link to this one.
 
-    Raises `InvalidArgumentError`, `AlreadyExistsError` or `PermissionDeniedError`.
+    `principals` are the names in its certificate, or None for an outgoing link. Raises `InvalidArgumentError`,
+    `AlreadyExistsError` or `PermissionDeniedError`.
     """
     try:
         check_name("router", hello.router)
@@ -222,23 +223,23 @@ def check_hello(
     if principals is not None and not settings.admits(tuple(principals), hello.domain):
         raise PermissionDeniedError(
             f"{', '.join(principals) or 'a router without a certificate'} may not link for domain {hello.domain}: "
-            "add a rule to the access list of links"
+            "add a rule to the Router's spec.domains"
         )
 
 
 class ThreadEvictor(Protocol):
-    """Who has the threads of this router."""
+    """Removes local threads that lose their name to a thread at another router."""
 
     def evict(self, entry: ThreadRecord, problem: str | None) -> None:
-        """A thread of ours has to give its name up; without a problem it has only moved."""
+        """Remove a local thread. Without a `problem`, it has only moved to the other router."""
         ...
 
 
 class NeighbourTable:
-    """Learns from links, and has the switch use it. No I/O."""
+    """Tracks all neighbours, and applies their updates to the switch. No I/O."""
 
     def __init__(self, switch: Switch, settings: LinksSettings, evictor: ThreadEvictor, incarnation: int) -> None:
-        """`incarnation` is a number that this router chose when it began."""
+        """`incarnation` is the random ID that this router chose at startup."""
         self.domain = switch.settings.domain
         self.settings = settings
         self.incarnation = incarnation
@@ -255,11 +256,11 @@ class NeighbourTable:
         return iter(list(self._known.values()))
 
     def find(self, domain: str, router: str) -> Neighbour | None:
-        """The router of a domain and name, unless it is not known, or was given up."""
+        """Return a neighbour, or None if it is unknown or was abandoned."""
         return self._known.get((domain, router))
 
     def hello(self, link: int, cost: int) -> pb.LinkHello:
-        """How this router introduces itself."""
+        """Return this router's hello."""
         settings = self._switch.settings
         return pb.LinkHello(
             router=settings.router, domain=self.domain, incarnation=self.incarnation, link=link, cost=cost
@@ -270,10 +271,10 @@ class NeighbourTable:
     def open(
         self, hello: pb.LinkHello, principals: Iterable[str] | None, retry: RetrySettings | None = None
     ) -> Neighbour:
-        """There is a stream to a router. principals: names in its certificate, where it has called; None: we did.
+        """Attach a new stream to its neighbour, creating the neighbour if needed.
 
-        retry: how losses are made up for, where that is not as on all links. Raises `InvalidArgumentError`,
-        `PermissionDeniedError`, or `AlreadyExistsError` where a later stream is in use.
+        For `principals` and errors, see `check_hello`. `retry` overrides the default retry settings. Also raises
+        `AlreadyExistsError` if a later stream is in use.
         """
         self.check(hello, principals)
         key = (hello.domain, hello.router)
@@ -295,7 +296,7 @@ class NeighbourTable:
         return neighbour
 
     def check(self, hello: pb.LinkHello, principals: Iterable[str] | None) -> None:
-        """Whether a router may link, as `open` has it, which see."""
+        """Check a hello without opening a link; see `check_hello`."""
         check_hello(hello, self.hello(0, 0), principals, self.settings)
 
     def _begin(self, neighbour: Neighbour, hello: pb.LinkHello) -> None:
@@ -313,7 +314,7 @@ class NeighbourTable:
         self._select_routes(neighbour)
 
     def _send_state(self, neighbour: Neighbour) -> None:
-        """What a router of our domain has to know of our threads."""
+        """Send all local threads, groups and alarms to a peer, and subscribe it to changes."""
         switch = self._switch
         switch.observers.add(neighbour)
         ours = [entry for entry in switch.registry.entries.values() if entry.outlet in switch.outlets]
@@ -322,7 +323,7 @@ class NeighbourTable:
             neighbour.send_alarm(alarm)
 
     def lost(self, neighbour: Neighbour, link: int) -> None:
-        """A stream has ended. Unless there is a later one, the router may be gone."""
+        """Mark a neighbour as suspect when its stream ends, unless a later stream has replaced it."""
         if neighbour.link != link or neighbour.state is not LinkState.UP:
             return
         neighbour.state = LinkState.SUSPECT
@@ -331,9 +332,9 @@ class NeighbourTable:
         self._select_routes()
 
     def dismiss(self, neighbour: Neighbour) -> None:
-        """No link of ours wants a router any more: it is given up, unless it is linked all the same: it has called.
+        """Abandon a neighbour whose last outgoing link was removed, unless it is still linked.
 
-        That it is down, or will be, alarms nobody.
+        Raise no alarm for it.
         """
         known = self.find(neighbour.domain, neighbour.router)
         if known and known.state is LinkState.UP:
@@ -344,7 +345,7 @@ class NeighbourTable:
         self._switch.alarms.clear_if_raised(ALARM_LINK_DOWN, f"{neighbour.router}@{neighbour.domain}")
 
     def _abandon(self, neighbour: Neighbour) -> None:
-        """A router is gone: what was for it goes another way, or is dropped."""
+        """Remove a neighbour, and reroute or drop its undelivered messages."""
         switch = self._switch
         neighbour.state = LinkState.DOWN
         neighbour.end()
@@ -359,15 +360,15 @@ class NeighbourTable:
         self._select_routes()
         for freight in neighbour.take_undelivered():
             for parcel in freight.parcels:
-                parcel.ttl += 1  # this router is passed once, whatever it tries
+                parcel.ttl += 1  # rerouting must not count this router twice
             switch.parcels(freight.parcels, None)
             switch.receipts(freight.receipts)
         switch.release(neighbour.outlet.close())
 
-    # What routers tell.
+    # Updates from other routers.
 
     def learn_threads(self, neighbour: Neighbour, changes: pb.ThreadChanges) -> None:
-        """Threads and groups of another router of our domain."""
+        """Apply a peer's changes of threads and groups."""
         switch, outlet = self._switch, neighbour.outlet
         if changes.complete:
             named = {entry.name for entry in changes.added}
@@ -395,7 +396,7 @@ class NeighbourTable:
         switch.learn_thread(entry)
 
     def _yields(self, ours: ThreadRecord, theirs: ThreadRecord) -> bool:
-        """Whether a thread of ours gives its name up to one of another router: the older stays."""
+        """Resolve a name conflict in favour of the older thread, and return whether the local thread lost."""
         if ours.incarnation == theirs.incarnation:
             self._evictor.evict(ours, None)
             return True
@@ -408,7 +409,7 @@ class NeighbourTable:
         return True
 
     def learn_routes(self, neighbour: Neighbour, routes: Iterable[pb.Route]) -> None:
-        """Ways that another router offers."""
+        """Replace the routes that a neighbour advertises."""
         if neighbour.inside:
             self._table.inside(neighbour, routes)
         else:
@@ -416,7 +417,7 @@ class NeighbourTable:
         self._select_routes()
 
     def _select_routes(self, newcomer: Neighbour | None = None) -> None:
-        """Take the best ways, and tell all others when they have changed; a newcomer in any case."""
+        """Select the best routes. Advertise them to all neighbours if they changed, and always to `newcomer`."""
         best = self._table.best(each for each in self._known.values() if each.state is LinkState.UP)
         changed = best != self._best
         self._best = best
@@ -426,7 +427,7 @@ class NeighbourTable:
                 neighbour.send_routes(advertised_routes(best, neighbour.domain, inside=neighbour.inside))
 
     def learn_alarms(self, alarms: Iterable[pb.Alarm]) -> None:
-        """Alarms of another router of our domain. They are told to no third: all routers of a domain are linked."""
+        """Apply a peer's alarms. They are not forwarded, because the routers of a domain form a full mesh."""
         self._learning = True
         try:
             for alarm in alarms:
@@ -441,11 +442,11 @@ class NeighbourTable:
                     neighbour.send_alarm(alarm)
 
     def learn_freight(self, neighbour: Neighbour, freight: pb.Freight) -> None:
-        """Messages and what belongs to them."""
+        """Forward the parcels, signals, receipts and crash notices that a neighbour sent."""
         switch, outlet = self._switch, neighbour.outlet
         parcels = freight.parcels
         if not neighbour.inside:
-            # Nobody speaks for our own threads but their processes.
+            # Another domain may not send on behalf of this domain's threads.
             foreign = [parcel for parcel in parcels if split(parcel.sender)[1] != self.domain]
             switch.parcels(foreign, outlet)
         else:
@@ -455,19 +456,19 @@ class NeighbourTable:
         for obituary in freight.obituaries:
             switch.obituary(obituary, outlet)
 
-    # Time.
+    # Timers.
 
     def tick(self) -> None:
-        """Send again what was lost, and give up those that are gone. To be called several times a second."""
+        """Retransmit overdue frames and abandon unreachable neighbours. Call several times per second."""
         now = self._switch.clock.monotonic()
         for neighbour in self:
             retry = neighbour.window.retry
             if neighbour.state is LinkState.SUSPECT and now - neighbour.lost_at > retry.attempts * retry.interval:
-                self._declare_down(neighbour, "there is no link to it any more")
+                self._declare_down(neighbour, "the link was lost and not restored in time")
             elif neighbour.state is LinkState.UP:
                 neighbour.tick(now)
                 if neighbour.window.exhausted:
-                    self._declare_down(neighbour, f"it has not acknowledged what was sent {retry.attempts} times")
+                    self._declare_down(neighbour, f"no acknowledgement after {retry.attempts} attempts")
 
     def _declare_down(self, neighbour: Neighbour, problem: str) -> None:
         if neighbour.wanted:
@@ -476,7 +477,7 @@ class NeighbourTable:
         self._abandon(neighbour)
 
     def beat(self) -> None:
-        """Once every heartbeat: give signs of life, and look for streams that give none."""
+        """Send heartbeats and end silent streams. Call once per heartbeat interval."""
         now, heartbeat = self._switch.clock.monotonic(), self._switch.settings.heartbeat
         late = max(0.0, now - self._last_heartbeat - heartbeat)
         self._last_heartbeat = now
@@ -489,7 +490,7 @@ class NeighbourTable:
                     neighbour.beat()
 
     def routes(self) -> list[pb.Route]:
-        """The ways in use."""
+        """Return the selected routes."""
         return [
             pb.Route(domain=domain, path=route.path, cost=route.cost) for domain, route in sorted(self._best.items())
         ]

@@ -1,4 +1,4 @@
-"""Ways to other domains: the cheapest that is up, without loops, by the paths that routers tell each other."""
+"""Path-vector routing between domains: selects the cheapest loop-free route that is up."""
 
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass
@@ -9,54 +9,54 @@ from forebay.pb.router.v1 import router_pb2 as pb
 L = TypeVar("L", bound=Hashable)
 
 MAX_PATH_LENGTH = 32
-"""Domains on a way."""
+"""Maximum number of domains on a route."""
 PEER_COST = 1
-"""What a way over another router of the domain costs more than one of our own."""
+"""Extra cost of a route through another router of this domain."""
 
 
 @dataclass(frozen=True, slots=True)
 class RouteEntry(Generic[L]):
-    """One way to a domain."""
+    """One route to a domain."""
 
     link: L
-    """The link that it begins with."""
+    """The first hop."""
     path: tuple[str, ...]
-    """Domains on it, the next one first and the goal last."""
+    """The domains on the route, from the next one to the destination."""
     cost: int
     outside: bool
-    """The link leads out of our domain; otherwise to another router of it."""
+    """Whether the first hop leaves this domain."""
 
 
 class RouteTable(Generic[L]):
-    """What each link offers, and what is best of it."""
+    """The routes that each link advertises."""
 
     def __init__(self, domain: str) -> None:
-        """`domain` is ours."""
+        """`domain` is this router's domain."""
         self._domain = domain
         self._offers: dict[L, list[RouteEntry[L]]] = {}
 
     def outside(self, link: L, domain: str, cost: int, routes: Iterable[pb.Route]) -> None:
-        """A link to a router of another domain, and the ways that this tells of."""
+        """Set the routes through a link to another domain: that domain itself, and those that it advertises."""
         direct: RouteEntry[L] = RouteEntry(link, (domain,), cost, outside=True)
         onward = [RouteEntry(link, (domain, *route.path), cost + route.cost, outside=True) for route in routes]
         self._offers[link] = [direct, *filter(self._usable, onward)]
 
     def inside(self, link: L, routes: Iterable[pb.Route]) -> None:
-        """A link to a router of our domain, and the ways that its own links offer."""
+        """Set the routes that a peer advertises."""
         entries = (RouteEntry(link, tuple(route.path), route.cost + PEER_COST, outside=False) for route in routes)
         self._offers[link] = list(filter(self._usable, entries))
 
     def _usable(self, entry: RouteEntry[L]) -> bool:
-        """It does not come back to us, nor to itself, and is not absurd."""
+        """Return whether a route is free of loops and within the length limit."""
         path = entry.path
         return 0 < len(path) <= MAX_PATH_LENGTH and self._domain not in path and len(set(path)) == len(path)
 
     def remove(self, link: L) -> None:
-        """The link is not there any more."""
+        """Remove the routes of a link."""
         self._offers.pop(link, None)
 
     def best(self, up: Iterable[L]) -> dict[str, RouteEntry[L]]:
-        """The best way to each domain: over a link that is up if there is any, then the cheapest, then the shortest."""
+        """Return the best route to each domain, preferring links that are up, then low cost, then short paths."""
         live = set(up)
         found: dict[str, tuple[tuple[bool, int, int], RouteEntry[L]]] = {}
         for entries in self._offers.values():
@@ -69,7 +69,7 @@ class RouteTable(Generic[L]):
 
 
 def advertised_routes(best: dict[str, RouteEntry[L]], domain: str, *, inside: bool) -> list[pb.Route]:
-    """What to tell a router of that domain. Those of our own domain are told of our own links alone."""
+    """Return the routes to advertise to a router of `domain`. Peers get only those that leave the domain from here."""
     return [
         pb.Route(domain=destination, path=entry.path, cost=entry.cost)
         for destination, entry in sorted(best.items())

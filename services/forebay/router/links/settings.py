@@ -1,4 +1,4 @@
-"""How links are to be."""
+"""Settings of a router's links, and the rules for which routers may link."""
 
 import re
 from collections.abc import Sequence
@@ -15,64 +15,66 @@ ROUTER_SERVICE = re.compile(r"(?P<name>[a-z0-9-]+-router)(\.(?P<namespace>[a-z0-
 
 @dataclass(frozen=True)
 class LinkSettings:
-    """A link that this router makes."""
+    """Settings of one outgoing link."""
 
     name: str
-    """Name of the link, for people."""
+    """Display name."""
     addresses: Sequence[str]
-    """`host:port` of routers, that are tried in turn."""
+    """`host:port` of the routers to try in turn."""
     udp: bool = False
-    """Over UDP, sealed by the key of all links, instead of gRPC: for networks that lose and delay much."""
+    """Use UDP with the shared key instead of gRPC, for networks with high loss and latency."""
     cost: int = 1
-    """The way to a domain with the lowest sum of costs is taken."""
+    """The route with the lowest total cost is used."""
     domain: str = ""
-    """That the other router has to be of; empty: whichever."""
+    """The domain that the other router must be in; empty for any."""
     retry: RetrySettings | None = None
-    """How this link makes up for what is lost; None: as all do."""
+    """Overrides `LinksSettings.retry`."""
     server_name: str = ""
-    """Name that the certificate of the other router has to have; empty: the host of its address."""
+    """Name expected in the other router's certificate; defaults to the host of its address."""
     peer: bool = False
-    """It is to a router of the same domain."""
+    """Whether the other router is in the same domain."""
     suspended: bool = False
-    """It is not made."""
+    """Whether the link is disabled."""
 
 
 @dataclass(frozen=True)
 class DomainRule:
-    """Routers of which domain are let in."""
+    """The principals that may link on behalf of a domain."""
 
     domain: str
-    """Glob of the domain's name."""
+    """Glob for the domain name."""
     principals: Sequence[str]
-    """Globs of the names in the certificates of its routers."""
+    """Globs for the names in the routers' certificates."""
 
 
 @dataclass(frozen=True)
 class LinksSettings:
-    """All links of a router."""
+    """Settings of all links of a router."""
 
     peers: Sequence[str] = ()
-    """`host:port` of the other routers of the domain; its own address may be among them."""
+    """`host:port` of the domain's routers, possibly including this one."""
     links: Sequence[LinkSettings] = ()
     """Links to routers of other domains."""
     tls: Path | None = None
-    """Folder with tls.crt, tls.key and ca.crt; None: plain text."""
+    """Directory with tls.crt, tls.key and ca.crt; None for plain text."""
     server_name: str = ""
-    """Name that the certificates of the domain's other routers have to have; empty: the hosts of their addresses."""
+    """Name expected in the certificates of peers; defaults to the hosts of their addresses."""
     udp_listen: str = ""
-    """`host:port` where other routers may link over UDP, and from where this one does; empty: nowhere."""
+    """`host:port` of the socket for incoming and outgoing UDP links; empty for none."""
     key: bytes = field(default=b"", repr=False)
-    """Secret of up to 64 octets that seals links over UDP; all routers that link so have the same."""
+    """Shared secret of up to 64 bytes that authenticates UDP links."""
     access: Sequence[DomainRule] = ()
-    """Who may link; empty: every router whose certificate is good."""
+    """Rules for incoming links. If empty, any router with a valid certificate may link."""
     retry: RetrySettings = field(default_factory=RetrySettings)
-    """How links make up for what is lost. The product of both is also how long a link that was lost is waited for
-    before what waits for it is dropped."""
+    """Default retry settings.
+
+    `attempts` times `interval` is also the time to wait for a lost link before its messages are rerouted or dropped.
+    """
     backoff: BackoffSettings = field(default_factory=lambda: BackoffSettings(0.2, 5.0))
-    """Waits between tries to link."""
+    """Delays between connection attempts."""
 
     def wanted(self, domain: str) -> list[LinkSettings]:
-        """All links that a router of a domain makes, those to its peers among them."""
+        """Return all outgoing links of a router in `domain`, including those to its peers."""
         peers = [
             LinkSettings(
                 f"peer {address}", [address], domain=domain, server_name=self._certificate_name(address), peer=True
@@ -90,7 +92,7 @@ class LinksSettings:
         return f"{service['name']}.{service['namespace'] or own_namespace}"
 
     def admits(self, principals: Sequence[str], domain: str) -> bool:
-        """Whether a router of a domain with one of these certificate names may link."""
+        """Return whether a router with these certificate names may link on behalf of a domain."""
         return not self.access or any(
             fnmatchcase(domain, rule.domain)
             and any(fnmatchcase(name, pattern) for name in principals or ("",) for pattern in rule.principals)

@@ -1,4 +1,4 @@
-"""Links over UDP: one socket for all of them."""
+"""The UDP transport of links: one socket that carries the sessions with all other routers."""
 
 import asyncio
 import secrets
@@ -18,19 +18,19 @@ from forebay.runtime.errors import UnavailableError
 
 MAX_SESSIONS = 1000
 MAX_COOKIES = 1000
-"""Callers that have a cookie and no session yet."""
+"""Cookies issued to callers that have not opened their session yet."""
 MAX_QUEUED = 1000
-"""Messages of a session that have come and were not read; beyond it the session ends."""
+"""Unread messages above which a session is closed."""
 INIT_SECONDS = 0.2
 INIT_ATTEMPTS = 10
-"""How often is knocked before the other router counts as away."""
+"""INIT datagrams sent before the other router counts as unreachable."""
 POLL_SECONDS = 0.025
-"""How often is looked for lacking fragments."""
+"""Interval of the checks for missing fragments."""
 BURST = 32
-"""Datagrams that are sent at once; others have their turn before the next, so that no buffer runs over."""
+"""Datagrams sent without a pause, so that socket buffers do not overflow."""
 BURST_SECONDS = 0.001
 UDP_MAX_FRAMES = 16
-"""Frames of a link that may be on their way."""
+"""Window size of a UDP link."""
 
 Address = tuple[Any, ...]
 
@@ -38,10 +38,10 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class UdpSession:
-    """Messages to and from one other router, in their order."""
+    """An ordered message stream to and from one router."""
 
     def __init__(self, endpoint: "UdpEndpoint", address: Address, caller: bool, number: int, cookie: int) -> None:
-        """caller: whether we have opened it."""
+        """`caller` is whether this side opened the session."""
         self.address = address
         self.key = (number, cookie)
         self._endpoint = endpoint
@@ -50,7 +50,7 @@ class UdpSession:
         self._incoming: asyncio.Queue[bytes | None] = asyncio.Queue(MAX_QUEUED)
 
     async def write(self, request: pb.LinkRequest) -> None:
-        """Send a message; it may be lost all the same."""
+        """Send a message. Delivery is not guaranteed."""
         fragments = self._fragmenter.split(request.SerializeToString())
         for position in range(0, len(fragments), BURST):
             if position:
@@ -58,12 +58,12 @@ class UdpSession:
             self._endpoint.send(self.address, fragments[position : position + BURST])
 
     async def __aiter__(self) -> AsyncIterator[pb.LinkRequest]:
-        """What comes, until the session is closed."""
+        """Yield incoming messages until the session is closed."""
         while (message := await self._incoming.get()) is not None:
             yield pb.LinkRequest.FromString(message)
 
     def handle(self, datagram: Datagram, now: float) -> None:
-        """A datagram of this session has come."""
+        """Handle a datagram of this session."""
         if datagram.kind is Kind.DATA:
             self._deliver(self._reassembler.take(datagram, now))
         elif datagram.kind is Kind.NACK:
@@ -77,12 +77,12 @@ class UdpSession:
             self._incoming.put_nowait(message)
 
     def tick(self, now: float) -> None:
-        """Ask for what is lacking."""
+        """Request missing fragments, and skip messages that have timed out."""
         self._endpoint.send(self.address, self._reassembler.missing(now))
         self._deliver(self._reassembler.skip(now))
 
     def close(self) -> None:
-        """Nothing more comes."""
+        """Close the session and end its iterator."""
         self._endpoint.forget(self)
         while self._incoming.full():
             self._incoming.get_nowait()
@@ -90,22 +90,22 @@ class UdpSession:
 
 
 class UdpEndpoint(asyncio.DatagramProtocol):
-    """The socket, and the sessions over it."""
+    """The UDP socket and its sessions."""
 
     def __init__(self, key: bytes, clock: Clock, accept: Callable[[UdpSession], None]) -> None:
-        """`accept` is called with each session that another router has opened."""
+        """`accept` is called with each incoming session."""
         self._codec = DatagramCodec(key)
         self._clock = clock
         self._accept = accept
         self._transport: asyncio.DatagramTransport
         self._sessions: dict[tuple[int, int], UdpSession] = {}
         self._cookies: OrderedDict[tuple[Address, int], int] = OrderedDict()
-        """Cookies of those who have knocked."""
+        """Issued cookies, by caller address and session ID."""
         self._answers: dict[int, asyncio.Future[tuple[Address, int]]] = {}
-        """Who waits for a cookie, by the number of the session."""
+        """Futures that await a cookie, by session ID."""
 
     async def open(self, listen: str) -> int:
-        """Listen at `host:port`; the port."""
+        """Bind to `host:port`, and return the bound port."""
         address = parse_address(listen)
         transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(
             lambda: self, local_addr=(address.host, address.port)
@@ -115,7 +115,7 @@ class UdpEndpoint(asyncio.DatagramProtocol):
         return port
 
     async def call(self, target: str, number: int) -> UdpSession:
-        """Open a session of that number with another router. Raises `UnavailableError` when it does not answer."""
+        """Open a session with ID `number` to another router. Raises `UnavailableError` if it does not answer."""
         address = await self._resolve(target)
         answer = self._answers[number] = asyncio.get_running_loop().create_future()
         try:
@@ -128,13 +128,13 @@ class UdpEndpoint(asyncio.DatagramProtocol):
                     self._sessions[session.key] = session
                     return session
             raise UnavailableError(
-                f"{target} does not answer over UDP: see whether its router listens there, and the key"
+                f"{target} does not answer over UDP: check that a router listens there and has the same key"
             )
         finally:
             del self._answers[number]
 
     async def _resolve(self, target: str) -> Address:
-        """The address of a router as our socket takes it: one for IPv6 wants those of IPv4 mapped."""
+        """Resolve an address for this socket's family. An IPv6 socket needs IPv4 addresses in mapped form."""
         address, family = parse_address(target), self._transport.get_extra_info("socket").family
         mapped = socket.AI_V4MAPPED if family == socket.AF_INET6 else 0
         try:
@@ -142,18 +142,16 @@ class UdpEndpoint(asyncio.DatagramProtocol):
                 address.host, address.port, family=family, type=socket.SOCK_DGRAM, flags=mapped
             )
         except OSError as error:
-            raise UnavailableError(
-                f"{target} is not known ({error.strerror}): see whether the name is right"
-            ) from error
+            raise UnavailableError(f"cannot resolve {target} ({error.strerror}): check the host name") from error
         return found[0][4]
 
     def send(self, address: Address, datagrams: list[Datagram]) -> None:
-        """Send datagrams; each may be lost."""
+        """Send datagrams."""
         for datagram in datagrams:
             self._transport.sendto(self._codec.encode(datagram), address)
 
     def datagram_received(self, data: bytes, addr: Address) -> None:
-        """A datagram has come from wherever; what is not sealed by our key is let go of."""
+        """Dispatch a datagram, ignoring it if its MAC is wrong."""
         if (datagram := self._codec.decode(data)) is None:
             return
         if datagram.kind is Kind.INIT:
@@ -166,7 +164,7 @@ class UdpEndpoint(asyncio.DatagramProtocol):
             session.handle(datagram, self._clock.monotonic())
 
     def error_received(self, exc: Exception) -> None:
-        """Whoever does not answer is noticed by that."""
+        """Ignore socket errors; timeouts detect an unreachable router."""
 
     def _send_cookie(self, datagram: Datagram, addr: Address) -> None:
         cookie = self._cookies.setdefault((addr, datagram.session), secrets.randbits(63))
@@ -175,7 +173,7 @@ class UdpEndpoint(asyncio.DatagramProtocol):
         self.send(addr, [Datagram(Kind.COOKIE, False, datagram.session, cookie)])
 
     def _session(self, datagram: Datagram, addr: Address) -> UdpSession | None:
-        """The session of a datagram; opened where a caller shows its cookie for the first time."""
+        """Return a datagram's session, opening it when a caller first presents a valid cookie."""
         key = (datagram.session, datagram.cookie)
         session = self._sessions.get(key)
         if session is None and datagram.caller and self._cookies.get((addr, datagram.session)) == datagram.cookie:
@@ -187,11 +185,11 @@ class UdpEndpoint(asyncio.DatagramProtocol):
         return session
 
     def forget(self, session: UdpSession) -> None:
-        """A session is closed."""
+        """Remove a closed session."""
         self._sessions.pop(session.key, None)
 
     async def run(self) -> None:
-        """Ask for what is lacking, for ever."""
+        """Run the sessions' timers until cancelled."""
         while True:
             await self._clock.sleep(POLL_SECONDS)
             now = self._clock.monotonic()
@@ -199,17 +197,19 @@ class UdpEndpoint(asyncio.DatagramProtocol):
                 session.tick(now)
 
     def close(self) -> None:
-        """End all sessions."""
+        """Close all sessions and the socket."""
         for session in list(self._sessions.values()):
             session.close()
         self._transport.close()
 
 
 async def read_hello(session: UdpSession) -> pb.LinkHello:
-    """How the other router introduces itself. Raises `UnavailableError` when it does not."""
+    """Return the other router's hello. Raises `UnavailableError` if the session ends or the message is malformed."""
     try:
         async for request in session:
             return request.hello
     except DecodeError as error:
-        raise UnavailableError("the other router says what cannot be read: is it of another version?") from error
-    raise UnavailableError("the other router has ended the link")
+        raise UnavailableError(
+            "cannot decode the other router's hello: check that the versions are compatible"
+        ) from error
+    raise UnavailableError("the other router closed the link")

@@ -1,1 +1,1 @@
-"""What waits in the Spill, since there is no memory for it: one stream a process or link that reads too slowly."""
+"""Spilling to Redis of messages that exceed the memory limit, with one spool per slow process or link."""

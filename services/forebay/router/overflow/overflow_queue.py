@@ -1,4 +1,4 @@
-"""The overflow of one outlet: parcels pass through memory, a stream of Redis and memory again, in their order."""
+"""The overflow queue of one outlet: a write buffer, a spool in Redis and a read buffer, in FIFO order."""
 
 from collections import deque
 from itertools import islice
@@ -18,51 +18,51 @@ if TYPE_CHECKING:
 from enum import Enum
 
 MAX_UNWRITTEN_BYTES = 8 * 1024 * 1024
-"""Octets of parcels that are not written yet, beyond which no more are taken."""
+"""Size of the write buffer at which parcels are refused."""
 BATCH_PARCELS = 256
-"""Parcels that are written, or read, at once at most."""
+"""Maximum parcels per read or write."""
 BATCH_BYTES = 1024 * 1024
-"""Octets of them, likewise."""
+"""Maximum bytes per write."""
 MAX_PAIRS = 65_536
-"""Senders and recipients that are told apart."""
+"""Maximum sender and recipient pairs to track."""
 
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class Position(Enum):
-    """What a parcel is to those that wait."""
+    """The position of a parcel relative to the queued parcels of its sender."""
 
     NEXT = "next"
-    """The one behind them, or the first."""
+    """It follows them, or it is the first."""
     DUPLICATE = "duplicate"
-    """It waits already: its sender has grown impatient."""
+    """It is a retransmission of a queued parcel."""
     EARLY = "early"
-    """Others have to come before it, which were refused."""
+    """Earlier parcels were refused and must come first."""
 
 
 class QueuedSequences:
-    """Ends of what waits, by sender, its incarnation and recipient. A sender numbers its messages without gaps."""
+    """The next expected sequence number per sender, incarnation and recipient, to keep out duplicates and gaps."""
 
     def __init__(self) -> None:
         self._ends: dict[tuple[str, int, str], int] = {}
 
     def position(self, parcel: pb.Parcel) -> Position:
-        """Look at a parcel; `add` it where it is next and finds room."""
+        """Classify a parcel without recording it."""
         end = self._ends.get(_key(parcel))
         if end is None:
             return Position.NEXT if len(self._ends) < MAX_PAIRS else Position.EARLY
         if parcel.first + parcel.count <= end:
             return Position.DUPLICATE
-        # Below the floor nothing comes any more: those were sent once, and refused.
+        # Numbers below the floor never arrive: those messages were sent only once, and refused.
         return Position.NEXT if min(parcel.floor, parcel.first) >= end or parcel.first == end else Position.EARLY
 
     def add(self, parcel: pb.Parcel) -> None:
-        """A parcel waits from now on."""
+        """Record a queued parcel."""
         self._ends[_key(parcel)] = parcel.first + parcel.count
 
     def clear(self) -> None:
-        """None waits any more."""
+        """Forget all sequence numbers."""
         self._ends.clear()
 
 
@@ -71,15 +71,18 @@ def _key(parcel: pb.Parcel) -> tuple[str, int, str]:
 
 
 class OverflowQueue:
-    """Takes nothing while Redis cannot be used: then senders keep what they send, and send it again."""
+    """Spills an outlet's parcels and returns them in order.
+
+    While Redis is unusable it refuses parcels, which their senders then retransmit.
+    """
 
     def __init__(self, outlet: Outlet, spool: Spool, wake: "Callable[[], None]") -> None:
-        """`wake` is called when there is something to do."""
+        """`wake` is called when `transfer` has work to do."""
         self.outlet = outlet
         self.usable = True
-        """Whether the last round succeeded."""
+        """Whether the last transfer succeeded."""
         self.closed = False
-        """The outlet is gone, and what waits for it is not needed."""
+        """Whether the outlet is closed, so that the spool can be purged."""
         self.wake = wake
         self._spool = spool
         self._loaded = self._begun = False
@@ -87,23 +90,23 @@ class OverflowQueue:
         self._unwritten: deque[pb.Parcel] = deque()
         self._unwritten_bytes = 0
         self._stored = 0
-        """Parcels in Redis that were not read, as of its last answer."""
+        """Unread parcels in Redis, as of its last reply."""
         self._read: deque[pb.Parcel] = deque()
         self._done: list[bytes] = []
 
     @property
     def nbytes(self) -> int:
-        """Octets that wait here, in memory or in Redis."""
+        """Bytes queued in the write buffer and in Redis."""
         state = self._spool.state
         return self._unwritten_bytes + state.backlog.bytes + state.resend.bytes
 
     @property
     def is_empty(self) -> bool:
-        """Whether nothing waits."""
+        """Whether no parcel is queued."""
         return not (self._unwritten or self._stored or self._read)
 
     def put(self, parcel: pb.Parcel) -> bool:
-        """Have a parcel wait; False: it is refused."""
+        """Queue a parcel. Return False if it is refused."""
         position = self._sequences.position(parcel)
         if position is Position.DUPLICATE:
             return True
@@ -117,14 +120,14 @@ class OverflowQueue:
         return True
 
     def close(self) -> None:
-        """The outlet is gone."""
+        """Discard the write buffer and schedule a purge, because the outlet is closed."""
         self.closed = True
         self._unwritten.clear()
         self._unwritten_bytes = 0
         self.wake()
 
     async def transfer(self) -> None:
-        """Bring back what finds room, and write what was put. Raises `SpillError`."""
+        """Refill the outlet as far as it has capacity, and write the rest to Redis. Raises `SpillError`."""
         self._refill()
         if not self._loaded:
             await self._load()
@@ -139,7 +142,7 @@ class OverflowQueue:
         self._finish_if_empty()
 
     async def purge(self) -> int:
-        """Delete all that lies in Redis, and return the number of undelivered parcels. Raises `SpillError`."""
+        """Delete the spool, and return the number of undelivered parcels. Raises `SpillError`."""
         if not self._loaded:
             await self._load()
         await self._spool.purge()
@@ -159,12 +162,12 @@ class OverflowQueue:
         self.usable = False
 
     def lost(self) -> None:
-        """Another run of Redis has begun, or the lease was lost: it has to be loaded again."""
+        """Record that the lease was lost, so that the spool is loaded again."""
         self._loaded = False
 
     async def _load(self) -> None:
         await self._spool.load()
-        # What had been read is read again, and what is lost comes again: who has it already drops the repeat.
+        # Read parcels are read again and lost ones are retransmitted; recipients discard the duplicates.
         if self._begun:
             self._sequences.clear()
         self._begun = True
@@ -178,7 +181,7 @@ class OverflowQueue:
         return self.outlet.limits.high - self.outlet.nbytes
 
     def _refill(self) -> None:
-        """What was read, and, when nothing lies before it in Redis, what was put."""
+        """Move parcels to the outlet from the read buffer and, if Redis holds none, from the write buffer."""
         outlet = self.outlet
         while self._read and self._capacity > 0:
             outlet.parcel(self._read.popleft())
@@ -191,7 +194,7 @@ class OverflowQueue:
         return parcel
 
     async def _acknowledge(self) -> None:
-        """What was brought back may be deleted: its sender has it until it is received."""
+        """Delete returned parcels from Redis. Their senders retain them until they are received."""
         if self._done and not self._read:
             done, self._done = self._done, []
             self._spool.ack(done)
@@ -199,7 +202,7 @@ class OverflowQueue:
             self._count()
 
     async def _fetch(self) -> None:
-        """Read on, as much as finds room."""
+        """Read about as many parcels as fit into the outlet."""
         state = self._spool.state
         waiting = state.backlog.entries + state.resend.entries
         mean = max(1, (state.backlog.bytes + state.resend.bytes) // max(1, waiting))
@@ -213,13 +216,13 @@ class OverflowQueue:
             try:
                 self._read.append(pb.Parcel.FromString(entry.data))
             except DecodeError:
-                log.warning("a parcel in Redis is damaged, and dropped", outlet=self.outlet.name)
+                log.warning("dropped a damaged parcel from Redis", outlet=self.outlet.name)
         if not entries:
-            # Another has deleted it; senders send again what they have.
+            # The spool was deleted from outside; senders retransmit what they retain.
             self._stored = 0
 
     async def _store(self) -> None:
-        """Write some of those that were put."""
+        """Write one batch from the write buffer."""
         batch: list[bytes] = []
         nbytes = 0
         for parcel in islice(self._unwritten, BATCH_PARCELS):
@@ -235,7 +238,7 @@ class OverflowQueue:
         self._written(len(batch))
 
     def _written(self, number: int) -> None:
-        # The outlet may be gone meanwhile, and with it what was put.
+        # The outlet may have been closed during the write, which empties the buffer.
         for _ in range(min(number, len(self._unwritten))):
             self._pop()
         self._count()
@@ -244,7 +247,7 @@ class OverflowQueue:
         self._stored = max(0, self._spool.unread)
 
     def _finish_if_empty(self) -> None:
-        """From now on parcels go straight to the outlet, if none waits before them."""
+        """Let parcels go directly to the outlet again once the queue is empty."""
         if self.is_empty:
             self._sequences.clear()
             self.outlet.end_spilling()

@@ -1,7 +1,6 @@
-"""Compaction of spilled entries: closed segments are replaced by others, all at once or not at all.
+"""Atomically replaces the closed segments of a spool with compacted ones.
 
-It takes no lease, and it blocks: it is for jobs that run beside an owner's service, which goes on draining and
-appending.
+The API is blocking and takes no lease. It is meant for jobs that run while the owning service appends and drains.
 """
 
 import json
@@ -24,7 +23,10 @@ KINDS = (Kind.BACKLOG, Kind.DEFERRED)
 
 
 class Compactor:
-    """One connection. Its methods raise `SpillUnavailableError`, `SpillCheckError` and `SpillAnswerError`."""
+    """Plans, stages and commits compactions over one Redis client.
+
+    Its methods raise `SpillUnavailableError`, `SpillCheckError` or `SpillAnswerError`.
+    """
 
     def __init__(self, client: BlockingClient, service: str, uid: str) -> None:
         self._client = client
@@ -33,9 +35,9 @@ class Compactor:
 
     @classmethod
     def connect(cls, url: str, service: str, uid: str, tls: TlsFiles | None = None) -> "Compactor":
-        """`url` as in `SpillSettings`; `service` and `uid` as for the `Spill` whose owners they are.
+        """Create a compactor for the owners of the `Spill` with this `service` and `uid`.
 
-        Raises `SpillSettingsError` when the URL cannot be used; connects with the first command.
+        It connects on the first command. Raises `SpillSettingsError` if the URL is invalid.
         """
         return cls(BlockingClient(url, tls or TlsFiles()), service, uid)
 
@@ -48,15 +50,15 @@ class Compactor:
         self.close()
 
     def close(self) -> None:
-        """Close the connection. Temporary streams go by themselves."""
+        """Close the connection. Uncommitted staging streams expire."""
         self._client.close()
 
     def owners(self) -> list[str]:
-        """All owners that have, or may have, something in Redis."""
+        """Return all owners that may have data in Redis."""
         return sorted(map(owner_of, self._client.run("SMEMBERS", registry_key(self._service, self._uid))))
 
     def plan(self, owner: str) -> Plan:
-        """The closed segments of an owner: neither R nor what is appended to."""
+        """Return a plan whose inputs are the owner's closed segments, without the resend stream."""
         keys = self._keys(owner)
         fields: Mapping[bytes, bytes] = self._client.run("HGETALL", keys.meta)
         metadata = SpoolMetadata.parse(list(chain.from_iterable(fields.items())))
@@ -72,13 +74,13 @@ class Compactor:
         return Input(segment.kind, segment.id, stream, segment.entries, segment.bytes, segment.opened, *ends)
 
     def read(self, stream: str, after: bytes | None, count: int, until: bytes | None = None) -> list[Entry]:
-        """At most `count` entries (id, data) of a stream behind an id, in order, up to and with the id `until`."""
+        """Return at most `count` entries of a stream with IDs after `after`, up to and including `until`."""
         return parse_entries(self._range(stream, after, count, until).result())
 
     def batches(
         self, stream: str, count: int, after: bytes | None = None, until: bytes | None = None
     ) -> Iterator[Batch]:
-        """All entries that `read` would find, in parts: the next is asked for while the caller works at one."""
+        """Yield the same range as `read` in batches of `count`, prefetching one batch ahead."""
         pending = self._range(stream, after, count, until)
         while entries := pending.result():
             pending = self._range(stream, entries[-1][0], count, until)
@@ -89,35 +91,35 @@ class Compactor:
         return self._client.submit(stream, "XRANGE", stream, start, until or b"+", "COUNT", count)
 
     def stage(self, plan: Plan, kind: Kind, rows: Iterable[tuple[int, bytes]], rotate_bytes: int) -> list[Output]:
-        """Write what stays of one kind, in the order in which it shall be sent, to temporary streams.
+        """Write the retained entries of one kind to staging streams, in delivery order.
 
-        A row has the time its entry was appended first (milliseconds since the epoch, the first part of its id) and its
-        data. Parts may be staged one by one, or by several processes; the order of the outputs is that of the commit.
-        Raises `SpillFullError`; what was written is deleted then.
+        Each row is the original append time (milliseconds since the epoch, the first part of the ID) and the data.
+        Parts may be staged separately, also by several processes; the order passed to `commit` counts. On
+        `SpillFullError`, everything written by this call is deleted.
         """
         return EntryStager(self._client, self._keys(plan.owner), kind, rotate_bytes).write(rows)
 
     def stage_dropped(self, plan: Plan, kind: Kind, reason: Reason, entries: Iterable[bytes]) -> list[Output]:
-        """Write what is dropped to a temporary stream, so that the owner's service releases what it stands for.
+        """Write dropped entries to a staging stream, so that the service releases the resources they refer to.
 
-        Leave out repeats of the very thing that stays: what it stands for is needed still.
-        Raises `SpillFullError`; what was written is deleted then.
+        Omit exact duplicates of a retained entry, whose resources are still needed. On `SpillFullError`, everything
+        written by this call is deleted.
         """
         return DroppedEntryStager(self._client, self._keys(plan.owner), kind, reason).write(entries)
 
     def refresh(self, outputs: Iterable[Output]) -> None:
-        """Have temporary streams stay for ten more minutes."""
+        """Reset the expiry of staging streams to ten minutes."""
         refresh(self._client, outputs)
 
     def abandon(self, outputs: Iterable[Output]) -> None:
-        """Delete temporary streams now."""
+        """Delete staging streams."""
         abandon(self._client, outputs)
 
     def commit(self, plan: Plan, outputs: Sequence[Output], dropped: Sequence[Output] = ()) -> Commit:
-        """Put the outputs, in this order, in the place of all inputs of the plan, of both kinds.
+        """Replace all inputs of the plan, of both kinds, with the outputs in the given order.
 
-        Nothing is changed when an input was promoted, purged or lost entries meanwhile, or an output has expired:
-        abandon the outputs then, and make a new plan. When this raises, either may have happened.
+        Nothing changes if an input was promoted, purged or lost entries meanwhile, or if an output has expired; abandon
+        the outputs and plan again. If this raises, the commit may or may not have happened.
         """
         keys, staged = self._keys(plan.owner), [*outputs, *dropped]
         change = _describe_change(plan, staged)
@@ -138,7 +140,7 @@ class Compactor:
 
 
 def _streams(keys: OwnerKeys, plan: Plan, staged: Sequence[Output], last: int) -> list[str]:
-    """Streams of the inputs, then of each output the temporary name and the one it gets."""
+    """Return the input keys, followed by the staging key and the final key of each output."""
     streams = [item.stream for item in plan.inputs]
     for number, output in enumerate(staged, last + 1):
         final = keys.dropped_stream(number) if output.reason else keys.stream(output.kind, number)
@@ -168,13 +170,13 @@ def _describe_change(plan: Plan, staged: Sequence[Output]) -> dict[str, object]:
 def _describe_output(plan: Plan, output: Output) -> dict[str, str]:
     opened = [item.opened for item in plan.of(output.kind)]
     if not opened:
-        raise ValueError(f"{output.stream}: the plan has no input of its kind {output.kind}")
+        raise ValueError(f"{output.stream}: the plan has no input of kind {output.kind}")
     described = {
         "kind": output.kind,
         "entries": str(output.entries),
         "bytes": str(output.bytes),
         "last": output.last.decode(),
-        # What was put off rests for as long as its newest entry has to.
+        # A deferred segment must wait as long as its newest entry.
         "opened": str(max(opened) if output.kind is Kind.DEFERRED else min(opened)),
     }
     return described | ({"reason": output.reason} if output.reason else {})

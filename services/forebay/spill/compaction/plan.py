@@ -1,4 +1,4 @@
-"""What a compaction of one owner replaces, and with what."""
+"""Data types that describe the inputs, outputs and result of compacting one spool."""
 
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -6,11 +6,11 @@ from typing import NamedTuple
 from forebay.spill.keys import Kind, Reason
 
 EntryId = bytes
-"""As Redis writes it: milliseconds, a dash, a number."""
+"""A Redis stream ID: `<milliseconds>-<sequence>`."""
 
 
 class Input(NamedTuple):
-    """A closed segment of the backlog or of what is deferred."""
+    """A closed backlog or deferred segment."""
 
     kind: Kind
     """BACKLOG or DEFERRED."""
@@ -21,54 +21,54 @@ class Input(NamedTuple):
     opened: int
     """Milliseconds since the epoch, by Redis' clock."""
     first: EntryId
-    """Id of its first entry; empty when the stream has none."""
+    """ID of the first entry; empty if the stream has none."""
     last: EntryId
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """What is there to be compacted; holds for as long as the inputs stay as they are. Can be pickled."""
+    """The segments to compact. A plan is valid while its inputs are unchanged, and can be pickled."""
 
     owner: str
     generation: int
-    """Of the list of segments that the inputs were taken from."""
+    """Generation of the segment list that the inputs come from."""
     last: int
-    """The id given last to a segment."""
+    """The last segment ID assigned."""
     inputs: tuple[Input, ...]
     """Backlog, then deferred, each oldest first."""
 
     def of(self, kind: Kind) -> tuple[Input, ...]:
-        """The inputs of one kind."""
+        """Return the inputs of one kind."""
         return tuple(item for item in self.inputs if item.kind is kind)
 
 
 class Batch(NamedTuple):
-    """Entries that follow each other in a stream."""
+    """Consecutive entries of a stream."""
 
     ids: list[EntryId]
     entries: list[bytes]
-    """The data of each."""
+    """The data that belongs to each ID."""
 
 
 class Output(NamedTuple):
-    """A temporary stream: entries that stay, or, with a reason, entries that are dropped."""
+    """A staging stream of retained entries or, if it has a `reason`, of dropped entries."""
 
     kind: Kind
-    """What its entries were: BACKLOG or DEFERRED."""
+    """The original kind of the entries: BACKLOG or DEFERRED."""
     stream: str
     entries: int
-    """As the stream counts them: of those that are dropped, one holds many."""
+    """Length of the stream. One stream entry packs many dropped entries."""
     bytes: int
     last: EntryId
-    """Id of its last entry."""
+    """ID of the last entry."""
     reason: Reason | None = None
 
 
 class Commit(NamedTuple):
-    """How a commit ended: all of the inputs were replaced, or nothing was changed."""
+    """The result of a commit: either all inputs were replaced or nothing changed."""
 
     done: bool
     reason: str = ""
-    """Why nothing was changed."""
+    """The reason the commit was aborted."""
     generation: int = 0
-    """Of the list after it."""
+    """Generation of the segment list after the commit."""

@@ -1,4 +1,4 @@
-"""Temporary streams, which a compaction writes aside: they go by themselves unless they are committed in time."""
+"""Writes a compaction's output to staging streams, which expire unless they are committed in time."""
 
 import secrets
 import time
@@ -19,25 +19,25 @@ if TYPE_CHECKING:
     from forebay.spill.redis.scripts import Argument, Script
 
 TEMPORARY_TTL = 600.0
-"""Seconds a temporary stream stays after it was written to, or refreshed, last."""
+"""Seconds until a staging stream expires after its last write or refresh."""
 FIELD = b"e"
 DROPPED_PER_ENTRY = 100
-"""Entries that are dropped, in one entry of the stream that tells of them: Redis has less to do than for one each."""
+"""Dropped entries packed into one stream entry, to reduce the load on Redis."""
 MAX_IN_FLIGHT = 8
-"""Batches that may be under way to Redis."""
+"""Batches that may be awaiting a reply."""
 
 
 class InFlightBatch(NamedTuple):
-    """A batch that is under way."""
+    """A batch that is awaiting its reply."""
 
     pending: PendingReply
     stream: str
     entries: int
-    """That the stream is to have with it."""
+    """Expected length of the stream after this batch."""
 
 
 class StagingWriter:
-    """Writes streams of one kind, the next batch while those before it are under way."""
+    """Writes staging streams of one kind with pipelined batches."""
 
     def __init__(self, client: BlockingClient, keys: OwnerKeys, kind: Kind, reason: Reason | None) -> None:
         self.outputs: list[Output] = []
@@ -51,7 +51,7 @@ class StagingWriter:
 
     @contextmanager
     def deleted_on_failure(self) -> Iterator[None]:
-        """All that is written in the block is there at its end, or nothing is."""
+        """Confirm all writes at the end of the block, or delete them if anything fails."""
         try:
             yield
             self._confirm(0)
@@ -61,12 +61,12 @@ class StagingWriter:
             raise
 
     def begin(self) -> None:
-        """Have what follows in the next stream."""
+        """Start a new stream."""
         stream = self._keys.temporary(self._run, len(self.outputs))
         self.outputs.append(Output(self._kind, stream, 0, 0, b"", self._reason))
 
     def send(self, script: "Script", args: Sequence["Argument"], added: Output) -> None:
-        """Add a batch to the last stream. added: what becomes of it."""
+        """Append a batch to the last stream. `added` describes the stream after the append."""
         before = self.outputs[-1]
         command = script.call([before.stream], [round(TEMPORARY_TTL * 1000), before.entries, FIELD, *args])
         pending = self._client.submit(before.stream, *scripts.with_text(command))
@@ -78,24 +78,26 @@ class StagingWriter:
             self._refreshed = time.monotonic()
 
     def _confirm(self, limit: int) -> None:
-        """Wait until no more than so many batches are under way."""
+        """Wait until at most `limit` batches are in flight."""
         while len(self._sent) > limit:
             pending, stream, entries = self._sent.popleft()
             if pending.result() != entries:
-                raise SpillUnavailableError(f"{stream} has expired while it was written: begin anew")
+                raise SpillUnavailableError(
+                    f"{stream} has expired while it was being written: run the compaction again"
+                )
 
 
 class EntryStager:
-    """One run of temporary streams of entries that stay, each begun when the one before it is full."""
+    """Stages retained entries, starting a new stream whenever one reaches `rotate_bytes`."""
 
     def __init__(self, client: BlockingClient, keys: OwnerKeys, kind: Kind, rotate_bytes: float) -> None:
         self._writer = StagingWriter(client, keys, kind, None)
         self._rotate_bytes = rotate_bytes
 
     def write(self, rows: Iterable[tuple[int, bytes]]) -> list[Output]:
-        """Write rows in their order; what was written is deleted when it fails.
+        """Write rows in order, and delete them all on failure.
 
-        A row whose time is before that of the row ahead of it takes over the latter: ids only rise.
+        Stream IDs must increase, so a row that is older than its predecessor gets the predecessor's time.
         """
         with self._writer.deleted_on_failure():
             self._write(rows)
@@ -116,7 +118,7 @@ class EntryStager:
             self._flush(batch, nbytes)
 
     def _batch_capacity(self) -> float:
-        """Octets that the next batch may have."""
+        """Return the maximum size of the next batch in bytes."""
         outputs = self._writer.outputs
         used = outputs[-1].bytes if outputs else 0
         return min(BATCH_BYTES, self._rotate_bytes - used if used < self._rotate_bytes else self._rotate_bytes)
@@ -131,13 +133,13 @@ class EntryStager:
 
 
 class DroppedEntryStager:
-    """A temporary stream of entries that are dropped, many of them in one entry of it."""
+    """Stages dropped entries in one stream, packing many into each stream entry."""
 
     def __init__(self, client: BlockingClient, keys: OwnerKeys, kind: Kind, reason: Reason) -> None:
         self._writer = StagingWriter(client, keys, kind, reason)
 
     def write(self, entries: Iterable[bytes]) -> list[Output]:
-        """Write them in their order; what was written is deleted when it fails."""
+        """Write entries in order, and delete them all on failure."""
         rest = iter(entries)
         with self._writer.deleted_on_failure():
             while chunk := list(islice(rest, BATCH_ENTRIES)):
@@ -156,12 +158,12 @@ class DroppedEntryStager:
 
 
 def refresh(client: BlockingClient, outputs: Iterable[Output]) -> None:
-    """Have temporary streams stay for the full time again."""
+    """Reset the expiry of staging streams."""
     _run_on_each(client, outputs, "PEXPIRE", round(TEMPORARY_TTL * 1000))
 
 
 def abandon(client: BlockingClient, outputs: Iterable[Output]) -> None:
-    """Delete temporary streams, behind whatever is under way to them."""
+    """Delete staging streams, after any writes to them that are in flight."""
     _run_on_each(client, outputs, "UNLINK")
 
 

@@ -1,9 +1,8 @@
 #!lua flags=allow-oom
--- Take the lease of an owner: when there is none, it is the caller's, it has run out, or it was given in an earlier run
--- of this Redis.
+-- Acquire an owner's lease if it is free, expired, already the caller's, or granted by an earlier Redis process.
 -- KEYS: meta
--- ARGV: run id, nonce, time to live (ms)
--- Returns OK, lease, all of meta; or HELD, ms until it runs out
+-- ARGV: run ID, nonce, TTL (ms)
+-- Returns OK, lease, all fields of meta; or HELD, ms until the lease expires
 local time = now()
 local run, nonce = ARGV[1], ARGV[2]
 local held = redis.call('HMGET', meta, 'lease', 'expires')

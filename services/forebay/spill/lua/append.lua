@@ -1,12 +1,12 @@
 #!lua
--- Append entries to the open segment of a kind, opening another first where that one is full and old enough.
--- Without allow-oom: a full Redis refuses it before it has done anything.
--- KEYS: meta, stream of the open segment, stream of the next one
+-- Append entries to the open segment of a kind, rotating it first if it is full and old enough.
+-- There is no allow-oom flag, so a full Redis rejects the script before it writes anything.
+-- KEYS: meta, stream of the open segment, stream of the next segment
 -- ARGV: lease, turn, kind, open segment, next segment, rotate bytes, rotate age (ms), entries...
--- Returns OK, segment, when it was opened (ms), octets
+-- Returns OK, segment, its opening time (ms), bytes appended
 local time = now()
 if lost(time) then return {'LOST'} end
--- Turns keep the batches of one pipeline in order: when one fails, those behind it do nothing.
+-- The turn counter keeps pipelined batches in order: if one fails, the later ones do nothing.
 if (redis.call('HGET', meta, 'turn') or '0') ~= ARGV[2] then return {'TURN'} end
 local kind = ARGV[3]
 local segment, stream = writable(kind, ARGV[4], ARGV[5], tonumber(ARGV[6]), tonumber(ARGV[7]), time)

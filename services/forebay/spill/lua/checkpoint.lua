@@ -1,8 +1,8 @@
 #!lua flags=allow-oom
--- Move the checkpoint of R forward; R is deleted when it reaches the end.
+-- Advance the checkpoint of the resend stream (R), and delete the stream when the checkpoint reaches its end.
 -- KEYS: meta, R
--- ARGV: lease, segment, checkpoint, entries passed, octets passed
--- Returns OK or DONE
+-- ARGV: lease, segment, checkpoint, entries passed, bytes passed
+-- Returns OK, or DONE if the stream was deleted
 if lost(now()) then return {'LOST'} end
 local segment = ARGV[2]
 if redis.call('HGET', meta, 'R') ~= segment then return {'STALE'} end

@@ -1,7 +1,7 @@
--- Shared by all scripts: put between a script's first line and its body.
+-- Shared helpers, inserted between a script's first line and its body.
 local meta = KEYS[1]
 
--- Milliseconds by Redis' own clock: leases and ages never depend on the clocks of clients.
+-- Return Redis' time in milliseconds, so that leases and ages never depend on a client's clock.
 local function now()
   local time = redis.call('TIME')
   return time[1] * 1000 + math.floor(time[2] / 1000)
@@ -22,7 +22,7 @@ local function lost(time)
   return false
 end
 
--- Each change of the list of segments raises its generation, so that a plan made from an older list is noticed.
+-- Increment the generation of the segment list, so that a caller with an older list is detected.
 local function changed()
   redis.call('HINCRBY', meta, 'generation', 1)
 end
@@ -53,7 +53,7 @@ local function head(list)
   return list and string.match(list, '^%d+')
 end
 
--- Take the oldest segment off the list of its kind; it may be the open one.
+-- Remove the oldest segment, which may be the open one, from the list of its kind.
 local function unlist(kind, segment, list)
   local rest = string.match(list, '^%d+ (.+)$')
   if rest then redis.call('HSET', meta, kind, rest) else redis.call('HDEL', meta, kind) end
@@ -72,8 +72,8 @@ local function open(kind, segment, list, time)
   changed()
 end
 
--- The segment and stream that take entries of a kind now; nothing when the caller's view (its open segment, and the
--- id of the one to open next) is out of date. KEYS[2] is the stream of the first, KEYS[3] of the second.
+-- Return the segment and stream to append to, or nothing if the caller's view is stale. `current` is the segment that
+-- the caller believes is open (stream KEYS[2]), and `fresh` the ID of the next one (stream KEYS[3]).
 local function writable(kind, current, fresh, rotate_bytes, rotate_age, time)
   if kind == 'X' then return 'X', KEYS[2] end
   local state = redis.call('HMGET', meta, 'open:' .. kind, 'last', kind)
@@ -87,7 +87,7 @@ local function writable(kind, current, fresh, rotate_bytes, rotate_age, time)
   return fresh, KEYS[3]
 end
 
--- Delete R once nothing is left after its checkpoint.
+-- Delete the resend stream (R) once nothing is left after its checkpoint.
 local function finish(stream, segment)
   local checkpoint = redis.call('HGET', meta, 'checkpoint')
   local start = checkpoint and '(' .. checkpoint or '-'

@@ -1,10 +1,9 @@
 #!lua flags=allow-oom
--- Put streams that were written aside in the place of closed segments, all of them or none.
--- It takes no lease: whoever holds it finds another generation.
--- KEYS: meta, stream of each input, then of each output and of each stream of dropped entries: its temporary name, the
---       name it gets
--- ARGV: the change, as JSON; all numbers are texts, since Lua would write large ones in another way
--- Returns OK, generation; LAST, id given last to a segment, when the names are taken; or ABORTED, why
+-- Atomically replace closed segments with staging streams.
+-- No lease is needed: the lease holder notices the new generation.
+-- KEYS: meta, each input stream, then the staging key and the final key of each output
+-- ARGV: the change as JSON, with numbers as strings because Lua would reformat large ones
+-- Returns OK, generation; LAST, last segment ID, if the final keys are taken; or ABORTED, reason
 local change = cjson.decode(ARGV[1])
 
 local function last_id(stream)
@@ -12,7 +11,7 @@ local function last_id(stream)
   return newest and newest[1] or ''
 end
 
--- The part of a list behind the inputs; nothing when it does not begin with them.
+-- Return the part of a segment list after the inputs, or nothing if the list does not start with them.
 local function behind(kind)
   local inputs = {}
   for _, input in ipairs(change.inputs) do
@@ -37,7 +36,7 @@ local function complete(output, stream)
   return redis.call('XLEN', stream) == tonumber(output.entries) and last_id(stream) == output.last
 end
 
--- A repeat, since an answer was lost.
+-- This is a retry after a lost reply.
 if redis.call('HGET', meta, 'compaction') == change.id then
   return {'OK', redis.call('HGET', meta, 'generation')}
 end
@@ -50,7 +49,7 @@ for i, input in ipairs(change.inputs) do
 end
 local first = 1 + #change.inputs
 for i, output in ipairs(change.outputs) do
-  if not complete(output, KEYS[first + 2 * i - 1]) then return {'ABORTED', 'what was written aside has expired'} end
+  if not complete(output, KEYS[first + 2 * i - 1]) then return {'ABORTED', 'a staging stream has expired'} end
 end
 local last = redis.call('HGET', meta, 'last')
 if last ~= change.last then return {'LAST', last} end

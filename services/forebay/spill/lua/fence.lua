@@ -1,5 +1,5 @@
 #!lua flags=allow-oom
--- A write that WAITAOF on this connection then waits for: all writes before it are on disk with it.
--- KEYS: a marker of an owner, which goes by itself
+-- Write a marker for the WAITAOF that follows on this connection. Once it is on disk, so are all earlier writes.
+-- KEYS: an owner's marker, which expires
 redis.call('SET', KEYS[1], '', 'PX', 60000)
 return {'OK'}

@@ -1,7 +1,7 @@
 #!lua flags=allow-oom
--- Delete the oldest stream of dropped entries: all that they stood for was released.
+-- Delete the oldest stream of dropped entries, after the service has released their resources.
 -- KEYS: meta, stream
--- ARGV: lease, id
+-- ARGV: lease, stream number
 if lost(now()) then return {'LOST'} end
 local id = ARGV[2]
 local list = redis.call('HGET', meta, 'dropped')

@@ -1,12 +1,12 @@
 #!lua flags=allow-oom
--- Drop the oldest entries of a stream, until a bound of octets, of age or of entries is met.
+-- Drop the oldest entries of a stream, up to a size, an ID or a count.
 -- KEYS: meta, stream
--- ARGV: lease, generation of the list by which there is too much, kind (B, D or R), segment, from, to (ids),
---       most entries, octets to drop at least ('' when age decides)
--- Returns OK, whether the segment is gone, octets, entries...
+-- ARGV: lease, generation at which the limit was exceeded, kind (B, D or R), segment, first ID, last ID,
+--       maximum entries, minimum bytes to drop ('' for the age limit)
+-- Returns OK, whether the segment was deleted, bytes dropped, entries...
 if lost(now()) then return {'LOST'} end
 local kind, segment, enough = ARGV[3], ARGV[4], tonumber(ARGV[8])
--- A compaction may have made room.
+-- A compaction may have brought the spool below the limit.
 if (redis.call('HGET', meta, 'generation') or '0') ~= ARGV[2] then return {'STALE'} end
 local ids, dropped, bytes = {}, {}, 0
 for _, entry in ipairs(redis.call('XRANGE', KEYS[2], ARGV[5], ARGV[6], 'COUNT', ARGV[7])) do

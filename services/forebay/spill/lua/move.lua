@@ -1,10 +1,10 @@
 #!lua flags=allow-oom
--- Take entries out of R or the dead letters and put what stands for them into D, B or the dead letters.
--- An entry that is not there any more is left out, so that a repeat moves nothing twice.
--- KEYS: meta, stream of the open segment, stream of the next one, source stream
+-- Move entries from the resend stream (R) or the dead letters (X) to the deferred queue (D), the backlog (B) or X.
+-- Missing entries are skipped, so a retry moves nothing twice.
+-- KEYS: meta, stream of the open segment, stream of the next segment, source stream
 -- ARGV: lease, source segment, kind, open segment, next segment, rotate bytes, rotate age (ms),
---       then of each entry: its id in the source, its new form
--- Returns OK, segment, when it was opened (ms), entries, octets out, octets in, whether R is finished
+--       then the source ID and the new data of each entry
+-- Returns OK, segment, its opening time (ms), entries, bytes removed, bytes added, whether R was deleted
 local time = now()
 if lost(time) then return {'LOST'} end
 local source = ARGV[2]

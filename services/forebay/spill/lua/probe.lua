@@ -1,3 +1,3 @@
 #!lua
--- Refused while Redis is full, since it lacks allow-oom.
+-- Test whether Redis accepts writes: without the allow-oom flag, a full Redis rejects this script.
 return {'OK'}

@@ -1,8 +1,8 @@
 #!lua flags=allow-oom
--- Make the oldest backlog segment R, or the oldest deferred one that is old enough where there is no backlog.
+-- Rename the oldest backlog segment to the resend stream (R) or, without a backlog, the oldest deferred segment.
 -- KEYS: meta, R, stream of the segment
 -- ARGV: lease, kind, segment, minimum age of a deferred segment (ms)
--- Returns OK; or YOUNG, ms to wait; or GONE when the stream does not exist and was struck off the list
+-- Returns OK; YOUNG, ms to wait; or GONE if the stream does not exist and was removed from the list
 local time = now()
 if lost(time) then return {'LOST'} end
 local kind, segment = ARGV[2], ARGV[3]

@@ -1,4 +1,5 @@
 #!lua flags=allow-oom
+-- Release a lease.
 -- KEYS: meta
 -- ARGV: lease
 if lost(now()) then return {'LOST'} end

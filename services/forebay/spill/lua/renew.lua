@@ -1,7 +1,8 @@
 #!lua flags=allow-oom
+-- Renew a lease.
 -- KEYS: meta
--- ARGV: lease, time to live (ms)
--- Returns OK, generation of the list of segments
+-- ARGV: lease, TTL (ms)
+-- Returns OK, generation of the segment list
 local time = now()
 if invalid(time) then return {'LOST'} end
 redis.call('HSET', meta, 'expires', time + ARGV[2])

@@ -1,9 +1,8 @@
 #!lua
--- Write entries to a temporary stream, and have it stay for a while. A repeat of what was written does nothing,
--- whatever was written behind it.
+-- Append entries to a staging stream and reset its expiry. Retrying a batch has no effect, even after later batches.
 -- KEYS: stream
--- ARGV: ms it stays, entries it must have, field, then of each entry: its id, its data
--- Returns how many entries it has; fewer than it must have when it has expired
+-- ARGV: TTL (ms), expected length before the append, field name, then the ID and the data of each entry
+-- Returns the length after this batch, or 0 if the stream has expired
 local call, stream, field = redis.call, KEYS[1], ARGV[3]
 local before, added = call('XLEN', stream), (#ARGV - 3) / 2
 if before >= ARGV[2] + added then return ARGV[2] + added end

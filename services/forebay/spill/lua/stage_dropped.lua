@@ -1,9 +1,9 @@
 #!lua
--- Write entries that are dropped to a temporary stream, many of them as fields of one entry, and have it stay for a
--- while. A repeat of what was written does nothing, whatever was written behind it.
+-- Append dropped entries to a staging stream, packing many into each stream entry, and reset its expiry.
+-- Retrying a batch has no effect, even after later batches.
 -- KEYS: stream
--- ARGV: ms it stays, entries it must have, field, how many become one, then the data of each
--- Returns how many entries it has; fewer than it must have when it has expired
+-- ARGV: TTL (ms), expected length before the append, field name, entries per stream entry, then the data of each
+-- Returns the length after this batch, or 0 if the stream has expired
 local call, stream, field, lump = redis.call, KEYS[1], ARGV[3], tonumber(ARGV[4])
 local before, added = call('XLEN', stream), math.ceil((#ARGV - 4) / lump)
 if before >= ARGV[2] + added then return ARGV[2] + added end

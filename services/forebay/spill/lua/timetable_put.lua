@@ -1,8 +1,8 @@
 #!lua
--- Put rows into a timetable, in the place of those that have the same keys. A repeat does no harm.
--- Without allow-oom: a full Redis refuses it before it has done anything.
+-- Insert or replace rows of a timetable. Safe to retry.
+-- There is no allow-oom flag, so a full Redis rejects the script before it writes anything.
 -- KEYS: meta, times, values
--- ARGV: lease, then of each row: its time, its key, its value
+-- ARGV: lease, then the time, key and value of each row
 if lost(now()) then return {'LOST'} end
 local added = 0
 for i = 2, #ARGV, 3 do

@@ -1,5 +1,5 @@
 #!lua flags=allow-oom
--- Take rows out of a timetable. A repeat does no harm.
+-- Delete rows of a timetable. Safe to retry.
 -- KEYS: meta, times, values
 -- ARGV: lease, keys...
 if lost(now()) then return {'LOST'} end

@@ -1,4 +1,4 @@
-"""Fences: one WAITAOF about once a second tells all who wait for it that what they wrote is on disk."""
+"""Confirms that appends are on disk, with one shared WAITAOF per server about once a second."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -13,11 +13,15 @@ from forebay.spill.redis.session import RedisSession
 from forebay.spill.settings import RESTART
 
 INTERVAL = 1.0
-"""Seconds between two fences of one server."""
+"""Seconds between two WAITAOF calls to one server."""
 
 
 class AofSyncBarrier:
-    """The fences of one server."""
+    """Completes the `Durable` handles of one server.
+
+    Each round writes a marker key per owner and then calls WAITAOF on the same connection. Once the markers are on
+    disk, so are all earlier writes.
+    """
 
     def __init__(self, server: str, connected: Callable[[], Awaitable[RedisSession]]) -> None:
         self._connected = connected
@@ -25,10 +29,10 @@ class AofSyncBarrier:
         self._current: SyncRound | None = None
         self._requested = asyncio.Event()
         self._supervisor = Supervisor()
-        self._supervisor.spawn(f"spill fences of {server}", self._work, RESTART)
+        self._supervisor.spawn(f"spill AOF sync of {server}", self._work, RESTART)
 
     def cover(self, run_id: str, marker: str) -> Durable:
-        """A handle on what was just appended, in this run of Redis, by the owner whose marker this is."""
+        """Return a handle for what an owner, identified by its marker key, just appended to the process `run_id`."""
         if self._next is None or self._next.run_id != run_id:
             self._drop_next()
             self._next = SyncRound(run_id)
@@ -37,7 +41,7 @@ class AofSyncBarrier:
         return Durable(self._next, marker)
 
     async def close(self) -> None:
-        """Stop; who still waits is told that it is not known."""
+        """Stop, and fail all pending handles."""
         await self._supervisor.close()
         self._drop_next()
         if self._current:
@@ -45,7 +49,9 @@ class AofSyncBarrier:
 
     def _drop_next(self) -> None:
         if self._next:
-            self._next.fail(SpillUnavailableError("Redis was restarted before the entries were known to be on disk"))
+            self._next.fail(
+                SpillUnavailableError("Redis was restarted before it confirmed that the entries are on disk")
+            )
             self._next = None
 
     async def _work(self) -> None:
@@ -64,12 +70,14 @@ class AofSyncBarrier:
         while not current.over.is_set():
             session = await self._connected()
             if session.run_id != current.run_id:
-                current.fail(SpillUnavailableError("Redis was restarted before the entries were known to be on disk"))
+                current.fail(
+                    SpillUnavailableError("Redis was restarted before it confirmed that the entries are on disk")
+                )
                 return
             try:
                 await self._fence(session, current)
             except SpillUnavailableError:
-                # The session is ending, or the disk is slow: ask again once it is known which.
+                # Either the session is ending or the disk is slow; the next attempt shows which.
                 await asyncio.sleep(INTERVAL / 10)
 
     async def _fence(self, session: RedisSession, current: SyncRound) -> None:
@@ -77,5 +85,7 @@ class AofSyncBarrier:
         replies = await session.run_fence([scripts.with_text(scripts.FENCE.call([marker])) for marker in markers])
         refused = [number for number, reply in enumerate(replies) if isinstance(reply, ResponseError)]
         for number in refused:
-            current.failed[markers[number]] = SpillUnavailableError(f"not known to be on disk: {replies[number]}")
+            current.failed[markers[number]] = SpillUnavailableError(
+                f"cannot confirm that the entries are on disk: {replies[number]}"
+            )
         current.over.set()

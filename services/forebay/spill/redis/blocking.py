@@ -1,4 +1,8 @@
-"""A client of Redis that blocks, for jobs: of one server, of the master that Sentinels name, or of a cluster."""
+"""A blocking Redis client for batch jobs, supporting a single server, Sentinel and a cluster.
+
+`Pipeline` replaces redis-py's pipeline, which sends nothing until `execute` and then blocks for all replies. Here a
+command is sent immediately and its reply is read later, so the job and Redis work at the same time.
+"""
 
 from collections import deque
 from collections.abc import Callable
@@ -24,15 +28,15 @@ from forebay.spill.settings import TlsFiles
 
 CONNECT_TIMEOUT = 5.0
 ANSWER_TIMEOUT = 60.0
-"""Seconds; a job rather waits than begins anew."""
+"""Seconds to wait for a reply. It is long because waiting is cheaper than restarting a job."""
 
 
 Run = Callable[..., Reply]
-"""Runs one command and makes up for what goes wrong on the way. Raises `SpillError`."""
+"""Runs one command, reconnecting and following redirections as needed. Raises `SpillError`."""
 
 
 class PendingReply:
-    """A command, and its answer once somebody wants it."""
+    """A command that was sent and whose reply is read on demand."""
 
     def __init__(self, command: tuple[Any, ...], pipeline: "Pipeline | None" = None) -> None:
         self.command = command
@@ -41,7 +45,7 @@ class PendingReply:
         self._error: SpillError | None = None
 
     def result(self) -> Reply:
-        """Wait for it. Raises `SpillError`."""
+        """Wait for the reply and return it. Raises `SpillError`."""
         if self._pipeline is not None:
             self._pipeline.wait_for(self)
         if self._error is not None:
@@ -50,27 +54,26 @@ class PendingReply:
 
     @property
     def done(self) -> bool:
-        """Whether there is an answer, or never will be one."""
+        """Whether the command has a reply or has failed."""
         return self._pipeline is None
 
     def set_result(self, reply: Reply) -> None:
-        """Here is the answer."""
+        """Complete with a reply."""
         self._reply, self._pipeline = reply, None
 
     def fail(self, error: SpillError) -> None:
-        """There will be none."""
+        """Complete with an error."""
         self._error, self._pipeline = error, None
 
 
 class Pipeline:
-    """A connection of its own, whose answers come in the order of the questions.
+    """A dedicated connection on which commands are sent without waiting for earlier replies.
 
-    Whatever goes wrong, an error that Redis answers with included, ends it. Each command that was not answered by then
-    is run once more, in order, until one fails: those behind it may stand on it, and fail as well.
+    Any error, including an error reply, ends the pipeline. The unanswered commands are then run again one by one. If
+    one fails, so do all later ones, because they may depend on it.
     """
 
     def __init__(self, pool: ConnectionPool, run: Run) -> None:
-        """Connects with the first question."""
         self.is_usable = True
         self._pool = pool
         self._run = run
@@ -88,7 +91,7 @@ class Pipeline:
         return pending
 
     def wait_for(self, pending: PendingReply) -> None:
-        """Wait for the answer to a question, and so for all ahead of it."""
+        """Read replies until `pending` is complete."""
         while not pending.done:
             try:
                 reply = self._connection.read_response(disable_decoding=True)
@@ -116,7 +119,7 @@ class Pipeline:
 
 
 def run_unpipelined(pending: PendingReply, run: Run, error: SpillError | None = None) -> SpillError | None:
-    """Run the command of a question, unless an error keeps it from being run; what became of it is returned."""
+    """Run a command on its own, or fail it with an earlier `error`. Return the error, if any."""
     if error is None:
         try:
             pending.set_result(run(*pending.command))
@@ -128,18 +131,18 @@ def run_unpipelined(pending: PendingReply, run: Run, error: SpillError | None = 
 
 
 class BlockingClient:
-    """Connects with the first command, and again after each loss."""
+    """Connects on the first command, and reconnects after a failure."""
 
     def __init__(self, url: str, tls: TlsFiles) -> None:
-        """Raises `SpillSettingsError` when the URL cannot be used."""
+        """Raise `SpillSettingsError` if the URL is invalid."""
         self._address = parse_url(url)
         self._tls = tls
         self._pipelines: dict[ConnectionPool, Pipeline] = {}
 
     def run(self, *command: Any) -> Reply:
-        """The answer to a command. It may be carried out twice, when the first answer was lost.
+        """Run a command and return its reply. The command may run twice if a reply is lost.
 
-        Raises `SpillUnavailableError`, `SpillFullError`, `SpillCheckError` and `SpillAnswerError`.
+        Raises `SpillUnavailableError`, `SpillFullError`, `SpillCheckError` or `SpillAnswerError`.
         """
         try:
             return self._client.execute_command(*command)  # type: ignore[no-untyped-call]
@@ -149,13 +152,13 @@ class BlockingClient:
             raise SpillUnavailableError(f"{self._address}: {error}") from error
 
     def run_script(self, command: Command) -> Reply:
-        """The answer to a call of a script; raises what `run` does."""
+        """Run a script call like `run`."""
         return self.run(*with_text(command))
 
     def submit(self, key: str, *command: Any) -> PendingReply:
-        """Send a command that is about a key, and go on without its answer.
+        """Send a command for `key` without waiting for its reply.
 
-        It is carried out behind all that were asked before about keys of the same owner. It may be carried out twice.
+        Commands for the keys of one owner run in the order of submission. A command may run twice.
         """
         pipeline = self._pipeline(key)
         if pipeline is not None:
@@ -165,13 +168,13 @@ class BlockingClient:
         return pending
 
     def close(self) -> None:
-        """End all connections; the next command makes new ones."""
+        """Close all connections. The next command reconnects."""
         self._pipelines.clear()
         if client := self.__dict__.pop("_client", None):
             client.close()
 
     def _pipeline(self, key: str) -> Pipeline | None:
-        """The one with the server that has a key; None when nobody knows which that is."""
+        """Return the pipeline to the server that holds a key, or None if that server is unknown."""
         try:
             pool = self._pool(key)
         except (RedisError, OSError):
@@ -190,7 +193,7 @@ class BlockingClient:
     @cached_property
     def _client(self) -> "Redis | RedisCluster":
         client = _new_client(self._address, self._tls)
-        # Else each of millions of entries becomes a dictionary on its way.
+        # By default redis-py builds a dictionary for each of millions of entries.
         client.set_response_callback("XRANGE", _flat if isinstance(client, RedisCluster) else _unchanged)
         return client
 
@@ -229,5 +232,5 @@ def _unchanged(reply: Reply, **_: Any) -> Reply:
 
 
 def _flat(reply: Reply, **_: Any) -> Reply:
-    """Entries as Redis answers with them, where the client of a cluster's node has made dictionaries already."""
+    """Restore the raw XRANGE format from the dictionaries that a cluster node's client has already built."""
     return [[entry_id, [*chain.from_iterable(fields.items())]] for entry_id, fields in reply]

@@ -1,4 +1,8 @@
-"""A link: one connection to Redis on which batches are written without waiting, and answered in order."""
+"""A pipelined asynchronous connection to Redis, and the TLS and login arguments for redis-py.
+
+redis-py's pipeline borrows any pooled connection and may reconnect unnoticed. WAITAOF covers only the writes of its own
+connection, and a lease is tied to one server process, so this connection never reconnects.
+"""
 
 import asyncio
 import ssl
@@ -24,7 +28,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 def new_connection(address: Address, endpoint: Endpoint | None, settings: SpillSettings) -> AbstractConnection:
-    """A connection that is not open yet; `endpoint` is None for a Unix socket."""
+    """Return an unopened redis-py connection. `endpoint` is None for a Unix socket."""
     common: dict[str, Any] = {
         "db": address.db,
         "username": address.username,
@@ -42,7 +46,10 @@ def new_connection(address: Address, endpoint: Endpoint | None, settings: SpillS
 
 
 class PipelinedConnection:
-    """Batches of any number of callers; the first failure breaks it for good, and all that wait are told."""
+    """Sends the batches of concurrent callers without waiting, and matches the replies in order.
+
+    The first failure breaks the connection permanently and fails all pending batches.
+    """
 
     def __init__(self, connection: AbstractConnection, on_broken: Callable[[SpillUnavailableError], None]) -> None:
         self._connection = connection
@@ -61,10 +68,10 @@ class PipelinedConnection:
         ]
 
     async def run(self, commands: Sequence[Command], deadline: float) -> list[Reply]:
-        """Send commands, return their answers.
+        """Send commands and return their replies.
 
-        Raises `SpillUnavailableError` when the link breaks, or the answers take longer than `deadline` seconds, which
-        breaks it: what was sent on it could not be told from what comes after.
+        Raises `SpillUnavailableError` if the connection breaks or the replies take longer than `deadline` seconds. A
+        timeout breaks the connection too, because late replies could be mistaken for those of later commands.
         """
         if self._error:
             raise SpillUnavailableError(str(self._error))
@@ -80,7 +87,7 @@ class PipelinedConnection:
             raise error from None
 
     def fail(self, error: SpillUnavailableError) -> None:
-        """Break the link for a reason; what still waits is told."""
+        """Mark the connection as broken, and fail all pending batches."""
         if self._error:
             return
         self._error = error
@@ -91,7 +98,7 @@ class PipelinedConnection:
         self._pending.clear()
 
     async def close(self) -> None:
-        """End the connection; what still waits is told."""
+        """Close the connection, and fail all pending batches."""
         self.fail(SpillUnavailableError("the connection to Redis was closed"))
         for task in self._tasks:
             task.cancel()
@@ -101,15 +108,15 @@ class PipelinedConnection:
     async def _send(self) -> None:
         while True:
             for command in await self._to_send.get():
-                # Packed one by one, so that a large batch gives the loop to others in between.
+                # Packed one by one, so that a large batch does not block the event loop.
                 await self._connection.send_packed_command(self._connection.pack_command(*command), check_health=False)
 
     async def _receive(self) -> None:
         while True:
-            # Read even when nothing is awaited: so it is noticed at once that Redis has gone.
+            # Read even while idle, to notice a disconnect immediately.
             replies = [await self._read()]
             if not self._pending:
-                raise RedisConnectionError("Redis sent what nobody asked for")
+                raise RedisConnectionError("Redis sent an unsolicited reply")
             number, future = self._pending[0]
             while len(replies) < number:
                 replies.append(await self._read())
@@ -129,8 +136,8 @@ class PipelinedConnection:
         except (RedisError, OSError) as error:
             self.fail(SpillUnavailableError(f"the connection to Redis broke: {error}"))
         except Exception as error:
-            log.exception("connection to Redis given up")
-            self.fail(SpillUnavailableError(f"the connection to Redis is given up: {error!r}"))
+            log.exception("unexpected error on the Redis connection")
+            self.fail(SpillUnavailableError(f"unexpected error on the Redis connection: {error!r}"))
 
 
 def tls_arguments(address: Address, files: TlsFiles) -> dict[str, Any]:

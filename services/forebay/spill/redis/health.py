@@ -1,4 +1,4 @@
-"""The health of Redis as a service sees it: listeners are told of each change, once."""
+"""Tracks whether Redis is available, full or restarted, and notifies listeners once per change."""
 
 import asyncio
 from collections.abc import Callable
@@ -17,43 +17,43 @@ from forebay.spill.redis.topology import Topology
 from forebay.spill.settings import RESTART
 
 PROBE_INTERVAL = 1.0
-"""Seconds between two looks whether a full Redis has room again."""
+"""Seconds between checks of whether a full Redis accepts writes again."""
 
 
 class Change(Enum):
-    """What has happened."""
+    """The type of a `StateEvent`."""
 
     AVAILABLE = "available"
     """Connected and checked, or no longer full."""
     UNAVAILABLE = "unavailable"
-    """Out of reach, or unfit (the reason names the setting)."""
+    """Unreachable or misconfigured; see the event's reason."""
     FULL = "full"
-    """Refuses new entries; draining goes on."""
+    """New entries are refused; draining still works."""
     RESTARTED = "restarted"
-    """Another process answers than the one the leases were held in: load the spools again, and audit them."""
+    """A different server process has replaced the one that granted the leases. Load and audit the spools again."""
 
 
 @dataclass(frozen=True, slots=True)
 class StateEvent:
-    """One change, as listeners get it."""
+    """A change in the state of Redis."""
 
     change: Change
     server: str
     """Host and port."""
     reason: str = ""
     empty: bool = False
-    """With RESTARTED: not one of the owners' spools that were loaded is there any more."""
+    """With `RESTARTED`: none of the loaded spools exists any more."""
 
 
 Listener = Callable[[StateEvent], None]
 
 
 class HealthMonitor:
-    """Turns what connections and writers notice into events."""
+    """Turns connection and write failures into `StateEvent`s."""
 
     def __init__(self) -> None:
         self.check_error: SpillCheckError | None = None
-        """Why Redis cannot be used, when that is for its settings."""
+        """Set while Redis is unusable because of its configuration."""
         self.is_full = False
         self._listeners: list[Listener] = []
         self._down: dict[str, str] = {}
@@ -62,26 +62,26 @@ class HealthMonitor:
 
     @property
     def problem(self) -> str:
-        """The first of the reasons why a server cannot be used."""
+        """The reason the first unavailable server is unusable."""
         return next(iter(self._down.values()), "not connected to Redis yet")
 
     def listen(self, listener: Listener) -> None:
-        """Tell this one of all changes from now on; it must return quickly and raise nothing."""
+        """Add a listener. It must not block or raise."""
         self._listeners.append(listener)
 
     async def change(self) -> None:
-        """Return at the next change."""
+        """Wait for the next change."""
         self._changed.clear()
         await self._changed.wait()
 
     def up(self, server: RedisServer) -> None:
-        """A server was connected."""
+        """Record that a server is connected."""
         self.check_error = None
         self._down.pop(str(server), None)
         self._emit(StateEvent(Change.AVAILABLE, str(server)))
 
     def down(self, server: RedisServer | None, error: SpillError) -> None:
-        """A server was lost, or could not be reached, or is unfit."""
+        """Record that a server is disconnected, unreachable or misconfigured."""
         if isinstance(error, SpillCheckError):
             self.check_error = error
         if self._down.get(str(server)) != str(error):
@@ -89,19 +89,19 @@ class HealthMonitor:
             self._emit(StateEvent(Change.UNAVAILABLE, str(server or ""), str(error)))
 
     def restarted(self, server: RedisServer, *, empty: bool) -> None:
-        """Another process serves spools that were loaded."""
+        """Record that a different server process now holds loaded spools."""
         self._emit(StateEvent(Change.RESTARTED, str(server), empty=empty))
 
     def full(self, error: SpillFullError, topology: Topology) -> None:
-        """An append was refused for want of room."""
+        """Record that Redis is full, and probe until it accepts writes again."""
         if self.is_full:
             return
         self.is_full = True
         self._emit(StateEvent(Change.FULL, "", str(error)))
-        self._supervisor.spawn("spill room", partial(self._probe, topology), RESTART)
+        self._supervisor.spawn("spill capacity probe", partial(self._probe, topology), RESTART)
 
     async def close(self) -> None:
-        """Stop looking."""
+        """Stop probing."""
         await self._supervisor.close()
 
     async def _probe(self, topology: Topology) -> None:
@@ -109,7 +109,7 @@ class HealthMonitor:
             await asyncio.sleep(PROBE_INTERVAL)
             refusals = [await _refuses(server) for server in topology.servers()]
             self.is_full = any(refusals)
-        self._emit(StateEvent(Change.AVAILABLE, "", "there is room again"))
+        self._emit(StateEvent(Change.AVAILABLE, "", "Redis accepts writes again"))
 
     def _emit(self, event: StateEvent) -> None:
         self._changed.set()
@@ -118,7 +118,7 @@ class HealthMonitor:
 
 
 async def _refuses(server: RedisServer) -> bool:
-    """Whether a server refuses to write, or cannot be asked."""
+    """Return whether a server refuses writes or is unreachable."""
     try:
         session = server.session()
         (reply,) = await session.run(Channel.WORK, [scripts.with_text(scripts.PROBE.call([]))])

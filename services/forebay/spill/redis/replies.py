@@ -1,4 +1,4 @@
-"""What an error that Redis answers with means."""
+"""Parsing of Redis replies, and translation of error replies to `SpillError`s."""
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
@@ -18,19 +18,19 @@ def hash_fields(flat: Sequence[bytes]) -> dict[bytes, bytes]:
 
 
 def translate_error(error: ResponseError, server: object) -> SpillError:
-    """The error of this package that an answer of a server stands for."""
+    """Return the `SpillError` that corresponds to an error reply."""
     text = f"{server}: {error}"
     if isinstance(error, OutOfMemoryError) or _starts(error, "MISCONF"):
         return SpillFullError(text)
     if isinstance(error, (ReadOnlyError, ClusterDownError)) or _starts(error, "BUSY", "NOREPLICAS", "LOADING"):
         return SpillUnavailableError(text)
     if isinstance(error, NoPermissionError):
-        return SpillCheckError("acl", str(error), "give the user ~forebay:* with +@all, or the commands named")
+        return SpillCheckError("acl", str(error), "grant the user ~forebay:* and either +@all or the denied command")
     return SpillAnswerError(text)
 
 
 def _starts(error: ResponseError, *codes: str) -> bool:
-    """Whether an error without a class of its own has one of these codes."""
+    """Return whether an error, for which redis-py has no class, starts with one of the codes."""
     return str(error).startswith(codes)
 
 
@@ -38,14 +38,14 @@ class Entry(NamedTuple):
     """One entry of a stream."""
 
     id: bytes
-    """Its place in the stream; names the entry in `ack`, `defer` and `dead_letter`."""
+    """Stream ID, which identifies the entry in `ack`, `defer` and `dead_letter`."""
     data: bytes
 
 
 _entry: Callable[[Iterable[bytes]], Entry] = partial(tuple.__new__, Entry)
-"""An entry of its fields; the constructor of a named tuple is Python code, which takes three times as long."""
+"""Builds an `Entry` without the named tuple's constructor, which is Python code and three times slower."""
 
 
 def parse_entries(reply: Iterable[tuple[bytes, Sequence[bytes]]]) -> list[Entry]:
-    """What Redis answered to XRANGE, each entry with its one field."""
+    """Convert a reply to XRANGE whose entries have one field each."""
     return [_entry((entry_id, fields[1])) for entry_id, fields in reply]

@@ -1,4 +1,4 @@
-"""The Lua scripts, and how they are called: by their digest, or by their text where Redis does not know them yet."""
+"""Loads the Lua scripts, builds their EVALSHA and EVAL commands, and splits entries into batches for them."""
 
 from collections.abc import Iterator, Sequence
 from hashlib import sha1
@@ -13,7 +13,7 @@ Command = tuple[Argument, ...]
 
 
 class Script:
-    """One script; its source lies in `lua/`."""
+    """A script from `forebay/spill/lua`."""
 
     def __init__(self, name: str, common: str) -> None:
         flags, _, body = _source(name).partition("\n")
@@ -21,12 +21,12 @@ class Script:
         self.digest = sha1(self.text.encode(), usedforsecurity=False).hexdigest()
 
     def call(self, keys: Sequence[str], args: Sequence[Argument] = ()) -> Command:
-        """The command that runs it."""
+        """Return the EVALSHA command that runs the script."""
         return ("EVALSHA", self.digest, len(keys), *keys, *args)
 
 
 def with_text(command: Command) -> Command:
-    """The same call with the script's text, after which Redis knows it."""
+    """Convert an EVALSHA command to EVAL, which also loads the script into Redis."""
     return ("EVAL", _TEXTS[command[1]], *command[2:])
 
 
@@ -82,7 +82,7 @@ _TEXTS: dict[Argument, str] = {script.digest: script.text for script in _ALL}
 
 
 def batches(entries: Sequence[bytes]) -> Iterator[Sequence[bytes]]:
-    """Cut into runs of at most 1,000 entries and, unless a single one is larger, 1,000,000 octets."""
+    """Split entries into batches of at most 1,000 entries and 1,000,000 bytes. A larger entry is its own batch."""
     for start in range(0, len(entries), BATCH_ENTRIES):
         yield from _halved(entries[start : start + BATCH_ENTRIES])
 

@@ -1,4 +1,4 @@
-"""A server: one place of Redis to which a session is kept up, with back-off, for as long as it is wanted."""
+"""Keeps a session open to one Redis server, reconnecting with backoff."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -13,28 +13,28 @@ from forebay.spill.redis.session import RedisSession
 from forebay.spill.settings import RESTART, SpillSettings
 
 Locate = Callable[[], Awaitable[Endpoint | None]]
-"""Finds where to connect; None for a Unix socket. Raises `SpillUnavailableError`."""
+"""Returns the endpoint to connect to, or None for a Unix socket. Raises `SpillUnavailableError`."""
 
 INITIAL_BACKOFF = 0.1
-"""Seconds between the first two attempts to connect; each further pause is twice the last."""
+"""Seconds between the first two connection attempts. The delay then doubles."""
 
 
 class SessionListener(Protocol):
-    """Who is told of sessions."""
+    """Notified when sessions start and end."""
 
     async def joined(self, server: "RedisServer", session: RedisSession) -> None:
-        """A session was made; nobody uses it before this returns. Raises `SpillUnavailableError` to refuse it."""
+        """Handle a new session before it is used. Raise `SpillUnavailableError` to reject it."""
 
     def left(self, server: "RedisServer | None", error: SpillError) -> None:
-        """The session ended, or could not be made; without a server when not even those are known."""
+        """Handle a session that ended or could not be opened. `server` is None if no server is known yet."""
 
 
 class RedisServer:
-    """One server, or whichever the Sentinels call master."""
+    """One Redis server, or the current master of a Sentinel deployment."""
 
     def __init__(self, address: Address, locate: Locate, settings: SpillSettings, listener: SessionListener) -> None:
         self.endpoint: Endpoint | None = None
-        """Where the last attempt to connect went."""
+        """Target of the last connection attempt."""
         self._address = address
         self._locate = locate
         self._settings = settings
@@ -52,11 +52,11 @@ class RedisServer:
 
     @property
     def available(self) -> bool:
-        """Whether there is a session."""
+        """Whether a session is open."""
         return self._session is not None
 
     def session(self) -> RedisSession:
-        """The session. Raises `SpillUnavailableError` or `SpillCheckError`, at once, when there is none."""
+        """Return the open session, or raise `SpillUnavailableError` or `SpillCheckError` without waiting."""
         if self._session is None:
             if isinstance(self._error, SpillCheckError):
                 raise self._error
@@ -64,17 +64,17 @@ class RedisServer:
         return self._session
 
     def authenticate(self, address: Address) -> None:
-        """Use the user and password of an address when connecting next."""
+        """Use the credentials of `address` from the next connection on."""
         self._address = address
 
     async def connected(self) -> RedisSession:
-        """The session, as soon as there is one."""
+        """Wait for a session and return it."""
         while self._session is None:
             await self._up.wait()
         return self._session
 
     async def close(self) -> None:
-        """End the session for good."""
+        """Close the session and stop reconnecting."""
         await self._supervisor.close()
         await self.aof_sync.close()
 

@@ -1,4 +1,4 @@
-"""A session: connections to one running server process, which ends when that process, or one of them, is gone."""
+"""A set of connections to one Redis server process, and the checks that the server can store a backlog safely."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -14,8 +14,8 @@ from forebay.spill.redis.scripts import Command
 from forebay.spill.settings import SpillSettings
 
 WAITAOF_TIMEOUT = 10.0
-"""Seconds a server has to write its log; `appendfsync everysec` needs one or two."""
-ACL_REMEDY = "let the user run INFO, EVAL, EVALSHA, WAITAOF and all of streams"
+"""Seconds allowed for syncing the append-only file; `appendfsync everysec` needs one or two."""
+ACL_REMEDY = "allow the user to run INFO, EVAL, EVALSHA, WAITAOF and all stream commands"
 MINIMUM_VERSION = (7, 2)
 MINIMUM_WITHOUT_AOF = (7, 0)
 """The scripts declare flags, which older servers do not know."""
@@ -23,23 +23,26 @@ OPT_OUT = "or accept that with persistence: optional in the Spill"
 
 
 class Channel(Enum):
-    """Which of a session's links a batch goes over."""
+    """Selects the connection of a session that a batch uses."""
 
     APPEND = "append"
     WORK = "work"
 
 
 class RedisSession:
-    """Three links: WAITAOF blocks the one it is sent on, which nothing else may have to wait for."""
+    """Three connections to one server process: for appends, for AOF syncs and for everything else.
+
+    They are separate because WAITAOF blocks its connection. The session ends when any of them breaks.
+    """
 
     def __init__(
         self, address: Address, endpoint: Endpoint | None, settings: SpillSettings, on_ended: Callable[[], None]
     ) -> None:
-        """`on_ended` is called when the session ends, before anybody who waits for an answer is woken."""
+        """`on_ended` is called when the session ends, before any waiting caller is woken."""
         self.run_id = ""
-        """Names the server's process: another one after each restart."""
+        """ID of the server process, which changes with every restart."""
         self.lost: asyncio.Future[SpillUnavailableError] = asyncio.get_running_loop().create_future()
-        """Done when the session has ended, with the reason."""
+        """Completes with the reason when the session ends."""
         self._on_ended = on_ended
         self._settings = settings
         self._address = address
@@ -52,9 +55,9 @@ class RedisSession:
         )
 
     async def open(self) -> None:
-        """Connect all links and check the server.
+        """Open all connections and check the server.
 
-        Raises `SpillUnavailableError` or `SpillCheckError`; nothing stays open then.
+        Raises `SpillUnavailableError` or `SpillCheckError`, leaving nothing open.
         """
         try:
             self.run_id = await self._connect()
@@ -71,23 +74,23 @@ class RedisSession:
         return await self._append.run(commands, self._settings.answer_timeout)
 
     async def run_fence(self, commands: Sequence[Command]) -> list[Reply]:
-        """Run commands, then wait until all that was written before is on disk. Raises `SpillUnavailableError`."""
+        """Run commands, then wait until all earlier writes are on disk. Raises `SpillUnavailableError`."""
         if not self._address.persistent:
             return await self._fence.run(commands, self._settings.answer_timeout)
         return await run_durably(self._fence, commands)
 
     def fail(self, error: SpillUnavailableError) -> None:
-        """End the session: a link broke, or the server turned out to be no master any more."""
+        """End the session, because a connection broke or the server is no longer a master."""
         if not self.lost.done():
             self.lost.set_result(error)
             self._on_ended()
 
     async def close(self) -> None:
-        """Close all links."""
+        """Close all connections."""
         await asyncio.gather(*(connection.close() for connection in self._connections), return_exceptions=True)
 
     async def _connect(self) -> str:
-        """Connect and check all links; which run of Redis they have reached."""
+        """Open and check all connections, and return the server's run ID."""
         seconds = self._settings.connect_timeout
         try:
             for connection in self._connections:
@@ -96,7 +99,9 @@ class RedisSession:
             run_ids = {await self._check(connection) for connection in self._connections}
         except AuthenticationError as error:
             user = self._address.username or "default"
-            raise SpillCheckError("user", user, "Redis refuses it or its password, correct them in the URL") from error
+            raise SpillCheckError(
+                "user", user, "Redis rejects this user or its password; correct them in the URL"
+            ) from error
         except RedisError as error:
             raise SpillUnavailableError(f"cannot connect to Redis: {error}") from error
         except TimeoutError as error:
@@ -118,14 +123,14 @@ class RedisSession:
         appendfsync, waited = await connection.run(commands, self._settings.connect_timeout)
         if isinstance(waited, ResponseError):
             raise SpillCheckError("acl", str(waited), ACL_REMEDY)
-        # Many a hosted Redis forbids CONFIG or tells nothing; then its operator is trusted.
+        # Hosted servers often forbid CONFIG or return nothing; the check is then skipped.
         if not isinstance(appendfsync, ResponseError) and appendfsync:
             check_sync(appendfsync[1].decode())
         return info["run_id"]
 
 
 class GroupCommitter:
-    """Group commit: what is submitted while one WAITAOF is awaited goes out together, with the next one behind it."""
+    """Batches the commands submitted during one WAITAOF, so that they share the next one."""
 
     def __init__(self, connection: PipelinedConnection) -> None:
         self._connection = connection
@@ -133,7 +138,7 @@ class GroupCommitter:
         self._flushing: asyncio.Task[None] | None = None
 
     async def run(self, commands: Sequence[Command]) -> list[Reply]:
-        """Run commands; their effects are on disk on return. Raises `SpillUnavailableError`."""
+        """Run commands, and return once their effects are on disk. Raises `SpillUnavailableError`."""
         future: asyncio.Future[list[Reply]] = asyncio.get_running_loop().create_future()
         self._waiting.append((commands, future))
         if self._flushing is None or self._flushing.done():
@@ -154,16 +159,16 @@ class GroupCommitter:
 
 
 async def run_durably(connection: PipelinedConnection, commands: Sequence[Command]) -> list[Reply]:
-    """Run commands with a WAITAOF behind them, on the same connection. Raises `SpillUnavailableError`."""
+    """Run commands followed by WAITAOF on the same connection. Raises `SpillUnavailableError`."""
     wait: Command = ("WAITAOF", 1, 0, int(WAITAOF_TIMEOUT * 1000))
     *replies, synced = await connection.run([*commands, wait], WAITAOF_TIMEOUT * 1.5)
     if isinstance(synced, ResponseError):
-        error = SpillUnavailableError(f"Redis does not wait for its log: {synced}")
-        # It did when it was checked: the next session finds out, and tells, which setting has been changed.
+        error = SpillUnavailableError(f"Redis rejected WAITAOF: {synced}")
+        # WAITAOF worked at connect time. The checks of the next session report which setting changed.
         connection.fail(error)
         raise error
     if synced[0] < 1:
-        raise SpillUnavailableError(f"Redis did not write its log to disk within {WAITAOF_TIMEOUT:g} s")
+        raise SpillUnavailableError(f"Redis did not sync its append-only file within {WAITAOF_TIMEOUT:g} s")
     return replies
 
 
@@ -185,15 +190,15 @@ def _resolve(batch: Batch, replies: list[Reply]) -> None:
 
 
 def parse_info(reply: bytes) -> dict[str, str]:
-    """The fields of a reply to INFO."""
+    """Convert a reply to INFO."""
     lines = reply.decode(errors="replace").splitlines()
     return dict(line.split(":", 1) for line in lines if ":" in line and not line.startswith("#"))
 
 
 def check_server(info: dict[str, str], deployment: Deployment, *, persistent: bool = True) -> None:
-    """See that the server keeps what it is given; across its restarts too, if `persistent`.
+    """Check that the server does not evict data and, if `persistent`, retains it across restarts.
 
-    Raises `SpillCheckError` when somebody must change its settings, `SpillUnavailableError` when waiting helps.
+    Raises `SpillCheckError` if its configuration must change, and `SpillUnavailableError` if waiting may help.
     """
     version = info.get("redis_version", "")
     if persistent and _numbers(version) < MINIMUM_VERSION:
@@ -205,25 +210,31 @@ def check_server(info: dict[str, str], deployment: Deployment, *, persistent: bo
     if info.get("role") != "master":
         raise SpillUnavailableError(f"Redis has the role {info.get('role')!r}, not master")
     if persistent and info.get("aof_enabled") != "1":
-        raise SpillCheckError("appendonly", "no", f"set appendonly yes, else a restart loses the backlog; {OPT_OUT}")
+        raise SpillCheckError(
+            "appendonly", "no", f"set appendonly yes, otherwise a restart loses the backlog; {OPT_OUT}"
+        )
     policy = info.get("maxmemory_policy", "")
     if policy != "noeviction":
-        raise SpillCheckError("maxmemory-policy", policy, "set it to noeviction, else a full Redis drops the backlog")
+        raise SpillCheckError(
+            "maxmemory-policy", policy, "set it to noeviction, otherwise a full Redis drops the backlog"
+        )
     _check_deployment(info, deployment)
 
 
 def check_sync(appendfsync: str) -> None:
-    """See that the log reaches the disk. Raises `SpillCheckError`."""
+    """Raise `SpillCheckError` if Redis never syncs its append-only file."""
     if appendfsync == "no":
-        raise SpillCheckError("appendfsync", "no", "set it to everysec or always, else nothing is known to be on disk")
+        raise SpillCheckError(
+            "appendfsync", "no", "set it to everysec or always, otherwise writes cannot be confirmed on disk"
+        )
 
 
 def _check_deployment(info: dict[str, str], deployment: Deployment) -> None:
     is_cluster = info.get("cluster_enabled") == "1"
     if is_cluster and deployment is not Deployment.CLUSTER:
-        raise SpillCheckError("cluster-enabled", "yes", "give a URL of the form redis+cluster://")
+        raise SpillCheckError("cluster-enabled", "yes", "use a URL of the form redis+cluster://")
     if deployment is Deployment.CLUSTER and not is_cluster:
-        raise SpillCheckError("cluster-enabled", "no", "give a URL of the form redis://")
+        raise SpillCheckError("cluster-enabled", "no", "use a URL of the form redis://")
 
 
 def _numbers(version: str) -> tuple[int, ...]:

@@ -1,4 +1,8 @@
-"""The router: runs an owner's commands on the server that serves their slot, following redirections."""
+"""Sends an owner's commands to the server that holds its slot, following cluster redirections.
+
+redis-py's cluster client follows redirections unnoticed. A lease is valid only on the server process that granted it,
+so every attempt here checks the run ID first, and a lease holder does not follow ASK.
+"""
 
 import asyncio
 from collections.abc import Sequence
@@ -17,16 +21,16 @@ from forebay.spill.redis.topology import Topology
 
 MAX_ATTEMPTS = 16
 RETRY_DELAY = 0.05
-"""Seconds before a command is tried again while its slot is on the move."""
+"""Seconds before retrying a command whose slot is migrating."""
 CONNECT_TIMEOUT = 1.0
-"""Seconds a server that a redirection names has to be connected."""
+"""Seconds allowed for connecting to the target of a redirection."""
 
 RETRYABLE = (MovedError, AskError, TryAgainError, NoScriptError)
-"""What is answered to a command that has to be sent again, perhaps elsewhere."""
+"""Error replies after which a command must be sent again, possibly to another server."""
 
 
 class BatchResult(NamedTuple):
-    """Replies, in the order of the commands, and who gave the last of them."""
+    """The replies in command order, and the server and session that returned the last one."""
 
     replies: list[Reply]
     server: RedisServer
@@ -34,14 +38,14 @@ class BatchResult(NamedTuple):
 
 
 class SlotRouter:
-    """One for all owners of a service."""
+    """Routes the commands of all owners of a service."""
 
     def __init__(self, topology: Topology, metrics: SpillMetrics) -> None:
         self._topology = topology
         self._metrics = metrics
 
     def run_id(self, slot: int) -> str:
-        """Which run of Redis serves a slot now. Raises `SpillUnavailableError` and `SpillCheckError`."""
+        """Return the run ID of the server that holds a slot. Raises `SpillUnavailableError` or `SpillCheckError`."""
         return self._topology.server(slot).session().run_id
 
     async def run(
@@ -49,9 +53,9 @@ class SlotRouter:
     ) -> BatchResult:
         """Run commands whose keys are all in one slot.
 
-        When one has to be sent again (a redirection, an unknown script) all behind it are as well, so a command may
-        run twice and out of order: scripts that mind compare turns. With `run_id` only that run of Redis will do.
-        Raises `SpillUnavailableError`, `SpillCheckError` and `LeaseLostError` (another run of Redis).
+        If a command must be resent (after a redirection or an unknown script), so are all later ones. A command may
+        therefore run twice and out of order; scripts that depend on order compare a turn counter. With `run_id`, any
+        other server process raises `LeaseLostError`. Also raises `SpillUnavailableError` or `SpillCheckError`.
         """
         began = asyncio.get_running_loop().time()
         replies: list[Reply] = []
@@ -71,36 +75,36 @@ class SlotRouter:
                 rest[0] = with_text(rest[0])
             else:
                 server, asking = await self._follow(slot, server, batch[done], asking=asking, leased=bool(run_id))
-        raise SpillUnavailableError(f"{server}: slot {slot} is on the move")
+        raise SpillUnavailableError(f"{server}: slot {slot} is still migrating")
 
     async def _follow(
         self, slot: int, server: RedisServer, error: ResponseError, *, asking: bool, leased: bool
     ) -> tuple[RedisServer, bool]:
-        """Where to send what was refused, and whether by asking."""
+        """Return the server to retry on, and whether to send ASKING first."""
         if isinstance(error, MovedError):
             target = await self._connected(server, error)
             self._topology.moved(slot, target)
             return target, False
         if isinstance(error, AskError) and not leased:
             return await self._connected(server, error), True
-        # A lease holds in one run of Redis only: its owner waits until all its keys have moved there.
+        # A lease is valid on one server process only, so its holder waits until the migration is complete.
         await asyncio.sleep(RETRY_DELAY)
         return server, asking
 
     async def _connected(self, server: RedisServer, error: AskError) -> RedisServer:
-        """The server that a redirection names."""
+        """Wait for a session to the target of a redirection, and return that server."""
         endpoint = Endpoint(error.host or _host(server), error.port)
         target = self._topology.at(endpoint)
         try:
             async with asyncio.timeout(CONNECT_TIMEOUT):
                 await target.connected()
         except TimeoutError:
-            raise SpillUnavailableError(f"{server} names {endpoint}, which does not answer") from None
+            raise SpillUnavailableError(f"{server} redirects to {endpoint}, which is unreachable") from None
         return target
 
 
 def check_replies(result: BatchResult) -> list[Reply]:
-    """The replies. Raises what an error among them means."""
+    """Return the replies, or raise the `SpillError` for the first error among them."""
     for reply in result.replies:
         if isinstance(reply, ResponseError):
             raise translate_reply(reply, result)
@@ -108,7 +112,7 @@ def check_replies(result: BatchResult) -> list[Reply]:
 
 
 def translate_reply(error: ResponseError, result: BatchResult) -> SpillError:
-    """The error of this package that an answer of Redis stands for."""
+    """Return the `SpillError` for an error reply. End the session if the server has become a replica."""
     failure = translate_error(error, result.server)
     if isinstance(error, ReadOnlyError) and isinstance(failure, SpillUnavailableError):
         result.session.fail(failure)
@@ -118,7 +122,7 @@ def translate_reply(error: ResponseError, result: BatchResult) -> SpillError:
 def _session(server: RedisServer, run_id: str | None) -> RedisSession:
     session = server.session()
     if run_id is not None and session.run_id != run_id:
-        raise LeaseLostError(f"{server} is not the run of Redis that gave the lease: load the spool again")
+        raise LeaseLostError(f"{server} was restarted or replaced after the lease was granted: load the spool again")
     return session
 
 

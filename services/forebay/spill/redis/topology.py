@@ -1,4 +1,7 @@
-"""Topologies: which server serves a slot. One server (found directly or by Sentinels), or a cluster."""
+"""Maps slots to servers, for a single server (addressed directly or through Sentinel) and for a cluster.
+
+The cluster map is our own because each master needs a `RedisServer`, whose run ID the leases depend on.
+"""
 
 import asyncio
 from collections.abc import Collection
@@ -19,40 +22,40 @@ from forebay.spill.settings import RESTART, SpillSettings
 
 SLOTS = 16384
 REFRESH_INTERVAL = 0.5
-"""Seconds between two looks at a cluster that is not whole."""
+"""Seconds between refreshes of the slot map while it is stale or a master is unavailable."""
 
 
 class Topology(Protocol):
-    """Finds servers."""
+    """Finds the server that holds a slot."""
 
     def server(self, slot: int) -> RedisServer:
-        """The server of a slot. Raises `SpillUnavailableError` when none is known."""
+        """Return the server of a slot. Raises `SpillUnavailableError` if it is unknown."""
 
     def servers(self) -> Collection[RedisServer]:
-        """All servers that hold slots."""
+        """Return all servers that hold slots."""
 
     def at(self, endpoint: Endpoint) -> RedisServer:
-        """The server a redirection names. Raises `SpillUnavailableError`."""
+        """Return the target of a redirection. Raises `SpillUnavailableError`."""
 
     def moved(self, slot: int, server: RedisServer) -> None:
-        """A slot was said to be at this server."""
+        """Record that a slot has moved to `server`."""
 
     def authenticate(self, address: Address) -> None:
-        """Use the user and password of an address when connecting next."""
+        """Use the credentials of `address` from the next connection on."""
 
     async def close(self) -> None:
         """Close all servers."""
 
 
 def new_topology(address: Address, settings: SpillSettings, listener: SessionListener) -> Topology:
-    """The topology an address asks for; it connects in the background."""
+    """Create the topology for an address. It connects in the background."""
     if address.deployment is Deployment.CLUSTER:
         return ClusterTopology(address, settings, listener)
     return SingleTopology(address, settings, listener)
 
 
 class SingleTopology:
-    """One server, or one master and the Sentinels that know which it is."""
+    """A single server, or the current master of a Sentinel deployment."""
 
     def __init__(self, address: Address, settings: SpillSettings, listener: SessionListener) -> None:
         self._address = address
@@ -60,22 +63,22 @@ class SingleTopology:
         self._server = RedisServer(address, self._locate, settings, listener)
 
     def server(self, slot: int) -> RedisServer:
-        """The one server."""
+        """Return the only server."""
         return self._server
 
     def servers(self) -> Collection[RedisServer]:
-        """The one server."""
+        """Return the only server."""
         return (self._server,)
 
     def at(self, endpoint: Endpoint) -> RedisServer:
-        """No server redirects here."""
-        raise SpillUnavailableError(f"{self._server} sends its clients to {endpoint}")
+        """Raise `SpillUnavailableError`, because a single server must not redirect."""
+        raise SpillUnavailableError(f"{self._server} unexpectedly redirects to {endpoint}")
 
     def moved(self, slot: int, server: RedisServer) -> None:
-        """Not in one server."""
+        """Do nothing, because slots never move."""
 
     def authenticate(self, address: Address) -> None:
-        """Tell the one server."""
+        """Use new credentials for the server and the Sentinels."""
         self._address = address
         self._server.authenticate(address)
 
@@ -90,7 +93,7 @@ class SingleTopology:
 
 
 class ClusterTopology:
-    """The masters of a cluster. Its map of slots is read again whenever it proves wrong."""
+    """The masters of a cluster. The slot map is refreshed whenever it proves stale."""
 
     def __init__(self, address: Address, settings: SpillSettings, listener: SessionListener) -> None:
         self._address = address
@@ -102,32 +105,32 @@ class ClusterTopology:
         self._stale = asyncio.Event()
         self._stale.set()
         self._supervisor = Supervisor()
-        self._supervisor.spawn("spill map of the cluster", self._refresh_loop, RESTART)
+        self._supervisor.spawn("spill cluster slot map", self._refresh_loop, RESTART)
 
     def server(self, slot: int) -> RedisServer:
-        """The master of a slot."""
+        """Return the master of a slot."""
         server = self._slots[slot]
         if server is None:
             raise self._error
         return server
 
     def servers(self) -> Collection[RedisServer]:
-        """All masters."""
+        """Return all masters."""
         return self._servers.values()
 
     def at(self, endpoint: Endpoint) -> RedisServer:
-        """A master by its place, also one that the map does not name yet."""
+        """Return the master at an endpoint, even if it is not in the slot map yet."""
         if endpoint not in self._servers:
             self._servers[endpoint] = self._new_server(endpoint)
         return self._servers[endpoint]
 
     def moved(self, slot: int, server: RedisServer) -> None:
-        """Follow one redirection at once; the rest of the map comes with the next look."""
+        """Update one slot now, and schedule a refresh of the whole map."""
         self._slots[slot] = server
         self._stale.set()
 
     def authenticate(self, address: Address) -> None:
-        """Tell all servers, and have it for those to come."""
+        """Use new credentials for current and future masters."""
         self._address = address
         for server in self._servers.values():
             server.authenticate(address)
@@ -190,16 +193,16 @@ class ClusterTopology:
                 await connection.send_command("CLUSTER", "SLOTS")
                 reply = await connection.read_response(disable_decoding=True)
         except ResponseError as error:
-            raise SpillCheckError("cluster-enabled", str(error), "give a URL of the form redis://") from error
+            raise SpillCheckError("cluster-enabled", str(error), "use a URL of the form redis://") from error
         except (RedisError, OSError) as error:
-            raise SpillUnavailableError(f"{endpoint} does not tell the cluster's slots: {error}") from error
+            raise SpillUnavailableError(f"cannot read the cluster's slot map from {endpoint}: {error}") from error
         finally:
             await connection.disconnect(nowait=True)
         return _parse_slots(reply, endpoint)
 
 
 def _parse_slots(reply: list[list[object]], asked: Endpoint) -> dict[range, Endpoint]:
-    """Ranges of slots and their masters, of a reply to CLUSTER SLOTS; a master without a host is the one asked."""
+    """Convert a reply to CLUSTER SLOTS. A master without a host is on the host that was queried."""
     slots = {}
     for first, last, master, *_ in reply:
         host, port = master[:2]  # type: ignore[index]
@@ -223,4 +226,4 @@ async def _find_master(address: Address, settings: SpillSettings) -> Endpoint:
             return Endpoint(master["ip"], int(master["port"]))
         problems[asked] = f"{address.service} is {'down' if master else 'unknown'}"
     details = "; ".join(f"{endpoint}: {problem}" for endpoint, problem in problems.items())
-    raise SpillUnavailableError(f"the Sentinels name no master: {details}")
+    raise SpillUnavailableError(f"no Sentinel reports an available master: {details}")

@@ -1,4 +1,4 @@
-"""The desk of one owner: its ledger and resend window, and how commands are run and answers judged."""
+"""State shared by the parts of one spool: its keys, lease and metadata, with helpers to run commands."""
 
 from typing import Protocol
 
@@ -18,11 +18,11 @@ from forebay.spill.spool.metadata import ResendWindow, Segment, SpoolMetadata
 from forebay.spill.tenure import Tenure
 
 MAX_RELOADS = 5
-"""Calls in a row that may find the ledger out of date."""
+"""Consecutive attempts that may find the metadata stale before an operation fails."""
 
 
 class SpoolHost(Protocol):
-    """What a desk needs of the client it belongs to."""
+    """The part of `Spill` that spools and timetables use."""
 
     metrics: SpillMetrics
     losses: Losses
@@ -32,14 +32,14 @@ class SpoolHost(Protocol):
         """Add an owner to the registry."""
 
     async def unregister(self, owner: str) -> None:
-        """Take an owner off the registry."""
+        """Remove an owner from the registry."""
 
     def refused(self, error: SpillFullError) -> None:
-        """Redis refused an append for want of room."""
+        """Record that Redis refused a write because it is full."""
 
 
 class SpoolContext:
-    """Shared by those that write, resend and bound one owner's streams; one command of theirs runs at a time."""
+    """Shared by the writer, resender and limit enforcer of one spool, which run one at a time."""
 
     def __init__(self, keys: OwnerKeys, settings: SpoolSettings, lease_holder: Tenure, host: SpoolHost) -> None:
         self.keys = keys
@@ -51,18 +51,18 @@ class SpoolContext:
         self.window = ResendWindow()
 
     async def run(self, *commands: Command, channel: Channel = Channel.WORK) -> list[Reply]:
-        """Run commands. Raises what an error among the answers means."""
+        """Run commands under the lease. Raises the `SpillError` for any error reply."""
         return check_replies(await self.lease_holder.run(commands, channel))
 
     def durable(self, channel: Channel = Channel.WORK) -> Durable:
-        """A handle on all that was written so far, the last of it over this channel."""
+        """Return a handle for all writes so far, the last of which used `channel`."""
         result = self.lease_holder.result
         if result is None or (channel is Channel.APPEND and self.host.always_durable):
             return Durable()
         return result.server.aof_sync.cover(result.session.run_id, self.keys.fence)
 
     def append_error(self, error: ResponseError, result: BatchResult, appended: int) -> Exception:
-        """What to raise when an append was refused after so many entries."""
+        """Return the exception for an append that Redis refused after `appended` entries."""
         failure = translate_reply(error, result)
         if isinstance(failure, SpillFullError):
             failure = SpillFullError(str(failure), appended, self.durable(Channel.APPEND))
@@ -70,7 +70,7 @@ class SpoolContext:
         return failure
 
     async def entries(self, stream: str, after: bytes | None, count: int) -> list[Entry]:
-        """Entries of a stream behind an id, in order."""
+        """Return at most `count` entries of a stream that follow the ID `after`."""
         if count < 1:
             return []
         start = b"(" + after if after else b"-"
@@ -78,13 +78,13 @@ class SpoolContext:
         return parse_entries(reply)
 
     def stream(self, segment: Segment) -> str:
-        """Where a segment's entries are."""
+        """Return the key of a segment's stream."""
         if segment is self.metadata.resend:
             return self.keys.resend
         return self.keys.stream(segment.kind, segment.id)
 
     def target_segment(self, kind: Kind) -> tuple[list[str], list[Argument]]:
-        """Keys and arguments by which a script finds, or opens, the segment that takes entries of a kind."""
+        """Return the keys and arguments with which a script finds or opens the segment to append to."""
         if kind is Kind.DEAD:
             return [self.keys.meta, self.keys.dead, self.keys.dead], [kind, "X", "X", 0, 0]
         next_id = self.metadata.last + 1
@@ -95,11 +95,11 @@ class SpoolContext:
 
     @property
     def outdated(self) -> bool:
-        """Whether somebody else, a compaction, has changed the list of segments."""
+        """Whether a compaction has changed the segment list since it was read."""
         return self.lease_holder.generation > self.metadata.generation
 
     async def reload(self) -> None:
-        """Read the ledger again: an answer was lost, or somebody else (a compaction) has changed the list."""
+        """Reread the metadata, after a lost reply or a compaction."""
         (flat,) = await self.run(("HGETALL", self.keys.meta))
         self.lease_holder.confirm(flat)
         before, self.metadata = self.metadata.resend, SpoolMetadata.parse(flat)
@@ -115,5 +115,5 @@ class SpoolContext:
 
 
 def too_many_reloads(keys: OwnerKeys) -> SpillAnswerError:
-    """What to raise when reading the ledger again does not help."""
+    """Return the exception for metadata that is still stale after `MAX_RELOADS` attempts."""
     return SpillAnswerError(f"{keys.meta}: the list of segments changes faster than it can be read")

@@ -1,4 +1,4 @@
-"""Castoffs: entries that compactions have dropped, for the owner's service to release what they stand for."""
+"""Reads the entries that compactions dropped, so that the service can release the resources they refer to."""
 
 from forebay.spill.compaction.staging import DROPPED_PER_ENTRY
 from forebay.spill.redis import scripts
@@ -7,19 +7,19 @@ from forebay.spill.spool.limits import Dropped
 
 
 class DroppedEntryReader:
-    """Told in order, oldest compaction first, and deleted afterwards."""
+    """Returns dropped entries, oldest compaction first, and deletes them on request."""
 
     def __init__(self, context: SpoolContext) -> None:
         self._context = context
         self._finished: set[int] = set()
-        """Streams that were read to their end."""
+        """Streams that were read to the end."""
         self._cursor: bytes | None = None
-        """Up to where the next one was read."""
+        """Last ID read from the current stream."""
         self._buffer: list[bytes] = []
-        """What was read of it and is not told yet."""
+        """Entries read from it and not yet returned."""
 
     async def read(self, count: int) -> Dropped | None:
-        """The next entries of one stream, at most `count`; None when all were read."""
+        """Return at most `count` further entries of one stream, or None if all were read."""
         context = self._context
         for dropped_stream in list(context.metadata.dropped_streams):
             if dropped_stream.id in self._finished:
@@ -37,14 +37,14 @@ class DroppedEntryReader:
         return None
 
     async def _read(self, stream: str, count: int) -> None:
-        """Read on in a stream, whose entries have many fields each."""
+        """Refill the buffer. Each stream entry packs many dropped entries as its fields."""
         start = b"(" + self._cursor if self._cursor else b"-"
         (reply,) = await self._context.run(("XRANGE", stream, start, "+", "COUNT", max(1, count // DROPPED_PER_ENTRY)))
         for self._cursor, fields in reply:
             self._buffer += fields[1::2]
 
     async def forget(self) -> None:
-        """Delete the streams that were read to their end."""
+        """Delete the streams that were read to the end."""
         context = self._context
         while context.metadata.dropped_streams and context.metadata.dropped_streams[0].id in self._finished:
             number = context.metadata.dropped_streams[0].id

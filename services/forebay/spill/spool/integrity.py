@@ -24,7 +24,7 @@ class SpoolIntegrity:
         self._context = context
 
     async def verify(self) -> None:
-        """Void the lease if Redis does not hold what the ledger in memory lists."""
+        """Void the lease if Redis does not hold what the metadata in memory lists."""
         context = self._context
         expected = self._lengths(context.metadata)
         lengths, meta = await self._read_lengths(list(expected))
@@ -36,9 +36,9 @@ class SpoolIntegrity:
             context.lease_holder.invalidate()
 
     async def reconcile(self, stored: SpoolMetadata, previous: SpoolMetadata) -> SpoolMetadata:
-        """Make the metadata match the streams, report any loss, and return the resulting ledger.
+        """Make the metadata match the streams, report any loss, and return the result.
 
-        `previous` is the ledger of the previous lease. It names streams that outlived their metadata.
+        `previous` is the metadata of the previous lease. It lists streams that may have outlived their record in Redis.
         """
         rolled_back = stored.turn < previous.turn and previous.entries > 0
         missing = 0
@@ -98,7 +98,7 @@ class SpoolIntegrity:
         return metadata
 
     async def _recount(self, metadata: SpoolMetadata, lengths: dict[str, int]) -> SpoolMetadata:
-        """Return a ledger with the true counts and without empty segments."""
+        """Return metadata with the true counts and without empty segments."""
         keys = self._context.keys
 
         async def counted(segment: Segment, stream: str, after: bytes | None = None) -> Segment | None:

@@ -1,4 +1,4 @@
-"""Limits of a spool: which of the oldest entries go when there are too many octets, or they are too old."""
+"""Enforces a spool's size and age limits by dropping its oldest entries."""
 
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -12,19 +12,19 @@ if TYPE_CHECKING:
 
 
 class Dropped(NamedTuple):
-    """Entries that a limit or a compaction removed; the caller releases what they stand for."""
+    """Entries removed by a limit or a compaction. The caller releases the resources they refer to."""
 
     reason: Reason
     entries: list[bytes]
     kind: Kind
-    """Where they were: BACKLOG, DEFERRED or RESEND."""
+    """The stream they were in: BACKLOG, DEFERRED or RESEND."""
 
 
 class OldestEntry(NamedTuple):
-    """Where the oldest entry is that may go."""
+    """Location of the oldest entry that may be dropped."""
 
     since: int
-    """When it was appended, milliseconds since the epoch by Redis' clock."""
+    """Append time in milliseconds since the epoch, by Redis' clock."""
     kind: Kind
     segment: int
     stream: str
@@ -32,13 +32,13 @@ class OldestEntry(NamedTuple):
 
 
 class LimitEnforcer:
-    """Entries read from R and not settled yet are left alone: they are on their way to somebody."""
+    """Drops the oldest entries, except those that were read and are awaiting acknowledgement."""
 
     def __init__(self, context: SpoolContext) -> None:
         self._context = context
 
     async def enforce(self, count: int) -> Dropped | None:
-        """Remove at most `count` entries for one of the limits; None when none is exceeded."""
+        """Drop at most `count` entries for one exceeded limit. Return None if no limit is exceeded."""
         settings = self._context.settings
         if settings.limit_bytes is not None and (dropped := await self._over_bytes(settings.limit_bytes, count)):
             self._context.metrics.dropped_bytes += len(dropped.entries)
@@ -69,7 +69,7 @@ class LimitEnforcer:
         return await self._drop("limit-age", oldest, b"%d" % (before - 1), count, "")
 
     async def _oldest(self) -> tuple[OldestEntry | None, int]:
-        """The place of the oldest entry, and Redis' time."""
+        """Return the location of the oldest entry, and Redis' current time."""
         context = self._context
         queues = [context.metadata.oldest(Kind.BACKLOG), context.metadata.oldest(Kind.DEFERRED)]
         candidates = [(segment.kind, segment, b"-") for segment in queues if segment]
@@ -106,5 +106,5 @@ class LimitEnforcer:
 
 
 def _append_time(reply: Reply) -> int:
-    """When the first entry of a range was appended: the first part of its id."""
+    """Return the append time of the first entry in a range, which is the first part of its ID."""
     return int(reply[0][0].split(b"-")[0])

@@ -1,4 +1,4 @@
-"""The ledger: what an owner's streams hold, as the record in Redis (the hash `meta`) says, mirrored in memory."""
+"""In-memory state of a spool: a copy of its `meta` hash in Redis, and the entries awaiting acknowledgement."""
 
 from collections import deque
 from collections.abc import Iterable, Sequence
@@ -12,11 +12,11 @@ from forebay.spill.redis.replies import Entry, hash_fields
 
 @dataclass(frozen=True, slots=True)
 class Segment:
-    """One stream of backlog or deferred entries, or R, which was one of them."""
+    """One stream of backlog or deferred entries, or the resend stream that such a segment became."""
 
     id: int
     kind: Kind
-    """What it was opened as: BACKLOG or DEFERRED."""
+    """The original kind: BACKLOG or DEFERRED."""
     opened: int
     """Milliseconds since the epoch, by Redis' clock."""
     entries: int
@@ -29,13 +29,13 @@ class DroppedStream(NamedTuple):
 
     id: int
     kind: Kind
-    """What they were: BACKLOG or DEFERRED."""
+    """The original kind of the entries: BACKLOG or DEFERRED."""
     reason: Reason
 
 
 @dataclass(frozen=True, slots=True)
 class Depth:
-    """How much there is in one place."""
+    """The number and total size of some entries."""
 
     entries: int = 0
     bytes: int = 0
@@ -46,50 +46,50 @@ class Depth:
 
 @dataclass(frozen=True, slots=True)
 class SpoolState:
-    """What an owner has in Redis."""
+    """A snapshot of the contents of a spool."""
 
     backlog: Depth
     deferred: Depth
     resend: Depth
-    """What the checkpoint of R has not passed yet."""
+    """Entries after the checkpoint of the resend stream."""
     dead: Depth
     oldest_backlog: int | None
-    """Nothing in the backlog is older than that, milliseconds since the epoch; None when there is nothing."""
+    """Lower bound of the backlog's append times, in milliseconds since the epoch; None if it is empty."""
     oldest_deferred: int | None
     oldest_resend: int | None
     generation: int
-    """Raised at each change of the list of segments."""
+    """Incremented on every change of the segment list."""
     segments: int
-    """How many streams there are, without the dead letters."""
+    """Number of streams, not counting the dead letters."""
     castoffs: int
-    """Streams of entries that compactions have dropped, for somebody to release what they stand for."""
+    """Number of streams of entries that compactions dropped; see `Spool.dropped`."""
 
 
 @dataclass(slots=True)
 class SpoolMetadata:
-    """The list of segments, R, its checkpoint and the dead letters, kept in step with the answers of the scripts."""
+    """A copy of the `meta` hash, updated from the replies of the scripts."""
 
     generation: int = 0
     last: int = 0
-    """The id given last to a segment."""
+    """The last segment ID assigned."""
     turn: int = 0
     queues: dict[Kind, list[Segment]] = field(default_factory=lambda: {Kind.BACKLOG: [], Kind.DEFERRED: []})
     """Oldest first."""
     resend: Segment | None = None
     checkpoint: bytes | None = None
-    """The entry of R up to which all is settled."""
+    """ID up to which all entries of the resend stream are acknowledged."""
     dead: Depth = Depth()
     dropped_streams: list[DroppedStream] = field(default_factory=list)
     """Oldest first."""
 
     @classmethod
     def parse(cls, flat: Sequence[bytes]) -> "SpoolMetadata":
-        """Read the reply to HGETALL. Raises `SpillAnswerError` when it is no ledger."""
+        """Parse the reply to HGETALL. Raises `SpillAnswerError` if it is damaged."""
         fields = hash_fields(flat)
         try:
             return cls._from_fields(fields)
         except (KeyError, ValueError) as error:
-            raise SpillAnswerError(f"meta: the record of segments is damaged: {error!r}") from error
+            raise SpillAnswerError(f"the spool's meta hash is damaged: {error!r}") from error
 
     @classmethod
     def _from_fields(cls, fields: dict[bytes, bytes]) -> "SpoolMetadata":
@@ -129,22 +129,22 @@ class SpoolMetadata:
         return _depth(self.segments()).entries + self.dead.entries
 
     def open_segment(self, kind: Kind) -> Segment | None:
-        """The segment that takes entries of a kind."""
+        """Return the segment of a kind that is open for appends, if any."""
         queue = self.queues.get(kind)
         return queue[-1] if queue and not queue[-1].closed else None
 
     def oldest(self, kind: Kind) -> Segment | None:
-        """The segment of a kind that is next to be sent again."""
+        """Return the oldest segment of a kind, if any."""
         queue = self.queues[kind]
         return queue[0] if queue else None
 
     def segments(self) -> list[Segment]:
-        """All of them, R first, then backlog and deferred, each oldest first."""
+        """Return the resend stream, then the backlog and deferred segments, each oldest first."""
         resend = [self.resend] if self.resend else []
         return [*resend, *self.queues[Kind.BACKLOG], *self.queues[Kind.DEFERRED]]
 
     def state(self) -> SpoolState:
-        """The figures a service shows."""
+        """Return a snapshot for status reports."""
         return SpoolState(
             backlog=_depth(self.queues[Kind.BACKLOG]),
             deferred=_depth(self.queues[Kind.DEFERRED]),
@@ -160,12 +160,12 @@ class SpoolMetadata:
 
     def _oldest_resend(self) -> int | None:
         if self.resend and self.checkpoint:
-            # Entries are named by when they were appended: what the checkpoint has not passed is no older.
+            # IDs start with the append time, so no entry after the checkpoint is older than it.
             return int(self.checkpoint.split(b"-")[0])
         return self.resend.opened if self.resend else None
 
     def added(self, kind: Kind, number: int, opened: int, entries: int, size: int) -> None:
-        """Entries were appended to a segment, which may have been opened for them."""
+        """Record an append to a segment, which may be new."""
         if kind is Kind.DEAD:
             self.dead += Depth(entries, size)
             return
@@ -183,7 +183,10 @@ class SpoolMetadata:
             queue[-1] = replace(queue[-1], closed=True)
 
     def removed(self, kind: Kind, entries: int, size: int, *, gone: bool) -> None:
-        """Entries left R, the dead letters, or the oldest segment of a kind; with `gone`, that segment as well."""
+        """Record that entries left the resend stream, the dead letters or the oldest segment of a kind.
+
+        `gone` means that the stream itself was deleted.
+        """
         if kind is Kind.DEAD:
             self.dead += Depth(-entries, -size)
         elif kind is Kind.RESEND:
@@ -202,7 +205,7 @@ class SpoolMetadata:
             self.resend = _grown(self.resend, -entries, -size)
 
     def promoted(self, kind: Kind) -> None:
-        """The oldest segment of a kind became R."""
+        """Record that the oldest segment of a kind became the resend stream."""
         self.resend = replace(self.queues[kind].pop(0), closed=True)
         self.checkpoint = None
         self.generation += 1
@@ -231,7 +234,7 @@ def _depth(segments: Iterable[Segment]) -> Depth:
 
 
 class CheckpointAdvance(NamedTuple):
-    """What the checkpoint may pass."""
+    """A new checkpoint, with the number and size of the entries that it passes."""
 
     checkpoint: bytes
     entries: int
@@ -239,11 +242,14 @@ class CheckpointAdvance(NamedTuple):
 
 
 class ResendWindow:
-    """Settled entries may come in any order; the checkpoint passes only those with nothing unsettled before them."""
+    """Entries read from the resend stream that the checkpoint has not passed.
+
+    They can be settled in any order, but the checkpoint stops at the first unsettled one.
+    """
 
     def __init__(self, cursor: bytes | None = None) -> None:
         self.cursor = cursor
-        """The entry read last; None before the first."""
+        """ID of the last entry read; None before the first."""
         self._order: deque[bytes] = deque()
         self._waiting: dict[bytes, int] = {}
         self._settled: dict[bytes, int] = {}
@@ -252,7 +258,7 @@ class ResendWindow:
         return len(self._waiting)
 
     def add(self, entries: Iterable[Entry]) -> None:
-        """Entries were read, in the order of the stream."""
+        """Record entries that were read, in stream order."""
         sizes = {entry_id: len(data) for entry_id, data in entries}
         self._order.extend(sizes)
         self._waiting.update(sizes)
@@ -263,16 +269,16 @@ class ResendWindow:
 
     @property
     def span(self) -> int:
-        """How many entries lie between the checkpoint and what was read last."""
+        """Number of entries between the checkpoint and the cursor."""
         return len(self._order)
 
     @property
     def uncheckpointed(self) -> int:
-        """How many entries were read, are still in R, and were not passed by the checkpoint."""
+        """Number of entries that were read, are still in the stream, and follow the checkpoint."""
         return len(self._waiting) + len(self._settled)
 
     def settle(self, entry_ids: Iterable[bytes]) -> None:
-        """Mark entries as done with. Unknown ones, say of before a take-over, are ignored."""
+        """Mark entries as acknowledged. Unknown IDs, e.g. from an earlier lease, are ignored."""
         waiting, settled = self._waiting, self._settled
         for entry_id in entry_ids:
             size = waiting.pop(entry_id, None)
@@ -280,12 +286,12 @@ class ResendWindow:
                 settled[entry_id] = size
 
     def remove(self, entry_ids: Iterable[bytes]) -> None:
-        """Entries left R for another stream."""
+        """Record that entries were moved to another stream."""
         for entry_id in entry_ids:
             self._waiting.pop(entry_id, None)
 
     def next_checkpoint(self) -> CheckpointAdvance | None:
-        """How far the checkpoint may go, and what it passes; None when it cannot move."""
+        """Return the furthest possible checkpoint, or None if it cannot advance."""
         entries = nbytes = 0
         last = None
         for entry_id in self._order:
@@ -297,7 +303,7 @@ class ResendWindow:
         return None if last is None else CheckpointAdvance(last, entries, nbytes)
 
     def move(self, checkpoint: bytes) -> None:
-        """The checkpoint was written: forget what it passed."""
+        """Forget the entries up to a checkpoint that was written."""
         while self._order:
             entry_id = self._order.popleft()
             self._settled.pop(entry_id, None)
@@ -305,7 +311,7 @@ class ResendWindow:
                 return
 
     def align(self, checkpoint: bytes | None, present: Iterable[bytes]) -> None:
-        """Redis was asked: forget what its checkpoint has passed, and what is not in R any more."""
+        """Forget the entries that Redis' checkpoint has passed or that are no longer `present` in the stream."""
         if checkpoint is not None and checkpoint in self._order:
             self.move(checkpoint)
         remaining = set(present)

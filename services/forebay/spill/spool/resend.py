@@ -1,4 +1,4 @@
-"""The resend window: entries read from R that the checkpoint has not passed, and which of them are settled."""
+"""Drains a spool: promotes the oldest segment to the resend stream, reads it in order and advances its checkpoint."""
 
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -13,27 +13,27 @@ if TYPE_CHECKING:
 
 
 START = b"0-0"
-"""An id before all entries."""
+"""An ID lower than that of any entry."""
 
 
 class Promotion(NamedTuple):
-    """The outcome of a promotion."""
+    """The result of `Spool.promote`."""
 
     done: bool
     wait: float | None = None
-    """Seconds until the oldest deferred segment is old enough; None when there is none, or R still exists."""
+    """Seconds until the oldest deferred segment is old enough; None if there is none or a resend stream exists."""
     recalled: int = 0
-    """Entries that were deferred until now."""
+    """Number of entries that left the deferred queue."""
 
 
 class Resender:
-    """One R at a time."""
+    """Reads a spool through its single resend stream."""
 
     def __init__(self, context: SpoolContext) -> None:
         self._context = context
 
     async def promote(self, min_deferred_age: float) -> Promotion:
-        """Make the oldest backlog segment R; without any, the oldest deferred one of that age in seconds."""
+        """Promote the oldest backlog segment or, if there is none, the oldest deferred one of at least this age."""
         await self.checkpoint()
         reloads = recalled = 0
         while reloads < MAX_RELOADS:
@@ -50,7 +50,7 @@ class Resender:
         raise too_many_reloads(self._context.keys)
 
     async def read(self, count: int) -> list[Entry]:
-        """The next entries of R."""
+        """Return the next entries of the resend stream."""
         await self.checkpoint()
         context = self._context
         if context.metadata.resend is None:
@@ -59,14 +59,14 @@ class Resender:
         context.window.add(entries)
         context.metrics.read += len(entries)
         if not entries and not context.window.span:
-            # Nothing is left though the last checkpoint did not end it: its tail is gone from Redis.
+            # The stream is exhausted although no checkpoint finished it: Redis has lost its tail.
             await self._write_checkpoint(
                 context.metadata.resend, CheckpointAdvance(context.window.cursor or START, 0, 0)
             )
         return entries
 
     async def checkpoint(self) -> None:
-        """Write how far R is settled, where that is further than before."""
+        """Write the checkpoint if it can advance."""
         resend, advance = self._context.metadata.resend, self._context.window.next_checkpoint()
         if resend and advance:
             await self._write_checkpoint(resend, advance)

@@ -1,4 +1,4 @@
-"""A spool: the streams of one owner, written to, read again in order, acknowledged, and kept within limits."""
+"""The spool: one owner's ordered queue in Redis, with acknowledgements, deferral, dead letters and limits."""
 
 import asyncio
 from collections.abc import AsyncIterator, Iterable, Sequence
@@ -24,17 +24,17 @@ from forebay.spill.tenure import Tenure
 
 
 class LoadResult(NamedTuple):
-    """What was found when the owner was taken over."""
+    """The result of `Spool.load`."""
 
     state: SpoolState
     fresh: bool
-    """The owner had nothing here, not even an earlier lease: new, or forgotten by Redis."""
+    """Whether Redis had no trace of the owner, not even an earlier lease: it is new, or Redis lost its data."""
     run_id: str
-    """The run of Redis. Another than the last time means that entries not known as durable may be gone: audit."""
+    """ID of the server process. If it has changed, entries not confirmed as durable may be lost; audit the spool."""
 
 
 class EntryBatch(NamedTuple):
-    """Entries of one stream, as an audit sees them."""
+    """Consecutive entries of one stream, as yielded by `Spool.iterate`."""
 
     kind: Kind
     entries: list[Entry]
@@ -45,10 +45,13 @@ Loaded = LoadResult
 
 
 class Spool:
-    """One owner's spool, made by `Spill.spool`; `load` comes first.
+    """The queue of one owner. Get it from `Spill.spool`, and call `load` first.
 
-    Its commands run one after another. Each raises `SpillUnavailableError` (Redis is away), `SpillCheckError` (Redis is
-    unfit) or `LeaseLostError` (load again); what else, its docstring says.
+    Write with `append`. To drain, `promote` a segment to the resend stream, `read` its entries, and `ack`, `defer` or
+    `dead_letter` each one.
+
+    Operations run one at a time. Each can raise `SpillUnavailableError`, `SpillCheckError` or `LeaseLostError` (call
+    `load` again).
     """
 
     def __init__(self, owner: str, desk: SpoolContext) -> None:
@@ -64,18 +67,18 @@ class Spool:
 
     @property
     def state(self) -> SpoolState:
-        """What there is, from memory: in step with Redis while the lease is held."""
+        """The contents according to memory, which matches Redis while the lease is held."""
         return self._context.metadata.state()
 
     @property
     def unread(self) -> int:
-        """Entries of backlog and R that are still to be read."""
+        """Number of backlog and resend entries that have not been read."""
         state = self.state
         return state.backlog.entries + state.resend.entries - self._context.window.uncheckpointed
 
     @property
     def settings(self) -> SpoolSettings:
-        """May be replaced at any time; holds from the next command on."""
+        """Rotation settings and limits. A new value applies from the next operation."""
         return self._context.settings
 
     @settings.setter
@@ -84,7 +87,7 @@ class Spool:
 
     @property
     def lease_holder(self) -> Tenure:
-        """The owner's lease."""
+        """The holder of the owner's lease."""
         return self._context.lease_holder
 
     tenure = lease_holder
@@ -96,13 +99,13 @@ class Spool:
 
     @property
     def held(self) -> bool:
-        """Whether the lease is valid. If not, `load` comes next."""
+        """Whether the lease is valid. If not, call `load`."""
         return not self._context.lease_holder.expired
 
     async def load(self) -> LoadResult:
-        """Take the owner over, waiting for another holder's lease to run out, and read what it has.
+        """Acquire the lease, waiting for another holder's lease to expire, and read the metadata.
 
-        Reading starts again behind the checkpoint. Metadata that does not match the streams is repaired.
+        Reading restarts after the checkpoint. Metadata that does not match the streams is repaired.
         """
         context = self._context
         async with self._lock:
@@ -126,15 +129,15 @@ class Spool:
             await self._integrity.verify()
 
     async def release(self) -> None:
-        """Write the checkpoint and give the lease back, so that the next holder need not wait."""
+        """Write the checkpoint and release the lease, so that the next holder need not wait."""
         async with self._exclusive():
             await self._resender.checkpoint()
             await self._context.lease_holder.release()
 
     async def append(self, kind: Kind, entries: Sequence[bytes]) -> Durable:
-        """Append entries to the backlog or to what is deferred.
+        """Append entries to the backlog or the deferred queue.
 
-        Raises `SpillFullError`, which tells how many were taken.
+        Raises `SpillFullError`, which reports how many were stored.
         """
         if kind not in (Kind.BACKLOG, Kind.DEFERRED):
             raise ValueError(f"kind is {kind!r}: entries are appended to BACKLOG or DEFERRED only")
@@ -142,39 +145,40 @@ class Spool:
             return await self._writer.append(kind, entries)
 
     async def promote(self, min_deferred_age: float) -> Promotion:
-        """Make the oldest backlog segment R; without any, the oldest deferred one opened that many seconds ago.
+        """Make the oldest backlog segment the resend stream, unless one exists already.
 
-        Nothing happens while there is an R.
+        If the backlog is empty, use the oldest deferred segment that was opened at least `min_deferred_age` seconds
+        ago.
         """
         async with self._exclusive():
             return await self._resender.promote(min_deferred_age)
 
     async def read(self, count: int) -> list[Entry]:
-        """The next entries of R, at most `count`, in order; empty when there is no R, or all of it was read."""
+        """Return the next `count` or fewer entries of the resend stream; none if it is missing or fully read."""
         async with self._exclusive():
             return await self._resender.read(count)
 
     def ack(self, entry_ids: Iterable[bytes]) -> None:
-        """Entries read from R are settled, in whatever order.
+        """Acknowledge entries of the resend stream, in any order.
 
-        The checkpoint moves up to the first that is not, with the next `read`, `promote` or `checkpoint`. Ids that
-        are not awaited, say of before a take-over, are ignored.
+        The next `read`, `promote` or `checkpoint` advances the checkpoint to the first unacknowledged entry. Unknown
+        IDs, e.g. from an earlier lease, are ignored.
         """
         self._context.window.settle(entry_ids)
 
     async def checkpoint(self) -> Durable:
-        """Write how far R is settled; R is deleted when that is its end.
+        """Write the checkpoint, and delete the resend stream if it is fully acknowledged.
 
-        The handle covers all that was written before as well.
+        The returned handle also covers all earlier writes.
         """
         async with self._exclusive():
             await self._resender.checkpoint()
             return self._context.durable()
 
     async def defer(self, entries: Sequence[tuple[bytes, bytes]]) -> Durable:
-        """Move entries of R, given as id and new form, to what is deferred; ids that are not awaited are ignored.
+        """Move entries, given as (ID, new data), from the resend stream to the deferred queue.
 
-        Entries that never were in R are appended with `append`.
+        Unknown IDs are ignored. Use `append` for entries that were never in the resend stream.
         """
         async with self._exclusive():
             known = [(entry_id, data) for entry_id, data in entries if entry_id in self._context.window]
@@ -183,9 +187,9 @@ class Spool:
             return handle
 
     async def dead_letter(self, letters: Sequence[DeadLetter]) -> Durable:
-        """Put entries among the dead letters: out of R those with an id that is awaited, those without one afresh.
+        """Store dead letters, moving those that have an ID out of the resend stream.
 
-        Raises `SpillFullError` for the latter.
+        Unknown IDs are ignored. Letters without an ID are appended, which can raise `SpillFullError`.
         """
         async with self._exclusive():
             from_resend = [(letter.id, letter.encode()) for letter in letters if letter.id in self._context.window]
@@ -196,34 +200,34 @@ class Spool:
             return handle
 
     async def dead_letters(self, count: int, after: bytes | None = None) -> list[DeadLetter]:
-        """The oldest dead letters, at most `count`, behind the one whose id is `after`.
+        """Return the oldest `count` or fewer dead letters that follow the ID `after`.
 
-        Raises `SpillAnswerError` when one is damaged.
+        Raises `SpillAnswerError` if one is damaged.
         """
         async with self._exclusive():
             entries = await self._context.entries(self._context.keys.dead, after, count)
         return [deadletter.decode(entry.id, entry.data) for entry in entries]
 
     async def replay(self, letters: Sequence[tuple[bytes, bytes]]) -> int:
-        """Move dead letters, given as id and the entry to send, into the backlog. Returns how many were there."""
+        """Move dead letters, given as (ID, new data), to the backlog, and return how many existed."""
         async with self._exclusive():
             moved, _ = await self._writer.move(Kind.DEAD, Kind.BACKLOG, letters)
             self._context.metrics.replayed += moved
             return moved
 
     async def enforce(self, count: int = BATCH_ENTRIES) -> Dropped | None:
-        """Remove at most `count` of the oldest entries that exceed a limit. Call again until nothing is returned.
+        """Drop at most `count` of the oldest entries that exceed a limit. Repeat until it returns None.
 
-        Entries read from R and not settled yet stay, and so does the newest one where octets are limited.
+        Entries awaiting acknowledgement are never dropped, and the size limit spares the newest entry.
         """
         async with self._exclusive():
             return await self._limits.enforce(count)
 
     async def dropped(self, count: int = BATCH_ENTRIES) -> Dropped | None:
-        """The next entries, at most `count`, that a compaction has dropped; None when all were told.
+        """Return the next `count` or fewer entries that compactions dropped, or None if there are no more.
 
-        A compaction is noticed within a third of the lease's time to live. What was told is told again after `load`
-        unless it was forgotten.
+        A compaction is noticed within a third of the lease TTL. After `load`, entries are returned again unless
+        `forget_dropped` was called.
         """
         async with self._exclusive():
             if self._context.outdated:
@@ -231,15 +235,15 @@ class Spool:
             return await self._dropped.read(count)
 
     async def forget_dropped(self) -> None:
-        """Delete what `dropped` has told: all that it stood for was released, for good."""
+        """Delete the entries that `dropped` returned. Call this once their resources are durably released."""
         async with self._exclusive():
             await self._dropped.forget()
 
     async def iterate(self, count: int = BATCH_ENTRIES) -> AsyncIterator[EntryBatch]:
-        """All entries in batches: R behind the checkpoint, backlog, deferred, dead letters. Moves nothing.
+        """Yield all entries in batches without moving them: resend, backlog, deferred, then dead letters.
 
-        For an audit right after `load`: what is moved meanwhile may be seen twice or not at all. When a compaction
-        changes the list of segments meanwhile, all are seen again.
+        This is for an audit right after `load`: entries that move meanwhile may appear twice or not at all. If a
+        compaction changes the segment list, the iteration starts over.
         """
         generation = -1
         while generation != self.state.generation:
@@ -260,13 +264,13 @@ class Spool:
                 after = entries[-1].id
 
     async def purge(self) -> None:
-        """Delete all that the owner has, then its name in the registry; the lease goes with it."""
+        """Delete all of the owner's keys, including the lease, and remove it from the registry."""
         async with self._exclusive():
             await self._purge()
             await self._context.host.unregister(self.owner)
 
     async def clear(self) -> None:
-        """Delete all that the owner has, including the lease, but keep the spool for another `load`."""
+        """Delete all of the owner's keys, including the lease, but keep the spool for another `load`."""
         async with self._exclusive():
             await self._purge()
 
@@ -274,7 +278,7 @@ class Spool:
         context = self._context
         for _ in range(MAX_RELOADS):
             keys = [context.keys.meta, context.keys.resend, context.keys.dead, context.keys.fence]
-            # An owner of this name may have had a timetable: whoever purges knows but names.
+            # The registry has only names, so this owner may in fact be a timetable.
             keys += [context.keys.times, context.keys.values]
             keys += [context.stream(segment) for segment in context.metadata.segments()]
             keys += [
@@ -292,7 +296,7 @@ class Spool:
 
     @asynccontextmanager
     async def _exclusive(self) -> AsyncIterator[None]:
-        """One command at a time; after one that failed half-way, the ledger is read again first."""
+        """Serialize operations, and reread the metadata first if the previous operation failed."""
         async with self._lock:
             self._context.lease_holder.require()
             if self._needs_reload:

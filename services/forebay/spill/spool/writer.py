@@ -1,4 +1,4 @@
-"""The writer of a spool: appends entries, and moves them between streams."""
+"""Appends entries to a spool and moves them between its streams."""
 
 from collections.abc import Sequence
 from itertools import chain
@@ -16,17 +16,17 @@ from forebay.spill.spool.context import MAX_RELOADS, SpoolContext, too_many_relo
 from forebay.spill.spool.metadata import ResendWindow
 
 MAX_PIPELINED = 64 * BATCH_ENTRIES
-"""Entries sent before their answers are waited for."""
+"""Entries sent before waiting for replies."""
 
 
 class SpoolWriter:
-    """Books what Redis took in the desk's ledger."""
+    """Runs the append and move scripts, and updates the in-memory metadata from their replies."""
 
     def __init__(self, context: SpoolContext) -> None:
         self._context = context
 
     async def append(self, kind: Kind, entries: Sequence[bytes]) -> Durable:
-        """Append in order. Raises `SpillFullError` with the number of those taken."""
+        """Append entries in order. Raises `SpillFullError`, which reports how many were stored."""
         taken, reloads, handle = 0, 0, Durable()
         while taken < len(entries):
             part = list(batches(entries[taken : taken + MAX_PIPELINED]))
@@ -59,7 +59,10 @@ class SpoolWriter:
         return taken
 
     async def move(self, source: Kind, kind: Kind, entries: Sequence[tuple[bytes, bytes]]) -> tuple[int, Durable]:
-        """Take entries out of R or the dead letters, by id, and append their new forms. Returns how many were there."""
+        """Move entries, given as (ID, new data), out of the resend stream or the dead letters.
+
+        Returns how many existed, and their durability handle.
+        """
         moved, handle = 0, Durable()
         for start in range(0, len(entries), BATCH_ENTRIES):
             part = entries[start : start + BATCH_ENTRIES]

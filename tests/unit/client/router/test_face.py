@@ -21,4 +21,5 @@ def test_what_users_see_is_this():
         *("Event", "Dropped", "Crashed"),
         *("ThreadError", "RegistrationError", "ThreadEndedError", "DroppedError", "NoReplyError", "OverflowingError"),
         *("BadNameError", "FieldTypeError"),
+        *("AddressError", "CertificateError", "ServiceError", "UnavailableError"),
     }
