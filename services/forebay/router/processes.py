@@ -39,7 +39,7 @@ class ProcessTable:
             raise InvalidArgumentError(f"hello.process: {error}", violations=[violation]) from error
         if len(self._attached) >= self._switch.settings.max_processes:
             raise ResourceExhaustedError(
-                f"{len(self._attached)} processes are attached, the maximum: use another router, or raise spec.maxProcesses",
+                f"{len(self._attached)} processes are attached, the maximum: raise spec.maxProcesses or add a router",
                 reason="TOO_MANY_PROCESSES",
                 retry_after=RETRY_SECONDS,
             )

@@ -52,7 +52,7 @@ async def test_the_url_may_come_from_a_file_and_shows_nowhere(valkey, tmp_path):
     file.write_text(valkey.url.replace("//", "//feeder:other@"))
     refused = await forebay("spill", "purge", "outfeed", "uid", "--url-file", file)
     assert refused.status == 1
-    assert "Redis refuses it or its password" in refused.err
+    assert "Redis rejects this user or its password" in refused.err
     assert "other" not in refused.out + refused.err
 
 
@@ -62,7 +62,7 @@ async def test_a_service_that_runs_is_left_alone(valkey):
         arguments = ("spill", "purge", "outfeed", "uid", "--url", valkey.url, "--wait", "0.5")
         result = await forebay(*arguments, within=120, patch=PATIENT_CONNECT)
         assert result.status == 1
-        assert "the service still runs: end it first" in result.err
+        assert "the service is still running: stop it first" in result.err
         assert await valkey.command("XLEN", "forebay:{outfeed/uid/a}:B:1") == 10
 
 

@@ -232,7 +232,7 @@ async def test_a_link_to_a_domain_whose_name_led_to_another_is_made_in_the_end(p
     to_west = LinkSettings("to-west", [place.ways["0", "1"].address], domain="west")
     none = {"peers": []}
     await place.start(domains={"1": "west", "2": "north"}, _0={"peers": [], "links": [to_west]}, _1=none, _2=none)
-    await eventually(lambda: "its router is of domain north" in place.dialer("0", "1").problem)
+    await eventually(lambda: "the router is in domain north" in place.dialer("0", "1").problem)
     place.lead(_0_1="1")
     await eventually(lambda: place.linked("0", "1"))
     assert place.dialer("0", "1").problem == ""

@@ -155,7 +155,7 @@ async def test_a_request_of_a_thread_that_ends_fails(attach):
     asking = asyncio.ensure_future(alice.request("bob", "ask"))
     await asyncio.sleep(0.01)
     await alice.end()
-    with pytest.raises(ThreadEndedError, match="before the reply came"):
+    with pytest.raises(ThreadEndedError, match="before the reply arrived"):
         await asking
 
 

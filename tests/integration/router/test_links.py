@@ -417,7 +417,7 @@ async def test_a_router_shows_its_links_and_ways(stack):
 
 async def down(stub):
     links = (await stub.GetRouter(pb.GetRouterRequest())).links
-    return links and not links[0].up and "see whether the router runs" in links[0].problem
+    return links and not links[0].up and "check that the other router is running" in links[0].problem
 
 
 # Links over UDP.
@@ -456,7 +456,7 @@ async def test_when_udp_loses_everything_messages_are_tried_several_times_and_th
 async def test_a_router_that_does_not_answer_over_udp_is_told_of(stack):
     made = await stack.enter_async_context(site(*PAIR, udp_loss=1.0))
     [dialer] = made["east-0"].node.dialers
-    await eventually(lambda: "does not answer over UDP: see whether its router listens there" in dialer.problem)
+    await eventually(lambda: "does not answer over UDP: check that a router listens there" in dialer.problem)
 
 
 async def test_a_recorded_session_cannot_be_opened_again(stack):

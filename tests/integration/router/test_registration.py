@@ -31,7 +31,7 @@ async def test_a_name_that_is_taken_is_refused_and_there_is_an_alarm(router, att
 async def test_a_name_that_the_process_has_itself_is_refused(attach):
     one = await attach("one")
     await one.thread("bob")
-    with pytest.raises(RegistrationError, match="process one has a thread bob already"):
+    with pytest.raises(RegistrationError, match="process one already has a thread bob"):
         await one.thread("bob")
 
 
@@ -62,7 +62,7 @@ async def test_a_domain_takes_no_more_threads_than_it_may():
 async def test_a_router_takes_no_more_processes_than_it_may():
     settings = RouterSettings(grace=0.0, max_processes=1)
     async with running_router(settings) as router, Process.connect(router.address, "one"):
-        with pytest.raises(ResourceExhaustedError, match="as many as may be"):
+        with pytest.raises(ResourceExhaustedError, match="the maximum"):
             async with Process.connect(router.address, "two", settings=ProcessSettings(patience=0.0)):
                 pass
 
@@ -107,7 +107,7 @@ async def test_a_process_cannot_speak_for_the_threads_of_others(router, attach):
     ("opening", "problem"),
     [
         pytest.param(pb.AttachRequest(), "hello is missing", id="no hello"),
-        pytest.param(pb.AttachRequest(hello=pb.Hello(process="a b")), "is no name of a process", id="bad name"),
+        pytest.param(pb.AttachRequest(hello=pb.Hello(process="a b")), "invalid process name", id="bad name"),
     ],
 )
 async def test_an_attachment_has_to_begin_as_it_should(router, opening, problem):

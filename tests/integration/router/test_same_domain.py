@@ -92,7 +92,7 @@ async def test_a_thread_that_waits_for_a_reply_gets_it_from_within_its_handler(a
 async def test_without_a_reply_in_time_a_request_fails(attach):
     inbox = Inbox()
     alice, bob = await pair(attach, inbox)
-    with pytest.raises(NoReplyError, match=r"bob@local gave no reply to ask within 0\.05 s"):
+    with pytest.raises(NoReplyError, match=r"bob@local did not reply to ask within 0\.05 s"):
         await alice.request("bob", "ask", within=0.05)
     [message] = await inbox.got(1)
     bob.reply(message, "late")

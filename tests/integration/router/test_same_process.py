@@ -136,7 +136,7 @@ async def test_only_requests_are_replied_to(process):
     alice = await process.thread("alice")
     alice.send("bob", "m")
     [message] = await inbox.got(1)
-    with pytest.raises(ValueError, match="no request"):
+    with pytest.raises(ValueError, match="not a request"):
         bob.reply(message, "answer")
 
 

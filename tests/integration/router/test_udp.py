@@ -34,7 +34,7 @@ async def test_a_router_is_called_by_each_address_that_the_socket_has(listen, pl
 async def test_a_name_that_is_not_known_is_told():
     endpoint, _ = await opened("127.0.0.1:0", [])
     try:
-        with pytest.raises(UnavailableError, match=r"nowhere\.invalid:1 is not known"):
+        with pytest.raises(UnavailableError, match=r"cannot resolve nowhere\.invalid:1"):
             await endpoint.call("nowhere.invalid:1", 7)
     finally:
         endpoint.close()

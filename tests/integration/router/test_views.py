@@ -60,7 +60,7 @@ async def test_alarms_are_raised_listed_watched_and_cleared(client, attach):
     assert not (await client.clear_alarm("low-water", "alice@local")).on
     assert (await anext(watch)).name == "low-water"
     assert await client.alarms() == []
-    with pytest.raises(NotFoundError, match="no alarm low-water of alice@local is on"):
+    with pytest.raises(NotFoundError, match="alarm low-water of alice@local is not active"):
         await client.clear_alarm("low-water", "alice@local")
     await watch.aclose()
 
@@ -138,7 +138,7 @@ async def test_when_the_service_ends_long_streams_are_told():
         await eventually(lambda: len(router.switch.alarms._watchers) == 2)
         await router.stop()
         for ending in (watching, anext(trace)):
-            with pytest.raises(UnavailableError, match="the service stops"):
+            with pytest.raises(UnavailableError, match="the service is shutting down"):
                 await ending
 
 

@@ -118,7 +118,7 @@ async def move_about(cluster: Cluster, slot: int, times: int) -> None:
 async def test_an_owner_whose_slot_is_on_the_move_has_to_wait(cluster: Cluster) -> None:
     await start_move(cluster, OwnerKeys("outfeed", "uid", "peer").slot)
     async with connect(cluster.url) as spill:
-        with pytest.raises(SpillUnavailableError, match="on the move"):
+        with pytest.raises(SpillUnavailableError, match="still migrating"):
             await spill.spool("peer").load()
 
 
@@ -178,7 +178,7 @@ async def test_a_single_server_is_no_cluster() -> None:
     async with run_valkey() as valkey:
         url = valkey.url.replace("redis://", "redis+cluster://")
         async with connect(url, ready=False) as spill:
-            with pytest.raises(SpillCheckError, match="give a URL of the form redis://"):
+            with pytest.raises(SpillCheckError, match="use a URL of the form redis://"):
                 await asyncio.wait_for(spill.ready(), 20)
 
 
@@ -287,7 +287,7 @@ async def test_a_wrong_password_is_told_without_showing_it() -> None:
     async with run_valkey() as valkey:
         await valkey.command("ACL", "SETUSER", "feeder", "on", ">right")
         async with connect(valkey.url.replace("//", "//feeder:hunter2@"), ready=False) as spill:
-            with pytest.raises(SpillCheckError, match="user is 'feeder': Redis refuses it") as caught:
+            with pytest.raises(SpillCheckError, match="user is 'feeder': Redis rejects this user") as caught:
                 await spill.ready()
             assert "hunter2" not in str(caught.value)
 
@@ -321,5 +321,5 @@ async def test_a_new_password_is_used_from_the_next_connection_on(masters: int) 
 
 async def test_credentials_of_another_place_are_refused() -> None:
     async with run_valkey() as valkey, connect(valkey.url) as spill:
-        with pytest.raises(SpillSettingsError, match="another place"):
+        with pytest.raises(SpillSettingsError, match="another server"):
             spill.authenticate(f"{valkey.url}/1")

@@ -40,8 +40,8 @@ def test_commands_are_there(command):
     assert CliRunner().invoke(app, [*command.split(), "--help"]).exit_code == 0
 
 
-def test_what_the_tutorial_shows_of_the_chat_is_in_it():
+def test_what_the_page_shows_of_the_chat_is_in_it():
     chat = (ROOT / "examples" / "router" / "chat.py").read_text()
-    shown = PAGE.split("## Tutorial")[1].split("A group belongs")[0]
+    shown = PAGE.split("## Python client")[1].split("A group belongs")[0]
     for block in re.findall(r"```python\n(.*?)```", shown, re.DOTALL):
         assert all(line.strip() in chat for line in block.splitlines()), block

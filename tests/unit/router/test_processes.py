@@ -92,7 +92,7 @@ def test_there_are_no_more_processes_than_may_be(processes):
 
 
 def test_a_process_has_a_name(processes):
-    with pytest.raises(InvalidArgumentError, match="is no name of a process"):
+    with pytest.raises(InvalidArgumentError, match="invalid process name"):
         attach(processes, name="")
 
 

@@ -46,17 +46,17 @@ def test_a_url_is_read(url: str, expected: Address) -> None:
 @pytest.mark.parametrize(
     ("url", "message"),
     [
-        pytest.param("http://host", "its scheme is unknown", id="scheme"),
-        pytest.param("hunter2://host", "its scheme is unknown", id="password in front"),
-        pytest.param("redis://[host", "IPv6 addresses as", id="half a bracket"),
+        pytest.param("http://host", "unknown scheme", id="scheme"),
+        pytest.param("hunter2://host", "unknown scheme", id="password in front"),
+        pytest.param("redis://[host", "for IPv6", id="half a bracket"),
         pytest.param("redis://a,b", r"need redis\+cluster://", id="several hosts"),
         pytest.param("redis://host:0", "name:port", id="port 0"),
         pytest.param("redis://host:65536", "name:port", id="port too large"),
         pytest.param("redis://:1", "name:port", id="no host"),
         pytest.param("redis://host:²", "name:port", id="digit that is none"),
         pytest.param("redis://host/x", "the database, which follows the host, must be a number", id="database"),
-        pytest.param("redis+sentinel://a", "ends in /SERVICE", id="no service"),
-        pytest.param("redis+cluster://a/1", "database 0 only", id="database of a cluster"),
+        pytest.param("redis+sentinel://a", "must end in /SERVICE", id="no service"),
+        pytest.param("redis+cluster://a/1", "only database 0", id="database of a cluster"),
         pytest.param("unix://run/redis.sock", "absolute path", id="relative path"),
     ],
 )

@@ -59,7 +59,7 @@ def test_an_empty_meta_is_an_empty_ledger() -> None:
     ],
 )
 def test_a_damaged_meta_is_told(text: bytes) -> None:
-    with pytest.raises(SpillAnswerError, match="meta: the record of segments is damaged"):
+    with pytest.raises(SpillAnswerError, match="meta hash is damaged"):
         SpoolMetadata.parse(flat(text))
 
 

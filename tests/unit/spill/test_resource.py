@@ -58,5 +58,5 @@ def test_a_secret_that_is_missing_is_a_fault_of_the_reference():
 def test_a_secret_that_is_no_url_is_told_without_it():
     violation = fault(secrets=secret("http://:hush@r.example"), **FROM_SECRET)
     assert violation.field == "spec.urlFrom.secretRef"
-    assert violation.description.startswith("is no URL of Redis: ")
+    assert violation.description.startswith("is not a valid Redis URL: ")
     assert "hush" not in violation.description

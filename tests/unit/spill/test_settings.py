@@ -8,7 +8,7 @@ from forebay.spill import SpillSettings, SpillSettingsError
 
 @pytest.mark.parametrize("field", ["connect_timeout", "answer_timeout", "reconnect_max", "lease_ttl"])
 def test_a_time_must_be_above_zero(field: str) -> None:
-    with pytest.raises(SpillSettingsError, match=f"{field} is 0: give seconds above 0"):
+    with pytest.raises(SpillSettingsError, match=f"{field} is 0: must be more than 0 seconds"):
         SpillSettings("redis://host", **{field: 0})
 
 

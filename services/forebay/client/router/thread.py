@@ -535,7 +535,7 @@ class RecipientTable:
         self._incarnations += 1
         if self._incarnations >= MAX_INCARNATIONS:
             raise ThreadEndedError(
-                f"thread {self._thread.name} reached its lifetime limit of {self._incarnations} recipients: start a new one"
+                f"thread {self._thread.name} has had too many recipients ({self._incarnations}): start a new one"
             )
         return self._thread.incarnation + self._incarnations
 

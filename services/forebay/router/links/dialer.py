@@ -236,7 +236,7 @@ class LinkDialer:
         settings = self.settings
         if settings.domain and hello.domain != settings.domain:
             raise UnavailableError(
-                f"{', '.join(settings.addresses)}: the router there is in domain {hello.domain}, not {settings.domain}: "
+                f"{', '.join(settings.addresses)}: the router is in domain {hello.domain}, not {settings.domain}: "
                 "correct the address or the domain"
             )
 

@@ -19,7 +19,7 @@ def letter(**values):
 
 def test_fields_are_texts_by_name():
     assert letter(fields=["a=1", "b=x=y"]).parsed_fields() == {"a": "1", "b": "x=y"}
-    with pytest.raises(InputError, match="--field a: give NAME=VALUE"):
+    with pytest.raises(InputError, match="--field a: expected NAME=VALUE"):
         letter(fields=["a"]).parsed_fields()
 
 

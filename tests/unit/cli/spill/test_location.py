@@ -71,7 +71,7 @@ def test_a_managed_spill_is_the_embedded_valkey_that_runs(data):
 
 
 def test_an_embedded_valkey_that_does_not_run_is_told(data):
-    with pytest.raises(InputError, match="no Valkey runs"):
+    with pytest.raises(InputError, match="no Valkey is running"):
         embedded_url(data / "valkey" / "default.main")
 
 

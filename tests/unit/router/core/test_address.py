@@ -22,10 +22,10 @@ def test_names_of_threads(name):
 @pytest.mark.parametrize(
     ("name", "problem"),
     [
-        pytest.param("", "is no name", id="empty"),
-        pytest.param("a b", "is no name", id="space"),
-        pytest.param("a@b", "is no name", id="domain"),
-        pytest.param("-a", "is no name", id="dash first"),
+        pytest.param("", "use letters", id="empty"),
+        pytest.param("a b", "use letters", id="space"),
+        pytest.param("a@b", "use letters", id="domain"),
+        pytest.param("-a", "use letters", id="dash first"),
         pytest.param("x" * 256, "256 characters", id="long"),
         pytest.param("skald", "begins with skal", id="reserved"),
         pytest.param("SKAL-master", "begins with skal", id="reserved in capitals"),
@@ -38,7 +38,7 @@ def test_names_that_no_thread_may_have(name, problem):
 
 @pytest.mark.parametrize("name", ["", "East", "-a", "a-", "x" * 64, "a_b"])
 def test_names_that_no_domain_may_have(name):
-    with pytest.raises(BadNameError, match="name of a domain"):
+    with pytest.raises(BadNameError, match="invalid domain name"):
         check_domain(name)
 
 

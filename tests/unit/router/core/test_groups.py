@@ -53,7 +53,9 @@ def test_leaving_and_ending():
     assert filters.memberships() == [("b", "sport")]
 
 
-@pytest.mark.parametrize(("pattern", "problem"), [("(", "no regular expression"), ("x" * 501, "501 characters")])
+@pytest.mark.parametrize(
+    ("pattern", "problem"), [("(", "not a valid regular expression"), ("x" * 501, "501 characters")]
+)
 def test_a_filter_that_cannot_be_used(pattern, problem):
     filters = GroupFilters()
     with pytest.raises(BadNameError, match=problem):

@@ -48,5 +48,5 @@ def test_clearing_gives_what_was_left():
 
 @pytest.mark.parametrize(("high", "low"), [(0, 0), (1, 2), (5, 0)])
 def test_limits_that_make_no_sense(high, low):
-    with pytest.raises(ValueError, match="give 0 < low <= high"):
+    with pytest.raises(ValueError, match="must satisfy 0 < low <= high"):
         QueueLimits(high, low)

@@ -295,7 +295,7 @@ def test_a_router_does_not_link_to_itself_nor_to_what_is_none(make):
     is_self = one.neighbours.hello(1, 1)
     with pytest.raises(AlreadyExistsError, match="r1@x is this router itself"):
         one.neighbours.open(is_self, ())
-    with pytest.raises(InvalidArgumentError, match="no name of a domain"):
+    with pytest.raises(InvalidArgumentError, match="invalid domain name"):
         one.neighbours.open(pb.LinkHello(router="r", domain="X"), ())
 
 

@@ -21,7 +21,7 @@ def runs():
 
 
 @pytest.mark.parametrize(
-    ("found", "place"),
+    ("found", "position"),
     [
         pytest.param(parcel(10), Position.NEXT, id="the next one"),
         pytest.param(parcel(5, 5), Position.DUPLICATE, id="what waits"),

@@ -26,8 +26,8 @@ if _version_not_supported:
 
 
 class RouterServiceStub:
-    """Carries messages between named threads. A thread belongs to a process, which is attached to a router; the routers of a
-    domain know all its threads, and reach those of other domains over links.
+    """Routes messages between named threads. A thread belongs to a process, which attaches to a router. The routers of a
+    domain know all its threads, and reach other domains over links.
     """
 
     def __init__(self, channel):
@@ -79,64 +79,64 @@ class RouterServiceStub:
 
 
 class RouterServiceServicer:
-    """Carries messages between named threads. A thread belongs to a process, which is attached to a router; the routers of a
-    domain know all its threads, and reach those of other domains over links.
+    """Routes messages between named threads. A thread belongs to a process, which attaches to a router. The routers of a
+    domain know all its threads, and reach other domains over links.
     """
 
     def Attach(self, request_iterator, context):
-        """Attaches a process: it begins and ends threads, and sends and receives messages, until the stream ends.
+        """Attaches a process, which registers threads and exchanges messages until the stream ends.
 
-        The first request has `hello`, the first response `welcome`. A process that ends without `leaving`, or is silent for
-        three heartbeats, counts as crashed: every domain is told the names of its threads.
+        The first request must have `hello`, and the first response has `welcome`. A process that disconnects without
+        `leaving`, or misses three heartbeats, counts as crashed, and all domains are notified of its threads.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Link(self, request_iterator, context):
-        """Links two routers, of one domain or of two. The first message either way has `hello`.
+        """Links two routers, in the same domain or in different ones. The first message in each direction has `hello`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ListThreads(self, request, context):
-        """Lists the threads of the domain, by name.
+        """Lists the threads of the domain, sorted by name.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ListAlarms(self, request, context):
-        """Lists the alarms that are on, the oldest first.
+        """Lists the active alarms, oldest first.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def WatchAlarms(self, request, context):
-        """Tells of alarms: first those that are on, then every change.
+        """Streams the active alarms, and then every change.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ClearAlarm(self, request, context):
-        """Turns an alarm off. NOT_FOUND when it is not on.
+        """Clears an alarm. Fails with NOT_FOUND if it is not active.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Trace(self, request, context):
-        """Shows messages as they pass this router.
+        """Streams copies of the messages that pass this router.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def GetRouter(self, request, context):
-        """Tells how this router is, and what it is connected to.
+        """Returns the router's counters, processes, links and routes.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -194,8 +194,8 @@ def add_RouterServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class RouterService:
-    """Carries messages between named threads. A thread belongs to a process, which is attached to a router; the routers of a
-    domain know all its threads, and reach those of other domains over links.
+    """Routes messages between named threads. A thread belongs to a process, which attaches to a router. The routers of a
+    domain know all its threads, and reach other domains over links.
     """
 
     @staticmethod
