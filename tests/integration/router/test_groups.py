@@ -13,7 +13,7 @@ async def joined(process, name, group="news", pattern="", **options):
 
 
 async def settled(router, group, ways):
-    await eventually(lambda: len(list(router.switch.groups.ways(group))) == ways)
+    await eventually(lambda: len(list(router.switch.groups.outlets(group))) == ways)
 
 
 async def test_every_member_gets_a_message_once(router, attach):

@@ -172,7 +172,7 @@ async def test_messages_to_a_group_that_nobody_keeps_are_not_dropped(router, att
     inbox = Inbox()
     bob = await (await attach("two")).thread("bob", inbox)
     bob.join("room")
-    await eventually(lambda: list(router.switch.groups.ways("room")))
+    await eventually(lambda: list(router.switch.groups.outlets("room")))
     outlet, go = stall(router, "two")
     alice = await (await attach("one")).thread("alice")
     for number in range(100):

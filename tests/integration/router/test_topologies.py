@@ -177,7 +177,7 @@ async def test_groups_of_another_place_are_reached_once(place, one, two):
         (await two.thread(f"bob-{number}", inbox)).join("news", "m.*")
     for router in place.site.routers.values():
         if router.settings.domain == place.domain:
-            await eventually(lambda router=router: list(router.switch.groups.ways("news")))
+            await eventually(lambda router=router: list(router.switch.groups.outlets("news")))
     alice = await one.thread("alice")
     for number in range(20):
         alice.multicast(f"news@{place.domain}", "m", bytes([number]))

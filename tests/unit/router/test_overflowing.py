@@ -36,7 +36,7 @@ class Tank:
         for each in self.parcels:
             self.outlet.parcel(each)
         self.parcels.clear()
-        self.outlet.settle()
+        self.outlet.end_spilling()
 
 
 @pytest.fixture

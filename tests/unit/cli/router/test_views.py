@@ -55,6 +55,6 @@ def test_a_message_that_passes_is_one_line(capsys):
     )
     traced.message.name, traced.message.body = "m", b"x" * 70
     print_traced(traced, Output.TABLE)
-    assert capsys.readouterr().out == f"a@x -> b@x by two: m '{'x' * 60}…' [urgent]\n"
+    assert capsys.readouterr().out == f"a@x -> b@x via two: m '{'x' * 60}…' [urgent]\n"
     print_traced(traced, Output.JSON)
     assert '"marker": "a@x#a.3"' in capsys.readouterr().out

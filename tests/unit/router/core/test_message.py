@@ -55,7 +55,7 @@ def test_a_decoded_message_knows_where_it_comes_from():
     assert second.correlation == 9
     assert second.flags == Flag.NOTIFY_DROP | Flag.URGENT
     assert (second.sender, second.recipient, second.ttl) == ("a@x", "b@x", 3)
-    assert repr(first) == "<Message hello from a@x to b@x, 2 octets>"
+    assert repr(first) == "<Message hello from a@x to b@x, 2 bytes>"
 
 
 def test_the_first_few_are_passed_over():

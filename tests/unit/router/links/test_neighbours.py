@@ -105,7 +105,7 @@ def test_a_thread_that_begins_and_ends_before_it_is_told_is_not_known(make):
     one.switch.leave("g", "a", here)
     link.pump()
     assert not two.switch.registry.entries
-    assert not list(two.switch.groups.ways("g"))
+    assert not list(two.switch.groups.outlets("g"))
 
 
 def test_groups_are_told_to_routers_of_the_domain(make):
@@ -114,12 +114,12 @@ def test_groups_are_told_to_routers_of_the_domain(make):
     one.switch.join("g", "a", here)
     link = Link(one, two)
     link.pump()
-    assert list(two.switch.groups.ways("g")) == [link.there.outlet]
+    assert list(two.switch.groups.outlets("g")) == [link.there.outlet]
     one.switch.leave("g", "a", here)
     one.switch.join("h", "b", here)
     link.pump()
-    assert not list(two.switch.groups.ways("g"))
-    assert list(two.switch.groups.ways("h")) == [link.there.outlet]
+    assert not list(two.switch.groups.outlets("g"))
+    assert list(two.switch.groups.outlets("h")) == [link.there.outlet]
 
 
 def test_routers_of_other_domains_are_told_of_ways_alone(make):

@@ -40,7 +40,7 @@ async def test_an_outlet_may_go_while_what_was_put_is_written():
     for first in (1, 2):
         assert overflow.put(parcel(first=first))
     spool.meanwhile = outlet.close
-    await overflow.round()
+    await overflow.transfer()
     assert overflow.closed
     assert spool.unread == 2
     await overflow.purge()
