@@ -69,11 +69,11 @@ async def test_a_service_that_runs_is_left_alone(valkey):
 async def test_a_redis_that_is_away_makes_the_status_3():
     result = await forebay("spill", "purge", "outfeed", "uid", "--url", "redis://127.0.0.1:1", "--wait", "0.5")
     assert result.status == 3
-    assert "Redis was not reached within 0.5 s" in result.err
+    assert "Redis did not become available within 0.5 s" in result.err
 
 
 @pytest.mark.parametrize("options", [(), ("--url", "redis://r.example", "--url-file", "url")])
 async def test_the_url_is_given_in_one_way(options):
     result = await forebay("spill", "purge", "outfeed", "uid", *options)
     assert result.status == 2
-    assert "one of them and not both" in result.err
+    assert "exactly one of --url and --url-file" in result.err

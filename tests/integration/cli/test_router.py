@@ -134,7 +134,7 @@ async def test_people_of_two_domains_chat_and_the_commands_show_them(example):
             ("carol@east", "east-1"),
         ]
         sent = await example.router("send", "bob@west", "say", "from a command", "--from", "visitor")
-        assert sent.out == "bob@west has it\n"
+        assert sent.out == "delivered to bob@west\n"
         await bob.hears("visitor@east: from a command")
 
 

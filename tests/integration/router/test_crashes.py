@@ -101,7 +101,7 @@ async def test_a_process_that_gives_no_sign_of_life_counts_as_crashed(monkeypatc
         await one.thread("alice", on_event=told.on_event)
         process.send_signal(signal.SIGSTOP)
         [silent] = [each for each in router.node.processes if each.process == "two"]
-        silent.heard -= settings.missed * settings.heartbeat
+        silent.last_heard -= settings.missed * settings.heartbeat
         [event] = await told.told(Crashed)
         assert (event.threads, event.reason) == (("bob@local",), "no heartbeat")
         assert [alarm.name for alarm in router.switch.alarms.raised()] == ["skal-process-no-heartbeat"]

@@ -47,7 +47,7 @@ async def test_without_a_way_to_the_domain_a_message_is_dropped_and_its_sender_t
     alice.send("bob@elsewhere", "m")
     [event] = await told.told(Dropped)
     assert (event.name, event.recipient) == ("skal-drop-no-network", "bob@elsewhere")
-    assert event.extra == "router router-0@local knows no way to domain elsewhere"
+    assert event.extra == "router router-0@local has no route to domain elsewhere"
     assert router.switch.dropped == {"skal-drop-no-network": 1}
 
 

@@ -106,7 +106,7 @@ async def test_a_process_cannot_speak_for_the_threads_of_others(router, attach):
 @pytest.mark.parametrize(
     ("opening", "problem"),
     [
-        pytest.param(pb.AttachRequest(), "hello is missing", id="no hello"),
+        pytest.param(pb.AttachRequest(), "hello is required", id="no hello"),
         pytest.param(pb.AttachRequest(hello=pb.Hello(process="a b")), "invalid process name", id="bad name"),
     ],
 )

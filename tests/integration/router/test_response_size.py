@@ -38,7 +38,7 @@ async def test_traces(router, stub):
     call = stub.Trace(pb.TraceRequest())
     await call.read()
     messages = pb.Messages(messages=[pb.Message(body=TEXT.encode())] * COUNT)
-    router.switch.traces.see(pb.Parcel(messages=messages.SerializeToString()), "test")
+    router.switch.traces.record(pb.Parcel(messages=messages.SerializeToString()), "test")
     assert await read_all(call, lambda response: response.messages) == COUNT
 
 

@@ -377,7 +377,7 @@ async def test_a_full_redis_can_be_taken_over() -> None:
         pytest.param(("--appendonly", "no"), "appendonly is 'no': set appendonly yes", id="no append-only file"),
         pytest.param(("--appendfsync", "no"), "appendfsync is 'no'", id="no sync"),
         pytest.param(("--maxmemory-policy", "allkeys-lru"), "maxmemory-policy is 'allkeys-lru'", id="evicts"),
-        pytest.param(("--cluster-enabled", "yes"), r"give a URL of the form redis\+cluster://", id="a cluster's node"),
+        pytest.param(("--cluster-enabled", "yes"), r"use a URL of the form redis\+cluster://", id="a cluster's node"),
     ],
 )
 async def test_an_unfit_server_is_refused(options: tuple[str, ...], message: str) -> None:

@@ -48,7 +48,7 @@ async def _connected(spill: Spill, wait: float) -> AsyncIterator[Spill]:
             async with asyncio.timeout(wait):
                 await spill.ready()
         except TimeoutError:
-            raise AwayError(f"cannot connect to Redis within {wait:g} s: {spill.problem}") from None
+            raise AwayError(f"Redis did not become available within {wait:g} s: {spill.problem}") from None
         yield spill
     finally:
         await spill.close()

@@ -111,7 +111,7 @@ async def test_a_router_of_another_domain_than_the_links_is_not_linked(make_rout
     east.link("to-plant", "plant", west.address)
     await east.start()
     link = await eventually(lambda: failed(east, "to-plant"))
-    assert "its router is of domain west, not plant" in link.problem
+    assert "the router is in domain west, not plant" in link.problem
     [degradation] = await east.degradations()
     assert (degradation.reason, degradation.kind, degradation.name) == ("LinkDown", "RouterLink", "to-plant")
 
@@ -145,7 +145,7 @@ async def test_the_domain_changes_with_a_restart_alone(pair):
     [violation] = results["Router/east"].violations
     assert (violation.field, violation.description) == (
         "spec.domain",
-        "is east until the service is started again: restart it",
+        "cannot change while running (still east): restart the service",
     )
     assert (await east.view()).domain == "east"
 
@@ -189,7 +189,7 @@ async def test_a_udp_port_that_is_taken_is_told_and_the_rest_is_in_effect(pair):
     results = await east.apply()
     [violation] = results["Router/east"].violations
     assert violation.field == "spec.listeners.udp"
-    assert "give another port" in violation.description
+    assert "choose another port" in violation.description
     assert await east.routes() == ["west"]
 
 

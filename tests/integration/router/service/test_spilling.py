@@ -10,7 +10,7 @@ async def test_a_spill_that_is_away_is_a_degradation_and_the_router_is_ready(mak
     await valkey.kill()
     [degradation] = await eventually(router.degradations)
     assert (degradation.reason, degradation.kind, degradation.name) == ("SpillUnavailable", "Spill", "spill")
-    assert "senders keep what there is no room for" in degradation.message
+    assert "senders retain messages that exceed the queues" in degradation.message
     async with router.process("one") as one:
         await one.thread("alice")
     await valkey.start()
