@@ -70,7 +70,7 @@ async def test_queue_and_swarms_are_shown(plugin, swarm):
 
 async def test_an_announcer_that_is_not_there_is_told_with_those_that_are(plugin, swarm):
     status, _, err = await plugin("queue", "swarn", "-n", swarm.name)
-    assert (status, err) == (2, "Error: there is no Announcer swarn\nDid you mean swarm?\n")
+    assert (status, err) == (2, "Error: Announcer swarn not found\nDid you mean swarm?\n")
 
 
 @pytest.mark.parametrize(("method", "status"), [("Announce", 1), ("GetQueue", 0)])

@@ -112,14 +112,16 @@ async def test_who_is_not_let_in_is_told_where_the_rules_are(plugin, hub, serve)
     async with serve(Guarded()):
         status, _, err = await plugin("peers", "hub", "-n", hub.name)
     assert status == 1
-    assert err == f"Error: you may not call it\nSee who may: kubectl forebay access outfeed/hub -n {hub.name}\n"
+    assert (
+        err == f"Error: you may not call it\nList the access rules: kubectl forebay access outfeed/hub -n {hub.name}\n"
+    )
 
 
 async def test_a_pod_that_does_not_run_is_told(plugin, hub):
     await hub.status("Pod", "hub-outfeed-0", phase="Pending")
     status, _, err = await plugin("peers", "hub", "-n", hub.name)
     assert status == 3
-    assert "pod hub-outfeed-0 does not run (Pending)" in err
+    assert "pod hub-outfeed-0 is not running (Pending)" in err
     assert f"kubectl describe pod hub-outfeed-0 -n {hub.name}" in err
 
 
@@ -133,7 +135,7 @@ async def test_a_client_whose_certificate_is_not_issued_is_told(plugin, hub):
     await hub.client.delete("Secret", hub.name, "hub-outfeed-client-kubectl")
     status, _, err = await plugin("peers", "hub", "-n", hub.name)
     assert status == 1
-    assert "there is no Secret hub-outfeed-client-kubectl" in err
+    assert "Secret hub-outfeed-client-kubectl does not exist" in err
 
 
 @asynccontextmanager

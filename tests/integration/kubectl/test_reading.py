@@ -78,7 +78,7 @@ async def test_status_where_there_is_nothing_tells_how_to_begin(read, place):
 
 async def test_a_wrong_name_is_told_with_the_right_one(read, hub):
     status, _, err = read("clients", "hubb", "-n", hub.name)
-    assert (status, err) == (2, "Error: there is no Outfeed hubb\nDid you mean hub?\n")
+    assert (status, err) == (2, "Error: Outfeed hubb not found\nDid you mean hub?\n")
 
 
 async def test_who_may_not_look_is_told_who_can_help(read, hub, apiserver):
