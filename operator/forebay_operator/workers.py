@@ -81,9 +81,9 @@ class Workers:
             async with asyncio.timeout(RECONCILE_TIMEOUT):
                 outcome = await reconcile(key, depth)
         except (OperatorError, TimeoutError) as error:
-            log.warning("reconcile failed, will retry", problem=str(error) or "timed out", seconds=self._requeue(key))
+            log.warning("reconcile failed; requeued", problem=str(error) or "timed out", seconds=self._requeue(key))
         except Exception:
-            log.exception("unexpected error in reconcile, will retry", seconds=self._requeue(key))
+            log.exception("unexpected error in reconcile; requeued", seconds=self._requeue(key))
         except asyncio.CancelledError:
             # An inner call may have been cancelled. A key that is not released would never be reconciled again.
             self._requeue(key)

@@ -288,7 +288,7 @@ async def test_mirrors_are_added_and_removed_and_a_deleted_store_starts_again(tr
         return {pod: uid for pod, uid in trio.pods().items() if pod in ("grown-store-0", "grown-store-1")}
 
     assert resize(2) == resize(1), "the pods that stay are not restarted"
-    with pytest.raises(KubectlError, match=r"mirrors.*back to 0"):
+    with pytest.raises(KubectlError, match=r"mirrors.*cannot be reduced to 0"):
         trio.edit("store", "grown", mirrors=0)
     refused = await plugin(trio, "promote", "store/grown", "grown-store-1", "--accept-data-loss", status=1)
     assert "the Store has a primary" in refused.err + refused.out

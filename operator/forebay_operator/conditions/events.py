@@ -105,5 +105,5 @@ def run_changes(old: Body, new: Body) -> list[tuple[str, str]]:
 
 
 def _run_summary(run: Body) -> str:
-    previous = [f"{name} {value}" for name, value in run.get("figures", {}).items() if not isinstance(value, dict)]
-    return ", ".join(previous) or "no statistics reported"
+    stats = [f"{name} {value}" for name, value in run.get("figures", {}).items() if not isinstance(value, dict)]
+    return ", ".join(stats) or "no statistics reported"

@@ -246,7 +246,7 @@ async def test_a_failing_job_is_tried_again_and_then_told(make_site: MakeSite):
 def test_a_name_that_is_no_label_of_rfc_1035_never_reaches_the_spark_operator(apiserver: ApiServer):
     namespace = apiserver.namespace("compaction")
     wrong = resource("Compaction", "2nd", **ONCE)
-    with pytest.raises(KubectlError, match="with a letter first"):
+    with pytest.raises(KubectlError, match="starting with a letter"):
         apiserver.admin.apply(wrong, namespace=namespace)
     assert spark_application(spark_run(), spark_settings())["metadata"]["name"][0].isalpha()
 

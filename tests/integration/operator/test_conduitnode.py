@@ -86,7 +86,7 @@ async def test_a_node_outside_exchanges_samples_with_both_pods(met):
         await asyncio.gather(one.met(own), two.met(own))
         async with one.subscribed("/lab/lamp") as first, two.subscribed("/lab/lamp") as second:
             directory = node.participant.node.declarations.directory
-            await node.until(lambda: len(directory.reach_uri("/lab/lamp").peers) == 2)
+            await node.until(lambda: len(directory.targets_for_uri("/lab/lamp").peers) == 2)
             await node.publisher("/lab/lamp").write(NUMBERS)
             assert await asyncio.gather(first.take(COUNT), second.take(COUNT)) == [NUMBERS, NUMBERS]
         for client, uri in ((one, "/plant/a"), (two, "/plant/b")):

@@ -17,7 +17,7 @@ from forebay.cli.options import Output
 from forebay.cli.output import make_table, print_json, stdout
 
 UNLIMITED_WIDTH = 10_000
-COLUMNS = ("resource", "ready", "reason", "age", "figures")
+COLUMNS = ("resource", "ready", "reason", "age", "details")
 REVISION_NOTES = {"UpToDate": " (applied)", "Applying": " (not applied yet)"}
 """The note shown after the revision, by the reason of the Progressing condition."""
 Row = tuple[str, str, str, str, str]
