@@ -6,10 +6,12 @@ from enum import StrEnum
 from typing import TYPE_CHECKING
 
 from forebay.announcer.errors import AccessListError
-from forebay.announcer.swarms.infohash import from_hex
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
+
+LENGTH = 20
+"""Octets."""
 
 
 class Mode(StrEnum):
@@ -55,3 +57,13 @@ def _read(number: int, word: str) -> bytes:
     if info_hash is None:
         raise AccessListError(f"line {number}: {word!r} is no info hash; give 40 hexadecimal digits")
     return info_hash
+
+
+def from_hex(text: str) -> bytes | None:
+    """The octets that 40 hexadecimal digits stand for; None for any other text."""
+    if len(text) != 2 * LENGTH or not text.isascii() or not text.isalnum():
+        return None
+    try:
+        return bytes.fromhex(text)
+    except ValueError:
+        return None

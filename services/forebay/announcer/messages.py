@@ -8,14 +8,14 @@ from urllib.parse import urlsplit
 
 from forebay.announcer.announce import Announce, Event
 from forebay.announcer.errors import RequestError
-from forebay.announcer.forwarding.forwarderstate import Condition
+from forebay.announcer.forwarding.forwarders import Condition
 from forebay.announcer.wire.addresses import packed
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 
 if TYPE_CHECKING:
     from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
     from forebay.announcer.forwarding.status import ForwarderStatus, QueueStatus, ScheduledJob
-    from forebay.announcer.swarms.figures import Candidate, Figures
+    from forebay.announcer.swarms.swarm_stats import Candidate, Figures
 
 ID = 20
 """Octets of an info hash and of a peer id."""

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
-from forebay.announcer.forwarding.forwarderstate import Condition
+from forebay.announcer.forwarding.forwarders import Condition
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

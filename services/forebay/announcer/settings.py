@@ -9,9 +9,9 @@ from forebay.announcer.access import AccessList, Mode
 from forebay.announcer.forwarding.failurepolicy import OwnPolicy
 from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
 from forebay.announcer.forwarding.settings import ForwardingSettings
-from forebay.announcer.fronts.desk import AnnounceSettings
-from forebay.announcer.fronts.httpfront import HttpLimits
-from forebay.announcer.fronts.proxies import TrustedProxies
+from forebay.announcer.frontends.announce_handler import AnnounceSettings
+from forebay.announcer.frontends.http_server import HttpLimits
+from forebay.announcer.frontends.proxies import TrustedProxies
 from forebay.announcer.swarms.swarmtable import SwarmLimits
 
 if TYPE_CHECKING:

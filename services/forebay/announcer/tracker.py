@@ -10,17 +10,16 @@ from typing import TYPE_CHECKING
 import structlog
 
 from forebay.announcer.forwarding.dispatcher import Dispatcher
-from forebay.announcer.forwarding.forwarderstate import Condition
-from forebay.announcer.forwarding.overview import forwarder_statuses
-from forebay.announcer.forwarding.relay import Relay
-from forebay.announcer.fronts.desk import Desk
-from forebay.announcer.fronts.grpcdesk import GrpcDesk
-from forebay.announcer.fronts.listeners import Listeners, Places
-from forebay.announcer.fronts.stats import Moment
-from forebay.announcer.fronts.statspage import PATH, StatsPage
-from forebay.announcer.lasting.forwarderkeeper import ForwarderKeeper
-from forebay.announcer.lasting.jobkeeper import JobKeeper
-from forebay.announcer.lasting.swarmkeeper import SwarmKeeper
+from forebay.announcer.forwarding.forwarders import Condition
+from forebay.announcer.forwarding.status import forwarder_statuses
+from forebay.announcer.forwarding.worker_pool import Relay
+from forebay.announcer.frontends.announce_handler import Desk
+from forebay.announcer.frontends.grpc_handler import GrpcDesk
+from forebay.announcer.frontends.listeners import Listeners, Places
+from forebay.announcer.frontends.statspage import PATH, Moment, StatsPage
+from forebay.announcer.lasting.forwarder_store import ForwarderKeeper
+from forebay.announcer.lasting.job_store import JobKeeper
+from forebay.announcer.lasting.swarm_store import SwarmKeeper
 from forebay.announcer.settings import (
     access_list,
     announce_settings,
@@ -30,8 +29,8 @@ from forebay.announcer.settings import (
     trusted_proxies,
 )
 from forebay.announcer.swarms.largest import Largest
-from forebay.announcer.swarms.outside import News
 from forebay.announcer.swarms.swarmtable import SwarmTable
+from forebay.announcer.swarms.upstream_peer_cache import News
 from forebay.announcer.upstream.upstreams import Upstreams
 from forebay.api.v1alpha1 import QueueOverflow
 from forebay.runtime import Address
@@ -44,7 +43,7 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
     from forebay.announcer.forwarding.outcome import Answer
     from forebay.announcer.forwarding.status import ForwarderStatus, QueueStatus
-    from forebay.announcer.fronts.tally import Tally
+    from forebay.announcer.frontends.announce_handler import Tally
     from forebay.api.v1alpha1 import AnnouncerSpec
     from forebay.api.v1alpha1.announcer import TrackerListener
     from forebay.runtime.clock import Clock

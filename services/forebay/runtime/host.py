@@ -27,7 +27,7 @@ from forebay.runtime.health import Health
 from forebay.runtime.hostmetrics import host_metrics
 from forebay.runtime.interceptor import Guard, Interceptor, OpenCalls
 from forebay.runtime.metrics import LoopCollector, make_registry
-from forebay.runtime.pages import Pages
+from forebay.runtime.monitoring_server import Pages
 from forebay.runtime.revisions import ResourceResult
 from forebay.runtime.rpcmetrics import RpcMetrics
 from forebay.runtime.service import ResourceService, Service

@@ -9,8 +9,8 @@ import aiohttp
 from yarl import URL
 
 from forebay.announcer import service, tracker
-from forebay.announcer.forwarding import relay
-from forebay.announcer.lasting.swarmkeeper import SwarmKeeper
+from forebay.announcer.forwarding import worker_pool
+from forebay.announcer.lasting.swarm_store import SwarmKeeper
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from support.announcer.server import AnnouncerServer, create_announcer
 from support.common.harness import Factory
@@ -30,7 +30,7 @@ class HastyKeeper(SwarmKeeper):
 def _create(data: Path, ahead: float) -> service.AnnouncerService:
     real = time.time
     time.time = lambda: real() + ahead
-    relay.TICK = TICK
+    worker_pool.TICK = TICK
     tracker.SwarmKeeper = HastyKeeper
     return create_announcer(data)
 

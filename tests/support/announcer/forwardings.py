@@ -6,8 +6,8 @@ from forebay.announcer.announce import Announce, Event
 from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
 from forebay.announcer.forwarding.outcome import Answer, Cause, Failure
-from forebay.announcer.forwarding.overview import forwarder_statuses, queue_status
 from forebay.announcer.forwarding.settings import ForwardingSettings
+from forebay.announcer.forwarding.status import forwarder_statuses, queue_status
 
 START = 1000.0
 ANSWER = Answer(interval=1800.0)

@@ -4,7 +4,7 @@ from random import Random
 
 from forebay.announcer.access import AccessList
 from forebay.announcer.announce import Announce, Event
-from forebay.announcer.fronts.desk import AnnounceSettings, Desk
+from forebay.announcer.frontends.announce_handler import AnnounceSettings, Desk
 from forebay.announcer.swarms.swarmtable import SwarmLimits, SwarmTable
 
 V4, V6 = 4, 16

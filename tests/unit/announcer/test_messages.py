@@ -6,7 +6,7 @@ from forebay.announcer.announce import Announce, Event
 from forebay.announcer.errors import RequestError
 from forebay.announcer.forwarding.outcome import Answer, Cause
 from forebay.announcer.messages import forwarder, paused, peer, place_of, queue, read_announce, swarm
-from forebay.announcer.swarms.figures import Candidate, Figures
+from forebay.announcer.swarms.swarm_stats import Candidate, Figures
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from support.announcer.forwardings import Driven, failure, octets, spec
 

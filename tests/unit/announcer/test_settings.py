@@ -7,8 +7,8 @@ import pytest
 from forebay.announcer.forwarding.failurepolicy import NOTHING_OWN, OwnPolicy
 from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
 from forebay.announcer.forwarding.settings import ForwardingSettings
-from forebay.announcer.fronts.desk import AnnounceSettings
-from forebay.announcer.fronts.httpfront import HttpLimits
+from forebay.announcer.frontends.announce_handler import AnnounceSettings
+from forebay.announcer.frontends.http_server import HttpLimits
 from forebay.announcer.settings import (
     access_list,
     announce_settings,

@@ -14,14 +14,10 @@ from forebay.announcer.forwarding.failurepolicy import Decision, Step, decide
 from forebay.announcer.forwarding.forwarders import Forwarders
 from forebay.announcer.forwarding.interval import due_after
 from forebay.announcer.forwarding.job import Job
+from forebay.announcer.forwarding.job_observer import NoOverflow
 from forebay.announcer.forwarding.jobs import Flight, Jobs
-from forebay.announcer.forwarding.outcome import Answer, Failure, Outcome
-from forebay.announcer.forwarding.penalty import impose
-from forebay.announcer.forwarding.ratelimit import TokenBucket
-from forebay.announcer.forwarding.refusal import Refusal, Why
-from forebay.announcer.forwarding.scaling import Scaling
-from forebay.announcer.forwarding.throttle import quota
-from forebay.announcer.forwarding.watcher import NoOverflow
+from forebay.announcer.forwarding.load_control import Refusal, Scaling, TokenBucket, Why, quota
+from forebay.announcer.forwarding.outcome import Answer, Cause, Failure, Outcome
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -29,10 +25,10 @@ if TYPE_CHECKING:
     from random import Random
 
     from forebay.announcer.announce import Announce
+    from forebay.announcer.forwarding.forwarders import ForwarderState
     from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
-    from forebay.announcer.forwarding.forwarderstate import ForwarderState
+    from forebay.announcer.forwarding.job_observer import Overflow
     from forebay.announcer.forwarding.settings import ForwardingSettings
-    from forebay.announcer.forwarding.watcher import Overflow
 
 TICK = 5.0
 """Seconds from one look at the schedule to the next."""
@@ -328,3 +324,24 @@ class Dispatcher:
 
 def _bucket(settings: ForwardingSettings, now: float) -> TokenBucket:
     return TokenBucket(settings.rate_limit_per_second, settings.rate_limit_burst, now)
+
+
+def impose(decision: Decision, failure: Failure, forwarder: ForwarderState, threshold: int, now: float) -> None:
+    """Disable or suspend it where that was decided, or count the failure.
+
+    `threshold`: failures in a row that disable it; 0: never.
+    """
+    if decision.step is Step.DISABLE:
+        forwarder.disable(failure.cause, failure.reason)
+    elif decision.step is Step.SUSPEND:
+        forwarder.suspend(now + decision.seconds, failure.cause, failure.reason)
+    # An unavailable name server or an error on our side says nothing about the tracker.
+    elif decision.step is Step.GIVE_UP and failure.cause not in {Cause.NAME_SERVER_AWAY, Cause.INTERNAL}:
+        _count(failure, forwarder, threshold)
+
+
+def _count(failure: Failure, forwarder: ForwarderState, threshold: int) -> None:
+    forwarder.failures += 1
+    if 0 < threshold <= forwarder.failures:
+        reason = f"{forwarder.failures} requests in a row failed; the last: {failure.reason}"
+        forwarder.disable(Cause.TOO_MANY_FAILURES, reason)

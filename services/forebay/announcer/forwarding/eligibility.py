@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
     from collections.abc import Set as AbstractSet
 
-    from forebay.announcer.forwarding.forwarderstate import ForwarderState
+    from forebay.announcer.forwarding.forwarders import ForwarderState
 
 REMEMBERED = 2 * LONGEST
 """Seconds that a client or a torrent is remembered after its last announce. By then any tracker has forgotten it."""

@@ -6,8 +6,8 @@ from dataclasses import dataclass, fields, replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING, NamedTuple
 
+from forebay.announcer.forwarding.interval import COMPLETED_FROM
 from forebay.announcer.forwarding.outcome import Cause
-from forebay.announcer.forwarding.retry import COMPLETED_FROM
 
 if TYPE_CHECKING:
     from forebay.announcer.forwarding.outcome import Failure

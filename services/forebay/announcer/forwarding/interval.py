@@ -1,5 +1,7 @@
 """The interval until a tracker is announced to again, kept within reason whatever the tracker says."""
 
+import math
+
 SHORTEST = 300.0
 """Seconds: a tracker is not asked more often about a torrent."""
 LONGEST = 3 * 3600.0
@@ -10,6 +12,13 @@ JITTER = 0.05
 """The part of an interval by which a client may come early, and is due all the same."""
 MOST_JITTER = 60.0
 """Seconds, likewise, however long the interval is."""
+NEVER = math.inf
+"""The tracker wants never to be asked again."""
+COMPLETED_FROM = 600.0
+"""Seconds from which on the wait is left to the client's next announces: nothing is scheduled."""
+LONGEST_WAIT = 7 * 86_400.0
+"""Seconds that no wait exceeds, short of `NEVER`: a week is beyond any sense, and a tracker's slip must end."""
+_LONGEST_TEXT = 20
 
 
 def announce_interval(interval: object, min_interval: object = None) -> float:
@@ -32,3 +41,17 @@ def due_after(interval: float) -> float:
 
 def _is_number(value: object) -> bool:
     return isinstance(value, int) and not isinstance(value, bool)
+
+
+def retry_wait(value: object) -> float | None:
+    """Seconds to wait, from the value of `retry in`: minutes as a number or as text, or the text `never`.
+
+    None where it is missing or makes no sense, such as 0, -1 or `abc`.
+    """
+    if value == b"never":
+        return NEVER
+    if isinstance(value, bytes) and len(value) <= _LONGEST_TEXT and value.isdigit():
+        value = int(value)
+    if not isinstance(value, int) or isinstance(value, bool) or value <= 0:
+        return None
+    return min(value * 60.0, LONGEST_WAIT) if value < LONGEST_WAIT else LONGEST_WAIT

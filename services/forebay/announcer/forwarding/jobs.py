@@ -2,27 +2,48 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from forebay.announcer.announce import Event
-from forebay.announcer.forwarding.detachedjobs import DetachedJobs
+from forebay.announcer.announce import Announce, Event
+from forebay.announcer.forwarding.job_observer import Nobody
 from forebay.announcer.forwarding.jobqueue import JobQueue
-from forebay.announcer.forwarding.pending import Pending
 from forebay.announcer.forwarding.schedule import Schedule
-from forebay.announcer.forwarding.status import Counters
-from forebay.announcer.forwarding.watcher import Nobody
 
 if TYPE_CHECKING:
-    from collections.abc import Container, Iterator
+    from collections.abc import Callable, Container, Iterator
+    from collections.abc import Set as AbstractSet
 
-    from forebay.announcer.announce import Announce
-    from forebay.announcer.forwarding.forwarderstate import ForwarderState
+    from forebay.announcer.forwarding.forwarders import ForwarderState
     from forebay.announcer.forwarding.job import Job, PendingKey
+    from forebay.announcer.forwarding.job_observer import Watcher
     from forebay.announcer.forwarding.settings import ForwardingSettings
-    from forebay.announcer.forwarding.watcher import Watcher
 
 PARKED = 10.0
 """Seconds that a scheduled job is put off which finds the queue full."""
+_NONE: frozenset[str] = frozenset()
+
+
+@dataclass(slots=True)
+class Counters:
+    """What happened since the start."""
+
+    dropped_full: int = 0
+    """Jobs dropped for want of room."""
+    refused_full: int = 0
+    """First announces refused for want of room."""
+    rate_limited: int = 0
+    """First announces refused by the rate limit."""
+    throttled: int = 0
+    """Forwarders that the throttle left out of announces."""
+    parked: int = 0
+    """Times that a scheduled job found the queue full and was put off."""
+    duplicates: int = 0
+    """Retries dropped since their torrent and forwarder had one scheduled already."""
+    cancelled: int = 0
+    """Jobs taken back since their client stopped before they were carried out."""
+    discarded: int = 0
+    """Waiting jobs that were too old, no longer due, for a blocked forwarder, or without room when restored."""
 
 
 class Flight:
@@ -180,3 +201,73 @@ class Jobs:
     def _forget(self, key: PendingKey) -> None:
         self.pending.unmark(key)
         self.watcher.gone(key)
+
+
+class Pending:
+    """The keys of all jobs, grouped by client and torrent: an announce asks about all its forwarders at once."""
+
+    def __init__(self) -> None:
+        self._forwarders: dict[tuple[bytes, bytes], set[str]] = {}
+        self.count = 0
+        """How many jobs there are."""
+
+    def __contains__(self, key: PendingKey) -> bool:
+        return key[1] in self.forwarders(key[0], key[2])
+
+    def forwarders(self, info_hash: bytes, peer_id: bytes) -> AbstractSet[str]:
+        """The forwarders for which this client has a job about this torrent."""
+        return self._forwarders.get((info_hash, peer_id), _NONE)
+
+    def mark(self, key: PendingKey) -> None:
+        """There is a job with this key now, and was none."""
+        self._forwarders.setdefault((key[0], key[2]), set()).add(key[1])
+        self.count += 1
+
+    def unmark(self, key: PendingKey) -> None:
+        """The job with this key is gone."""
+        client = key[0], key[2]
+        forwarders = self._forwarders[client]
+        forwarders.remove(key[1])
+        if not forwarders:
+            del self._forwarders[client]
+        self.count -= 1
+
+
+class DetachedJobs:
+    """At most one job per client, torrent and forwarder. They take no room in the queue or the schedule."""
+
+    def __init__(self) -> None:
+        self._jobs: dict[PendingKey, Job] = {}
+        self.forwarders: set[str] = set()
+        """Names of the forwarders that have jobs here."""
+
+    def __len__(self) -> int:
+        return len(self._jobs)
+
+    def __iter__(self) -> Iterator[Job]:
+        return iter(self._jobs.values())
+
+    def __contains__(self, key: PendingKey) -> bool:
+        return key in self._jobs
+
+    def add(self, job: Job) -> None:
+        """Retain a job, in place of any with the same key."""
+        self._jobs[job.pending_key] = job
+        self.forwarders.add(job.forwarder)
+
+    def remove_if(self, matches: Callable[[Job], bool]) -> list[Job]:
+        """Remove and return the matching jobs, in the order in which they were added."""
+        removed = [self._jobs.pop(key) for key, job in list(self._jobs.items()) if matches(job)]
+        if removed:
+            self.forwarders = {job.forwarder for job in self}
+        return removed
+
+    def supersede(self, announce: Announce) -> Iterator[Job]:
+        """Put a client's event in place of its retained requests. Yields the changed jobs."""
+        if announce.event is Event.NONE:
+            return
+        for name in self.forwarders:
+            key = (announce.info_hash, name, announce.peer_id)
+            if job := self._jobs.get(key):
+                self._jobs[key] = job._replace(announce=announce)
+                yield self._jobs[key]

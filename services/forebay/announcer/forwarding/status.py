@@ -1,31 +1,22 @@
 """What queue and forwarders tell about themselves."""
 
-from dataclasses import dataclass
+from __future__ import annotations
 
-from forebay.announcer.forwarding.forwarderstate import Condition
-from forebay.announcer.forwarding.outcome import Cause
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
 
+from forebay.announcer.forwarding.forwarders import Condition
+from forebay.announcer.forwarding.load_control import throttles
 
-@dataclass(slots=True)
-class Counters:
-    """What happened since the start."""
+if TYPE_CHECKING:
+    from forebay.announcer.forwarding.dispatcher import Dispatcher
+    from forebay.announcer.forwarding.forwarders import ForwarderState
+    from forebay.announcer.forwarding.job import Job
+    from forebay.announcer.forwarding.jobs import Counters
+    from forebay.announcer.forwarding.outcome import Cause
 
-    dropped_full: int = 0
-    """Jobs dropped for want of room."""
-    refused_full: int = 0
-    """First announces refused for want of room."""
-    rate_limited: int = 0
-    """First announces refused by the rate limit."""
-    throttled: int = 0
-    """Forwarders that the throttle left out of announces."""
-    parked: int = 0
-    """Times that a scheduled job found the queue full and was put off."""
-    duplicates: int = 0
-    """Retries dropped since their torrent and forwarder had one scheduled already."""
-    cancelled: int = 0
-    """Jobs taken back since their client stopped before they were carried out."""
-    discarded: int = 0
-    """Waiting jobs that were too old, no longer due, for a blocked forwarder, or without room when restored."""
+UPCOMING = 10
+"""Scheduled jobs that are shown."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,3 +80,48 @@ class ForwarderStatus:
     """Seconds to the next announce, by the last answer."""
     since_last_answer: float | None
     """Seconds since the last answer."""
+
+
+def queue_status(dispatcher: Dispatcher, workers: int, now: float) -> QueueStatus:
+    """The queue, the schedule and the workers, of which `workers` run. `now` is monotonic seconds."""
+    jobs = dispatcher.jobs
+    return QueueStatus(
+        depth=jobs.queue.depth,
+        capacity=jobs.queue.capacity,
+        fill=jobs.queue.fill,
+        workers=workers,
+        max_workers=dispatcher.settings.most_workers,
+        pending=jobs.pending.count,
+        scheduled=len(jobs.schedule),
+        next_scheduled=tuple(_scheduled(job, now) for job in jobs.schedule.upcoming(UPCOMING)),
+        throttling=throttles(jobs.queue, dispatcher.settings),
+        counters=replace(jobs.counters),
+    )
+
+
+def _scheduled(job: Job, now: float) -> ScheduledJob:
+    announce = job.announce
+    return ScheduledJob(announce.info_hash, job.forwarder, announce.peer_id, (job.scheduled or now) - now)
+
+
+def forwarder_statuses(dispatcher: Dispatcher, now: float) -> list[ForwarderStatus]:
+    """All forwarders, the disabled and suspended ones with their reasons. `now` is monotonic seconds."""
+    return [_forwarder(state, now) for state in dispatcher.forwarders.all()]
+
+
+def _forwarder(state: ForwarderState, now: float) -> ForwarderStatus:
+    condition, times = state.condition(now), state.times
+    blocked = condition is not Condition.ENABLED
+    return ForwarderStatus(
+        name=state.name,
+        url=state.spec.url,
+        condition=condition,
+        cause=state.cause if blocked else None,
+        reason=state.reason if blocked else "",
+        suspended_for=state.blocked_until - now if condition is Condition.SUSPENDED else 0.0,
+        failures=state.failures,
+        mean_response=times.mean,
+        samples=times.samples,
+        last_interval=times.last_interval,
+        since_last_answer=None if times.last_answer is None else now - times.last_answer,
+    )

@@ -11,9 +11,9 @@ from array import array
 from itertools import islice
 from typing import TYPE_CHECKING
 
-from forebay.announcer.swarms.figures import Candidate
 from forebay.announcer.swarms.record import Lineup
 from forebay.announcer.swarms.sampling import draw
+from forebay.announcer.swarms.swarm_stats import Candidate
 
 if TYPE_CHECKING:
     from forebay.announcer.swarms.sampling import Random

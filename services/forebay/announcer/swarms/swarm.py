@@ -5,15 +5,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from forebay.announcer.announce import COMPLETED, PAUSED
-from forebay.announcer.swarms.figures import Candidate, Figures
-from forebay.announcer.swarms.outside import Outside
 from forebay.announcer.swarms.peerlist import PORT, Census, PeerList
 from forebay.announcer.swarms.record import EMPTY, Record
+from forebay.announcer.swarms.swarm_stats import Candidate, Figures
+from forebay.announcer.swarms.upstream_peer_cache import Outside
 
 if TYPE_CHECKING:
     from forebay.announcer.announce import Announce
-    from forebay.announcer.swarms.outside import News
     from forebay.announcer.swarms.sampling import Random
+    from forebay.announcer.swarms.upstream_peer_cache import News
 
 V4, V6 = 4, 16
 """Octets of an address: they stand for its family."""

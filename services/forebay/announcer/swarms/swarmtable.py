@@ -8,17 +8,17 @@ from typing import TYPE_CHECKING
 
 from forebay.announcer.announce import STOPPED
 from forebay.announcer.errors import TableFullError
-from forebay.announcer.swarms.figures import NOBODY, Figures
 from forebay.announcer.swarms.peerlist import Census
 from forebay.announcer.swarms.swarm import Swarm
+from forebay.announcer.swarms.swarm_stats import NOBODY, Figures
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from forebay.announcer.announce import Announce
-    from forebay.announcer.swarms.outside import News
     from forebay.announcer.swarms.record import Record
     from forebay.announcer.swarms.sampling import Random
+    from forebay.announcer.swarms.upstream_peer_cache import News
 
 ROUND = 60
 """Calls of `expire` in which every swarm is looked at once, unless very many peers are to go."""

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+import zlib
 from typing import NamedTuple
 
 import httptools
 
 from forebay.announcer.errors import HttpError
-from forebay.announcer.upstream.unpacking import TooLongError
 
 LONGEST_HEAD = 1 << 16
 """Octets of a status line with its header fields."""
@@ -15,9 +15,10 @@ LONGEST_ANSWER = 1 << 20
 """Octets of a body, as it comes and unpacked."""
 MOST_OCTETS = 8 * LONGEST_ANSWER
 """Octets of a whole reply: in small chunks, a body takes several times its length."""
-
 _WANTED = frozenset({b"content-encoding", b"content-length", b"location", b"retry-after", b"transfer-encoding"})
 _FINAL = 200
+_GZIP_MAGIC = b"\x1f\x8b"
+_ANY_HEADER = zlib.MAX_WBITS | 32
 
 
 class HttpReply(NamedTuple):
@@ -109,3 +110,30 @@ class ReplyReader:
         if self._has_head and self._finished is None:
             self._finished = self._reply()
             self.keeps = self._parser.should_keep_alive()
+
+
+class TooLongError(ValueError):
+    """What comes out is longer than allowed."""
+
+
+def unpack(body: bytes, encoding: str, longest: int) -> bytes:
+    """The body as it was before `encoding`, its Content-Encoding; gzip also where no encoding is named.
+
+    Raises `TooLongError` when it has more than `longest` octets then, `ValueError` when it cannot be unpacked.
+    """
+    if body.startswith(_GZIP_MAGIC) or encoding.strip().lower() in ("gzip", "x-gzip", "deflate"):
+        return _inflate(body, longest)
+    return body
+
+
+def _inflate(body: bytes, longest: int) -> bytes:
+    inflater = zlib.decompressobj(_ANY_HEADER)
+    try:
+        plain = inflater.decompress(body, longest + 1)
+    except zlib.error as error:
+        raise ValueError(f"the answer cannot be unpacked: {error}") from error
+    if len(plain) > longest:
+        raise TooLongError(f"the answer has more than {longest} octets")
+    if not inflater.eof:
+        raise ValueError("the answer cannot be unpacked: its end is missing")
+    return plain

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+from collections import OrderedDict
 from email.utils import parsedate_to_datetime
 from functools import lru_cache
 from http import HTTPStatus
@@ -11,13 +12,11 @@ from urllib.parse import urljoin
 
 from forebay.announcer.errors import HttpError
 from forebay.announcer.forwarding.outcome import Cause, Failure
-from forebay.announcer.upstream.answer import plain, read_answer
+from forebay.announcer.upstream.connection_errors import connection_failure
 from forebay.announcer.upstream.httppool import HttpPool, Origin
-from forebay.announcer.upstream.httpreply import LONGEST_ANSWER, HttpReply
+from forebay.announcer.upstream.httpreply import LONGEST_ANSWER, HttpReply, unpack
 from forebay.announcer.upstream.httprequest import Address, address_of, announce_query, get_request
-from forebay.announcer.upstream.trackerids import TrackerIds
-from forebay.announcer.upstream.trouble import connection_failure
-from forebay.announcer.upstream.unpacking import unpack
+from forebay.announcer.upstream.response_parser import plain, read_answer
 
 if TYPE_CHECKING:
     from forebay.announcer.announce import Announce
@@ -31,6 +30,7 @@ MOST_ADDRESSES = 4096
 _REDIRECTS = frozenset({301, 302, 303, 307, 308})
 _REJECTIONS = frozenset({400, 403, 404})
 _TOO_MANY_REQUESTS = 429
+_Key = tuple[str, bytes]
 
 
 class HttpUpstream:
@@ -116,3 +116,28 @@ def retry_after(value: str, wall: float) -> float | None:
         return max(0.0, parsedate_to_datetime(value).timestamp() - wall)
     except (ValueError, OverflowError):
         return None
+
+
+class TrackerIds:
+    """The last id by tracker and torrent; of more than `capacity` the one unused for longest is forgotten."""
+
+    def __init__(self, capacity: int = 10_000) -> None:
+        self._capacity = capacity
+        self._ids: OrderedDict[_Key, bytes] = OrderedDict()
+
+    def get(self, url: str, info_hash: bytes) -> bytes:
+        """The id to send; empty when there is none."""
+        key = url, info_hash
+        if key not in self._ids:
+            return b""
+        self._ids.move_to_end(key)
+        return self._ids[key]
+
+    def keep(self, url: str, info_hash: bytes, tracker_id: bytes | None) -> None:
+        """Remember what the tracker said; when it said nothing, the one before stays."""
+        if not tracker_id:
+            return
+        self._ids[url, info_hash] = tracker_id
+        self._ids.move_to_end((url, info_hash))
+        if len(self._ids) > self._capacity:
+            self._ids.popitem(last=False)

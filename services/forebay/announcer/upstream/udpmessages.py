@@ -11,9 +11,9 @@ from urllib.parse import urlsplit
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.interval import announce_interval
 from forebay.announcer.forwarding.outcome import Answer, Cause, Failure
-from forebay.announcer.upstream.answer import plain
+from forebay.announcer.upstream.compact_peers import from_compact
 from forebay.announcer.upstream.httprequest import UNTOLD_LEFT
-from forebay.announcer.upstream.peeroctets import from_compact
+from forebay.announcer.upstream.response_parser import plain
 
 if TYPE_CHECKING:
     from forebay.announcer.announce import Announce

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from forebay.announcer.forwarding.outcome import Cause, Failure
-from forebay.announcer.upstream.trouble import connection_failure
+from forebay.announcer.upstream.connection_errors import connection_failure
 from forebay.announcer.upstream.udpchannel import CONNECTION_LIFE, TrackerError, UdpChannel
 from forebay.announcer.upstream.udpmessages import ANNOUNCE, announce_request, read_announced, read_error
 

@@ -2,21 +2,28 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from typing import TYPE_CHECKING
+from urllib.parse import parse_qsl, unquote, urlsplit
 
 from forebay.announcer.forwarding.outcome import Failure
 from forebay.announcer.upstream.httpupstream import HttpUpstream
 from forebay.announcer.upstream.udpupstream import UdpUpstream
-from forebay.announcer.upstream.withoutkeys import without_keys
 
 if TYPE_CHECKING:
     import ssl
+    from collections.abc import Iterator
 
     from forebay.announcer.announce import Announce
     from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
     from forebay.announcer.forwarding.outcome import Outcome
     from forebay.runtime.clock import Clock
+
+HIDDEN = "…"
+SHORTEST = 6
+"""Characters of a key; shorter ones would be found within other words."""
+_URL = re.compile(r"(\b[a-z]+://(?:[^\s/?#'\"@]*@)?)([^\s/?#'\"]+)[^\s'\"]*")
 
 
 class Upstreams:
@@ -41,3 +48,20 @@ class Upstreams:
         """Close all connections and sockets."""
         await self._http.close()
         await self._udp.close()
+
+
+def without_keys(text: str, url: str) -> str:
+    """A text with all URLs cut behind their hosts, and without the parts of this one that may be keys."""
+    text = _URL.sub(lambda found: f"{found[1].partition('://')[0]}://{found[2]}", text)
+    for key in sorted(_keys(url), key=len, reverse=True):
+        text = text.replace(key, HIDDEN)
+    return text
+
+
+def _keys(url: str) -> Iterator[str]:
+    parts = urlsplit(url)
+    values = [value for _, value in parse_qsl(parts.query)]
+    for part in (*parts.path.split("/"), *values, parts.password or ""):
+        for key in {part, unquote(part)}:
+            if len(key) >= SHORTEST and not key.startswith(("announce", "scrape")):
+                yield key

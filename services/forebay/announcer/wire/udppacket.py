@@ -7,14 +7,13 @@ from typing import TYPE_CHECKING
 
 from forebay.announcer.announce import STOPPED, Announce, Event
 from forebay.announcer.errors import RequestError
-from forebay.announcer.wire.announcequery import UNTOLD
-from forebay.announcer.wire.httpanswer import minutes
-from forebay.announcer.wire.parameters import MOST_SCRAPED
+from forebay.announcer.wire.http_query import MOST_SCRAPED, UNTOLD
+from forebay.announcer.wire.tracker_response import minutes
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from forebay.announcer.swarms.figures import Figures
+    from forebay.announcer.swarms.swarm_stats import Figures
 
 CONNECT, ANNOUNCE, SCRAPE, ERROR = range(4)
 """Actions."""

@@ -3,8 +3,8 @@
 import pytest
 
 from forebay.announcer.forwarding.eligibility import REMEMBERED
+from forebay.announcer.forwarding.load_control import Refusal, Why
 from forebay.announcer.forwarding.outcome import Answer, Cause
-from forebay.announcer.forwarding.refusal import Refusal, Why
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from support.announcer.forwardings import Driven, announce, failure, octets, spec
 

@@ -5,7 +5,7 @@ import math
 import pytest
 
 from forebay.announcer.forwarding.eligibility import REMEMBERED, Eligibility
-from forebay.announcer.forwarding.forwarderstate import ForwarderState
+from forebay.announcer.forwarding.forwarders import ForwarderState
 from forebay.announcer.forwarding.outcome import Cause
 from support.announcer.forwardings import spec
 

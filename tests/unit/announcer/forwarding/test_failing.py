@@ -4,7 +4,7 @@ from itertools import pairwise
 
 import pytest
 
-from forebay.announcer.forwarding.forwarderstate import Condition
+from forebay.announcer.forwarding.forwarders import Condition
 from forebay.announcer.forwarding.outcome import Cause
 from support.announcer.forwardings import Driven, failure, octets, spec
 

@@ -2,8 +2,7 @@
 
 import pytest
 
-from forebay.announcer.forwarding.forwarders import Forwarders
-from forebay.announcer.forwarding.forwarderstate import Condition, ForwarderState
+from forebay.announcer.forwarding.forwarders import Condition, Forwarders, ForwarderState
 from forebay.announcer.forwarding.outcome import Cause
 from support.announcer.forwardings import spec
 

@@ -4,8 +4,8 @@ import pytest
 
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.job import Job
+from forebay.announcer.forwarding.load_control import Refusal, Why
 from forebay.announcer.forwarding.outcome import Answer, Cause
-from forebay.announcer.forwarding.refusal import Refusal, Why
 from support.announcer.forwardings import ANSWER, Driven, announce, failure, octets
 
 

@@ -1,8 +1,9 @@
 """The overview."""
 
-from forebay.announcer.forwarding.forwarderstate import Condition
+from forebay.announcer.forwarding.forwarders import Condition
+from forebay.announcer.forwarding.jobs import Counters
 from forebay.announcer.forwarding.outcome import Answer, Cause
-from forebay.announcer.forwarding.status import Counters, ScheduledJob
+from forebay.announcer.forwarding.status import ScheduledJob
 from support.announcer.forwardings import Driven, failure, octets
 
 

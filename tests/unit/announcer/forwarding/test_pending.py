@@ -1,6 +1,6 @@
 """Pending jobs."""
 
-from forebay.announcer.forwarding.pending import Pending
+from forebay.announcer.forwarding.jobs import Pending
 
 
 def test_each_part_of_the_key_counts():

@@ -1,6 +1,6 @@
 """The token bucket."""
 
-from forebay.announcer.forwarding.ratelimit import TokenBucket
+from forebay.announcer.forwarding.load_control import TokenBucket
 
 
 def taken(bucket, now):

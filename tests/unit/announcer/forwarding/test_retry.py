@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.announcer.forwarding.retry import LONGEST_WAIT, NEVER, retry_wait
+from forebay.announcer.forwarding.interval import LONGEST_WAIT, NEVER, retry_wait
 
 
 @pytest.mark.parametrize(

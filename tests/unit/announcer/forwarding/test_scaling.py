@@ -4,7 +4,7 @@ import pytest
 
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.jobqueue import JobQueue
-from forebay.announcer.forwarding.scaling import Scaling
+from forebay.announcer.forwarding.load_control import Scaling
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from support.announcer.forwardings import announce
 

@@ -3,7 +3,7 @@
 from forebay.announcer.announce import Event
 from forebay.announcer.swarms import largest
 from forebay.announcer.swarms.largest import MOST, Largest
-from forebay.announcer.swarms.outside import News
+from forebay.announcer.swarms.upstream_peer_cache import News
 from support.announcer.swarms import announce, endpoint, octets, swarm_table
 
 

@@ -7,9 +7,9 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
 from forebay.announcer.announce import Event
-from forebay.announcer.swarms.figures import Figures
-from forebay.announcer.swarms.outside import News
+from forebay.announcer.swarms.swarm_stats import Figures
 from forebay.announcer.swarms.swarmtable import ROUND
+from forebay.announcer.swarms.upstream_peer_cache import News
 from support.announcer.swarms import NOW, V4, V6, announce, endpoint, octets, split, swarm_table
 from support.common.environment import examples
 

@@ -2,9 +2,9 @@ import pytest
 
 from forebay.announcer.announce import Event
 from forebay.announcer.errors import TableFullError
-from forebay.announcer.swarms.figures import NOBODY, Candidate, Figures
-from forebay.announcer.swarms.outside import News
+from forebay.announcer.swarms.swarm_stats import NOBODY, Candidate, Figures
 from forebay.announcer.swarms.swarmtable import AT_ONCE, ROUND
+from forebay.announcer.swarms.upstream_peer_cache import News
 from support.announcer.swarms import NOW, V4, V6, announce, endpoint, octets, split, swarm_table
 
 HASH = octets("torrent")

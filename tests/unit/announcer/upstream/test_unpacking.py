@@ -5,7 +5,7 @@ import zlib
 
 import pytest
 
-from forebay.announcer.upstream.unpacking import TooLongError, unpack
+from forebay.announcer.upstream.httpreply import TooLongError, unpack
 
 BODY = b"d8:intervali1800ee"
 

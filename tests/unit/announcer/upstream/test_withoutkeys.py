@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.announcer.upstream.withoutkeys import without_keys
+from forebay.announcer.upstream.upstreams import without_keys
 
 KEY = "0123456789abcdef"
 

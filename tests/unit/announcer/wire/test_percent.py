@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.announcer.errors import RequestError
-from forebay.announcer.wire.percent import percent_decode
+from forebay.announcer.wire.http_query import percent_decode
 
 PIECES = [b"%", b"=", b"+", b"_", b"\n", b"\r", b"%3d", b"%0A", b"%zz", b"a", b"4", b"f"]
 

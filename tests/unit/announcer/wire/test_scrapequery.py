@@ -6,8 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.announcer.errors import RequestError
-from forebay.announcer.wire.parameters import MOST_SCRAPED
-from forebay.announcer.wire.scrapequery import read_scrape
+from forebay.announcer.wire.http_query import MOST_SCRAPED, read_scrape
 
 
 def query(hashes):

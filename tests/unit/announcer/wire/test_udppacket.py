@@ -7,8 +7,8 @@ from hypothesis import strategies as st
 
 from forebay.announcer.announce import Announce, Event
 from forebay.announcer.errors import RequestError
-from forebay.announcer.swarms.figures import Figures
-from forebay.announcer.wire.parameters import MOST_SCRAPED
+from forebay.announcer.swarms.swarm_stats import Figures
+from forebay.announcer.wire.http_query import MOST_SCRAPED
 from forebay.announcer.wire.udppacket import (
     LARGEST_ANSWER,
     MOST_PEERS,

@@ -1,0 +1,289 @@
+"""The page `/stats`: what the tracker does now, for people as HTML that needs no scripts, for programs as JSON."""
+
+from __future__ import annotations
+
+import json
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, NamedTuple
+from urllib.parse import parse_qs, urlsplit
+
+from forebay.announcer.forwarding.forwarders import Condition
+from forebay.announcer.forwarding.status import ForwarderStatus
+from forebay.announcer.frontends.http_response import Page
+from forebay.announcer.messages import place_of
+from forebay.api.v1alpha1 import Listing
+from forebay.runtime.statuspage import Table, render_status_page
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping, Sequence
+
+    from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
+    from forebay.announcer.forwarding.status import QueueStatus
+    from forebay.announcer.frontends.announce_handler import Tally
+    from forebay.announcer.swarms.swarm import Swarm
+    from forebay.api.v1alpha1 import AnnouncerSpec
+    from forebay.runtime.clock import Clock
+
+PATH = b"/stats"
+LIFE = 1.0
+"""Seconds that a page is shown to whoever asks: many who look cost no more than one."""
+MOST_FORWARDERS = 500
+"""Forwarders that are shown; those that get nothing come first."""
+PAUSED = "PAUSED"
+"""Beside the conditions that a forwarder has by itself: its spec says so."""
+Json = dict[str, Any]
+_URGENCY = [Condition.DISABLED, Condition.SUSPENDED, Condition.ENABLED]
+
+
+class StatsPage:
+    """Answers requests for the page; `look` is asked at most once a second."""
+
+    def __init__(self, look: Callable[[], Moment], clock: Clock) -> None:
+        self._look = look
+        self._clock = clock
+        self._figures: Json = {}
+        self._pages: dict[str, Page] = {}
+        self._until = float("-inf")
+
+    def __call__(self, query: bytes) -> Page:
+        """The page for a query: `format` may be `html` or `json`."""
+        wanted = parse_qs(query.decode("latin-1")).get("format", ["html"])[-1]
+        if wanted not in _WRITERS:
+            return Page(b"format is html or json\n", status=HTTPStatus.BAD_REQUEST)
+        now = self._clock.monotonic()
+        if now >= self._until:
+            self._figures, self._pages, self._until = figures(self._look()), {}, now + LIFE
+        if wanted not in self._pages:
+            self._pages[wanted] = _WRITERS[wanted](self._figures)
+        return self._pages[wanted]
+
+
+def _json(told: Json) -> Page:
+    return Page(json.dumps(told, indent=1).encode() + b"\n", b"application/json")
+
+
+def _html(told: Json) -> Page:
+    tables = [table(told) for table in (_queue, _forwarders, _scheduled, _swarms, _fronts, _largest)]
+    return Page(render_status_page("Tracker", tables).encode(), b"text/html; charset=utf-8")
+
+
+_WRITERS = {"html": _html, "json": _json}
+
+
+def _queue(told: Json) -> Table:
+    rows = [
+        ["jobs that wait for a worker", told["queue_depth"]],
+        ["most that may wait", told["queue_capacity"]],
+        ["fill", f"{told['queue_fill_pct']:g} %"],
+        ["workers", told["active_workers"]],
+        ["most workers", told["max_workers"]],
+        ["jobs queued, scheduled and carried out", told["pending_jobs"]],
+        ["jobs that wait for their time", told["scheduled_jobs"]],
+        ["jobs that wait in Redis", told["spilled_jobs"]],
+        ["announces go to fewer forwarders", "yes" if told["throttling"] else "no"],
+        ["jobs dropped for want of room", told["dropped_full"]],
+        ["first announces refused for want of room", told["refused_full"]],
+        ["first announces refused by the rate limit", told["rate_limited"]],
+        ["forwarders left out by the throttle", told["throttled_forwarders"]],
+        ["scheduled jobs put off, the queue being full", told["parked"]],
+        ["retries dropped as duplicates", told["duplicates"]],
+        ["jobs taken back since their client stopped", told["cancelled"]],
+    ]
+    return Table("Queue", ("", ">"), rows)
+
+
+def _forwarders(told: Json) -> Table:
+    heads = ("forwarder", "tracker", "condition", "reason", ">failures", ">answers", ">mean ms", ">last answer, s ago")
+    rows = [
+        [
+            each["name"],
+            each["tracker"],
+            each["condition"].lower(),
+            _reason(each),
+            each["failures"],
+            each["sample_count"],
+            _or_blank(each["avg_response_time_ms"]),
+            _or_blank(each["seconds_since_last_announce"]),
+        ]
+        for each in told["forwarders"]
+    ]
+    return Table("Forwarders", heads, rows)
+
+
+def _reason(forwarder: Json) -> str:
+    seconds = forwarder["suspended_seconds"]
+    return f"{forwarder['reason']}, for {seconds:.0f} s more" if seconds else forwarder["reason"]
+
+
+def _scheduled(told: Json) -> Table:
+    rows = [
+        [each["info_hash"], each["forwarder"], f"{each['time_to_exec']:.0f}"] for each in told["scheduled_announces"]
+    ]
+    return Table("Scheduled next", ("#info hash", "forwarder", ">in seconds"), rows)
+
+
+def _swarms(told: Json) -> Table:
+    rows = [["torrents", told["tracked_hashes"]], ["peers", told["peers"]]]
+    return Table("Swarms", ("", ">"), rows)
+
+
+def _fronts(told: Json) -> Table:
+    names = ("announces", "scrapes", "failures", "ignored")
+    rows = [[protocol, *(tally[name] for name in names)] for protocol, tally in told["fronts"].items()]
+    footer = f"Open HTTP connections: {told['http_connections']:,}"
+    return Table("Requests", ("protocol", *(f">{name}" for name in names)), rows, footer)
+
+
+def _largest(told: Json) -> Table:
+    heads = ("#info hash", ">peers here", ">told by others", ">seeders", ">leechers", ">completed")
+    names = ("local_unique", "forwarder_unique", "complete", "incomplete", "downloaded")
+    rows = [[info_hash, *(swarm[name] for name in names)] for info_hash, swarm in told["hash_peer_stats"].items()]
+    return Table("Largest swarms", heads, rows)
+
+
+def _or_blank(value: float | None) -> str:
+    return "" if value is None else f"{value:,.0f}"
+
+
+class Moment(NamedTuple):
+    """What the tracker knows now."""
+
+    spec: AnnouncerSpec
+    queue: QueueStatus
+    spilled: int
+    """Jobs that wait in Redis for room."""
+    forwarders: Sequence[ForwarderStatus]
+    paused: Sequence[ForwarderSpec]
+    peers: int
+    """Peers of all swarms."""
+    swarms: int
+    largest: Sequence[tuple[bytes, Swarm]]
+    """The largest swarms by info hash, the largest first."""
+    tallies: Mapping[str, Tally]
+    """What each front has done, by its protocol."""
+    connections: int
+    """Connections of HTTP that are open."""
+
+
+def figures(moment: Moment) -> Json:
+    """Everything, ready to be written as JSON. Times are in seconds but where a name says otherwise."""
+    queue, counters = moment.queue, moment.queue.counters
+    # Whoever knows an info hash may fetch the torrent: which ones are allowed is no news for everybody.
+    is_private = moment.spec.torrents.mode is Listing.ALLOW
+    ordered = sorted(moment.forwarders, key=lambda each: (_URGENCY.index(each.condition), each.name))
+    return {
+        "config": _config(moment.spec),
+        "pending_jobs": queue.pending,
+        "scheduled_jobs": queue.scheduled,
+        "spilled_jobs": moment.spilled,
+        "tracked_hashes": moment.swarms,
+        "peers": moment.peers,
+        "http_connections": moment.connections,
+        "fronts": {protocol: _tally(tally) for protocol, tally in moment.tallies.items()},
+        "active_forwarders": _number(ordered, Condition.ENABLED),
+        "suspended_forwarders": _number(ordered, Condition.SUSPENDED),
+        "paused_forwarders": len(moment.paused),
+        "disabled_forwarders": [
+            {"name": each.name, "cause": each.cause or "", "reason": each.reason}
+            for each in ordered[:MOST_FORWARDERS]
+            if each.condition is Condition.DISABLED
+        ],
+        "forwarders": [
+            *(_forwarder(each) for each in ordered[:MOST_FORWARDERS]),
+            *(_paused(each) for each in moment.paused[: max(0, MOST_FORWARDERS - len(ordered))]),
+        ],
+        "scheduled_announces": [
+            {
+                "info_hash": "" if is_private else job.info_hash.hex(),
+                "forwarder": job.forwarder,
+                "time_to_exec": round(job.time_to_execution, 1),
+            }
+            for job in queue.next_scheduled
+        ],
+        "hash_peer_stats": {
+            info_hash.hex(): _swarm(swarm) for info_hash, swarm in ([] if is_private else moment.largest)
+        },
+        "queue_depth": queue.depth,
+        "queue_capacity": queue.capacity,
+        "queue_fill_pct": round(queue.fill, 2),
+        "active_workers": queue.workers,
+        "max_workers": queue.max_workers,
+        "throttling": queue.throttling,
+        "dropped_full": counters.dropped_full,
+        "refused_full": counters.refused_full,
+        "rate_limited": counters.rate_limited,
+        "throttled_forwarders": counters.throttled,
+        "parked": counters.parked,
+        "duplicates": counters.duplicates,
+        "cancelled": counters.cancelled,
+    }
+
+
+def _config(spec: AnnouncerSpec) -> Json:
+    return {
+        "age": spec.swarms.peer_age.total_seconds(),
+        "announce_interval": spec.announces.interval.total_seconds(),
+        "min_interval": spec.announces.min_interval.total_seconds(),
+        "retry_period": spec.forwarding.retry_period.total_seconds(),
+        "torrents": spec.torrents.mode,
+        "overflow": spec.forwarding.overflow,
+    }
+
+
+def _number(forwarders: Sequence[ForwarderStatus], condition: Condition) -> int:
+    return sum(each.condition is condition for each in forwarders)
+
+
+def _tally(tally: Tally) -> Json:
+    return {
+        "announces": tally.announces,
+        "scrapes": tally.scrapes,
+        "failures": tally.failures,
+        "ignored": tally.ignored,
+    }
+
+
+def _forwarder(status: ForwarderStatus) -> Json:
+    return {
+        "name": status.name,
+        "tracker": place_of(status.url),
+        "protocol": urlsplit(status.url).scheme,
+        "condition": status.condition.value,
+        "cause": status.cause or "",
+        "reason": status.reason,
+        "suspended_seconds": round(status.suspended_for, 1),
+        "failures": status.failures,
+        "avg_response_time_ms": None if status.mean_response is None else round(status.mean_response * 1000, 1),
+        "last_interval_seconds": status.last_interval,
+        "sample_count": status.samples,
+        "seconds_since_last_announce": None if status.since_last_answer is None else round(status.since_last_answer, 1),
+        "has_stats": status.samples > 0,
+    }
+
+
+def _paused(spec: ForwarderSpec) -> Json:
+    unasked = ForwarderStatus(
+        name=spec.name,
+        url=spec.url,
+        condition=Condition.DISABLED,
+        cause=None,
+        reason="spec.pause is true",
+        suspended_for=0.0,
+        failures=0,
+        mean_response=None,
+        samples=0,
+        last_interval=None,
+        since_last_answer=None,
+    )
+    return _forwarder(unasked) | {"condition": PAUSED}
+
+
+def _swarm(swarm: Swarm) -> Json:
+    found = swarm.figures()
+    return {
+        "local_unique": len(swarm),
+        "forwarder_unique": swarm.outsiders,
+        "complete": found.complete,
+        "incomplete": found.incomplete,
+        "downloaded": found.downloaded,
+    }

@@ -1,0 +1,54 @@
+"""Fronts on loopback; each test runs on both event loops, for services run on uvloop."""
+
+import asyncio
+from ipaddress import ip_network
+
+import pytest
+import uvloop
+
+from forebay.announcer.frontends.http_handler import HttpSite
+from forebay.announcer.frontends.http_server import HttpFront, HttpLimits
+from forebay.announcer.frontends.proxies import TrustedProxies
+from forebay.announcer.frontends.udp_handler import UdpDesk
+from forebay.announcer.frontends.udp_server import UdpFront
+from forebay.announcer.wire.connectionid import ConnectionIds
+from forebay.runtime import Address
+from support.announcer.swarms import desk
+from support.common.fakeclock import FakeClock, settle
+
+
+def pytest_asyncio_loop_factories(item):
+    return {"asyncio": asyncio.new_event_loop, "uvloop": uvloop.new_event_loop}
+
+
+@pytest.fixture
+def clock():
+    return FakeClock()
+
+
+@pytest.fixture
+def front_desk():
+    return desk()
+
+
+@pytest.fixture
+async def http(front_desk, clock):
+    """A front over HTTP; `port` is where it listens, on all addresses."""
+    proxies = TrustedProxies([ip_network("127.0.0.2/32")])
+    front = HttpFront(HttpSite(front_desk, {}), proxies, HttpLimits(most_connections=10, idle=60.0), clock)
+    front.port = await front.start(Address("::", 0))
+    yield front
+    await front.stop()
+    # A connection with unsent answers would stay open until the front notices that its client has left.
+    for connection in tuple(front.connections):
+        connection.abort()
+    await settle()
+
+
+@pytest.fixture
+async def udp(front_desk, clock):
+    """A front over UDP; `port` is where it listens, on all addresses."""
+    front = UdpFront(UdpDesk(front_desk, ConnectionIds(bytes(32))), clock)
+    front.port = await front.start(Address("::", 0))
+    yield front
+    front.stop()
