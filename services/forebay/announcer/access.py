@@ -10,11 +10,11 @@ from forebay.announcer.errors import AccessListError
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-LENGTH = 20
+INFO_HASH_BYTES = 20
 """Octets."""
 
 
-class Mode(StrEnum):
+class AccessMode(StrEnum):
     """What being on the list means."""
 
     OFF = "off"
@@ -28,15 +28,15 @@ class Mode(StrEnum):
 class AccessList:
     """Info hashes, and what being among them means."""
 
-    def __init__(self, mode: Mode = Mode.OFF, info_hashes: Iterable[bytes] = ()) -> None:
+    def __init__(self, mode: AccessMode = AccessMode.OFF, info_hashes: Iterable[bytes] = ()) -> None:
         """Info hashes are of 20 octets."""
         self.mode = mode
-        self._listed = frozenset(info_hashes if mode is not Mode.OFF else ())
-        self._wanted = mode is Mode.ALLOW
+        self._listed = frozenset(info_hashes if mode is not AccessMode.OFF else ())
+        self._allow_listed = mode is AccessMode.ALLOW
 
     def permits(self, info_hash: bytes) -> bool:
         """Whether a torrent is tracked."""
-        return (info_hash in self._listed) is self._wanted
+        return (info_hash in self._listed) is self._allow_listed
 
 
 def read_info_hashes(text: str) -> frozenset[bytes]:
@@ -61,7 +61,7 @@ def _read(number: int, word: str) -> bytes:
 
 def from_hex(text: str) -> bytes | None:
     """The octets that 40 hexadecimal digits stand for; None for any other text."""
-    if len(text) != 2 * LENGTH or not text.isascii() or not text.isalnum():
+    if len(text) != 2 * INFO_HASH_BYTES or not text.isascii() or not text.isalnum():
         return None
     try:
         return bytes.fromhex(text)

@@ -8,18 +8,18 @@ from urllib.parse import urlsplit
 
 from forebay.announcer.announce import Announce, Event
 from forebay.announcer.errors import RequestError
-from forebay.announcer.forwarding.forwarders import Condition
+from forebay.announcer.forwarding.forwarders import ForwarderCondition
 from forebay.announcer.wire.addresses import packed
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 
 if TYPE_CHECKING:
     from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
     from forebay.announcer.forwarding.status import ForwarderStatus, QueueStatus, ScheduledJob
-    from forebay.announcer.swarms.swarm_stats import Candidate, Figures
+    from forebay.announcer.swarms.swarm_stats import PeerInfo, SwarmStats
 
-ID = 20
+ID_BYTES = 20
 """Octets of an info hash and of a peer id."""
-LONGEST_KEY = 32
+MAX_KEY_BYTES = 32
 _EVENTS = {
     pb.EVENT_UNSPECIFIED: Event.NONE,
     pb.EVENT_STARTED: Event.STARTED,
@@ -28,60 +28,60 @@ _EVENTS = {
     pb.EVENT_PAUSED: Event.PAUSED,
 }
 _CONDITIONS = {
-    Condition.ENABLED: pb.FORWARDER_CONDITION_ENABLED,
-    Condition.SUSPENDED: pb.FORWARDER_CONDITION_SUSPENDED,
-    Condition.DISABLED: pb.FORWARDER_CONDITION_DISABLED,
+    ForwarderCondition.ENABLED: pb.FORWARDER_CONDITION_ENABLED,
+    ForwarderCondition.SUSPENDED: pb.FORWARDER_CONDITION_SUSPENDED,
+    ForwarderCondition.DISABLED: pb.FORWARDER_CONDITION_DISABLED,
 }
 
 
-def read_announce(told: pb.ClientAnnounce, caller: bytes) -> Announce:
+def read_announce(request: pb.ClientAnnounce, caller: bytes) -> Announce:
     """An announce; `caller`: the caller's address, of 4 or 16 octets. Raises `RequestError`, which names the field."""
-    _check(told)
+    _check(request)
     try:
-        address = packed(told.ip) if told.ip else caller
+        address = packed(request.ip) if request.ip else caller
     except ValueError:
-        raise RequestError(f"ip {told.ip!a} is no address") from None
+        raise RequestError(f"ip {request.ip!a} is no address") from None
     return Announce(
-        info_hash=told.info_hash,
-        peer_id=told.peer_id,
-        port=told.port,
-        uploaded=told.uploaded,
-        downloaded=told.downloaded,
-        left=told.left if told.HasField("left") else None,
-        event=_EVENTS[told.event],
-        numwant=told.numwant if told.HasField("numwant") else None,
-        key=told.key,
+        info_hash=request.info_hash,
+        peer_id=request.peer_id,
+        port=request.port,
+        uploaded=request.uploaded,
+        downloaded=request.downloaded,
+        left=request.left if request.HasField("left") else None,
+        event=_EVENTS[request.event],
+        numwant=request.numwant if request.HasField("numwant") else None,
+        key=request.key,
         address=address,
     )
 
 
-def _check(told: pb.ClientAnnounce) -> None:
-    if len(told.info_hash) != ID:
-        raise RequestError(f"info_hash has {len(told.info_hash)} octets; give {ID}")
-    if len(told.peer_id) != ID:
-        raise RequestError(f"peer_id has {len(told.peer_id)} octets; give {ID}")
-    if len(told.key) > LONGEST_KEY:
-        raise RequestError(f"key has {len(told.key)} octets; give at most {LONGEST_KEY}")
-    if told.event not in _EVENTS:
-        raise RequestError(f"event {told.event} is unknown")
-    if told.port > 65535 or (told.port == 0 and told.event != pb.EVENT_STOPPED):
-        raise RequestError(f"port {told.port} is none; give 1 to 65535")
+def _check(request: pb.ClientAnnounce) -> None:
+    if len(request.info_hash) != ID_BYTES:
+        raise RequestError(f"info_hash has {len(request.info_hash)} octets; give {ID_BYTES}")
+    if len(request.peer_id) != ID_BYTES:
+        raise RequestError(f"peer_id has {len(request.peer_id)} octets; give {ID_BYTES}")
+    if len(request.key) > MAX_KEY_BYTES:
+        raise RequestError(f"key has {len(request.key)} octets; give at most {MAX_KEY_BYTES}")
+    if request.event not in _EVENTS:
+        raise RequestError(f"event {request.event} is unknown")
+    if request.port > 65535 or (request.port == 0 and request.event != pb.EVENT_STOPPED):
+        raise RequestError(f"port {request.port} is none; give 1 to 65535")
 
 
-def peer(candidate: Candidate) -> pb.Peer:
+def peer(peer_info: PeerInfo) -> pb.Peer:
     """A peer of a swarm."""
-    address, port = candidate.endpoint[:-2], candidate.endpoint[-2:]
-    return pb.Peer(ip=str(ip_address(address)), port=int.from_bytes(port), peer_id=candidate.peer_id)
+    address, port = peer_info.endpoint[:-2], peer_info.endpoint[-2:]
+    return pb.Peer(ip=str(ip_address(address)), port=int.from_bytes(port), peer_id=peer_info.peer_id)
 
 
-def swarm(info_hash: bytes, figures: Figures) -> pb.Swarm:
+def swarm(info_hash: bytes, stats: SwarmStats) -> pb.Swarm:
     """The sizes of a swarm."""
     return pb.Swarm(
         info_hash=info_hash,
-        complete=figures.complete,
-        incomplete=figures.incomplete,
-        downloaded=figures.downloaded,
-        downloaders=figures.downloaders,
+        complete=stats.complete,
+        incomplete=stats.incomplete,
+        downloaded=stats.downloaded,
+        downloaders=stats.downloaders,
     )
 
 
@@ -89,7 +89,7 @@ def forwarder(status: ForwarderStatus) -> pb.Forwarder:
     """A forwarder that may get announces."""
     return pb.Forwarder(
         name=status.name,
-        tracker=place_of(status.url),
+        tracker=tracker_origin(status.url),
         condition=_CONDITIONS[status.condition],
         cause=status.cause or "",
         reason=status.reason,
@@ -106,11 +106,11 @@ def paused(spec: ForwarderSpec) -> pb.Forwarder:
     """A forwarder that is to get nothing."""
     reason = "spec.pause is true"
     return pb.Forwarder(
-        name=spec.name, tracker=place_of(spec.url), condition=pb.FORWARDER_CONDITION_PAUSED, reason=reason
+        name=spec.name, tracker=tracker_origin(spec.url), condition=pb.FORWARDER_CONDITION_PAUSED, reason=reason
     )
 
 
-def place_of(url: str) -> str:
+def tracker_origin(url: str) -> str:
     """Scheme, host and port of a URL: what follows may hold a key."""
     parts = urlsplit(url)
     return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}"

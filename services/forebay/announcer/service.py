@@ -73,8 +73,8 @@ class AnnouncerService(BaseService[Announcer, Selection]):
             kept = [each.spec for each in tracker.dispatcher.forwarders.all() if each.name in rejected]
             tracker.configure(spec, [*forwarders, *kept], paused)
         violations: Violations = {}
-        keep_jobs = partial(tracker.keep_jobs, tasks=self._tasks)
-        if problem := self._spill.apply(selection.url, selection.durability, resource.metadata.uid, keep_jobs):
+        persist_jobs = partial(tracker.persist_jobs, tasks=self._tasks)
+        if problem := self._spill.apply(selection.url, selection.durability, resource.metadata.uid, persist_jobs):
             violations["Spill", spec.spill_ref.name if spec.spill_ref else ""] = [FieldViolation("spec", problem)]
         for protocol, problem in (await tracker.listen(self._surroundings.address)).items():
             found = violations.setdefault(("Announcer", self._identity[1]), [])

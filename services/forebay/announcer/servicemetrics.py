@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
-from forebay.announcer.forwarding.forwarders import Condition
+from forebay.announcer.forwarding.forwarders import ForwarderCondition
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -52,8 +52,8 @@ def service_metrics(tracker: Tracker) -> Iterable[Metric]:
 def _requests(tracker: Tracker) -> Iterator[Metric]:
     for name, documentation in _REQUESTS.items():
         counter = CounterMetricFamily(f"{PREFIX}_{name}", documentation, labels=["protocol"])
-        for protocol, tally in tracker.tallies.items():
-            counter.add_metric([protocol], getattr(tally, name))
+        for protocol, counters in tracker.request_counters.items():
+            counter.add_metric([protocol], getattr(counters, name))
         yield counter
 
 
@@ -81,7 +81,7 @@ def _forwarders(forwarders: Iterable[ForwarderStatus]) -> Iterator[Metric]:
         f"{PREFIX}_forwarder_response_seconds", "Mean seconds to an answer.", labels=["forwarder"]
     )
     for forwarder in forwarders:
-        for condition in Condition:
+        for condition in ForwarderCondition:
             status.add_metric([forwarder.name, condition.lower()], float(forwarder.condition is condition))
         answers.add_metric([forwarder.name], forwarder.samples)
         if forwarder.mean_response is not None:

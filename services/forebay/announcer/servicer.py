@@ -33,9 +33,9 @@ Context = grpc.aio.ServicerContext[Any, Any]
 
 SERVICE = pb.DESCRIPTOR.services_by_name["AnnouncerService"].full_name
 RETRY_SECONDS = 5.0
-MOST = 1000
+MAX_BATCH_SIZE = 1000
 """Announces or info hashes of a request."""
-PAGE, LARGEST_PAGE = 100, 1000
+DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE = 100, 1000
 MAX_PEER_BYTES = 75
 """Of one peer in an answer: an IPv6 address as text, a port and an id."""
 
@@ -50,10 +50,10 @@ class AnnouncerServicer(AnnouncerServiceServicer):
 
     async def Announce(self, request: pb.AnnounceRequest, context: Context) -> pb.AnnounceResponse:
         """Take announces in."""
-        desk = self._open().grpc_desk
-        check_number("announces", len(request.announces))
-        caller, now = caller_of(context), self._clock.monotonic()
-        response = pb.AnnounceResponse(answers=[desk.announce(each, caller, now) for each in request.announces])
+        handler = self._require_tracker().grpc_handler
+        check_batch_size("announces", len(request.announces))
+        caller, now = caller_address(context), self._clock.monotonic()
+        response = pb.AnnounceResponse(answers=[handler.announce(each, caller, now) for each in request.announces])
         if response.ByteSize() > DEFAULT_RECEIVE_LIMIT:
             # `numwant` is an upper bound, so shorter peer lists are still correct answers.
             for answer in response.answers:
@@ -62,22 +62,22 @@ class AnnouncerServicer(AnnouncerServiceServicer):
 
     async def Scrape(self, request: pb.ScrapeRequest, context: Context) -> pb.ScrapeResponse:
         """Tell the sizes of swarms."""
-        tracker = self._open()
-        check_number("info_hashes", len(request.info_hashes))
+        tracker = self._require_tracker()
+        check_batch_size("info_hashes", len(request.info_hashes))
         for number, info_hash in enumerate(request.info_hashes):
-            if len(info_hash) != messages.ID:
-                raise invalid(f"info_hashes[{number}]", f"has {len(info_hash)} octets; give {messages.ID}")
-        figures = tracker.desk.scrape(request.info_hashes)
-        tracker.grpc_desk.tally.scrapes += 1
-        return pb.ScrapeResponse(swarms=map(messages.swarm, request.info_hashes, figures))
+            if len(info_hash) != messages.ID_BYTES:
+                raise invalid(f"info_hashes[{number}]", f"has {len(info_hash)} octets; give {messages.ID_BYTES}")
+        stats = tracker.handler.scrape(request.info_hashes)
+        tracker.grpc_handler.counters.scrapes += 1
+        return pb.ScrapeResponse(swarms=map(messages.swarm, request.info_hashes, stats))
 
     async def ListForwarders(self, request: pb.ListForwardersRequest, context: Context) -> pb.ListForwardersResponse:
         """Show all forwarders."""
-        return pb.ListForwardersResponse(forwarders=listed(self._open()))
+        return pb.ListForwardersResponse(forwarders=list_forwarders(self._require_tracker()))
 
     async def EnableForwarder(self, request: pb.EnableForwarderRequest, context: Context) -> pb.EnableForwarderResponse:
         """Give announces to a forwarder again."""
-        tracker = self._open()
+        tracker = self._require_tracker()
         if any(spec.name == request.name for spec in tracker.paused):
             raise FailedPreconditionError(
                 f"forwarder {request.name} is paused by its Forwarder: set spec.pause to false there",
@@ -85,53 +85,55 @@ class AnnouncerServicer(AnnouncerServiceServicer):
             )
         if not tracker.dispatcher.enable(request.name):
             raise NotFoundError(f"there is no forwarder {request.name!r}", resource=Resource("Forwarder", request.name))
-        return pb.EnableForwarderResponse(forwarder=next(each for each in listed(tracker) if each.name == request.name))
+        return pb.EnableForwarderResponse(
+            forwarder=next(each for each in list_forwarders(tracker) if each.name == request.name)
+        )
 
     async def GetQueue(self, request: pb.GetQueueRequest, context: Context) -> pb.GetQueueResponse:
         """Show the job queue, the schedule and the workers; what it shows is kept by then, as far as Redis is there."""
-        tracker = self._open()
-        await tracker.settle()
+        tracker = self._require_tracker()
+        await tracker.sync()
         return messages.queue(tracker.queue(), tracker.spilled, tracker.table.peers, len(tracker.table))
 
     async def ListSwarms(self, request: pb.ListSwarmsRequest, context: Context) -> pb.ListSwarmsResponse:
         """Show a page of the swarms."""
-        table, size = self._open().table, page_size(request.page_size)
+        table, size = self._require_tracker().table, page_size(request.page_size)
         after = page_token(request.page_token)
         page = nsmallest(size, (info_hash for info_hash in table.hashes() if info_hash > after))
         token = page[-1].hex() if len(page) == size else ""
-        swarms = [messages.swarm(info_hash, table.figures(info_hash)) for info_hash in page]
+        swarms = [messages.swarm(info_hash, table.stats(info_hash)) for info_hash in page]
         return pb.ListSwarmsResponse(swarms=swarms, next_page_token=token, total=len(table))
 
-    def _open(self) -> Tracker:
+    def _require_tracker(self) -> Tracker:
         if self.tracker is None:
             raise UnavailableError("the service has no valid configuration yet", retry_after=RETRY_SECONDS)
         return self.tracker
 
 
-def listed(tracker: Tracker) -> list[pb.Forwarder]:
+def list_forwarders(tracker: Tracker) -> list[pb.Forwarder]:
     """All forwarders, by name."""
     found = [*map(messages.forwarder, tracker.forwarders()), *map(messages.paused, tracker.paused)]
     return sorted(found, key=lambda each: each.name)
 
 
-def caller_of(context: Context) -> bytes:
+def caller_address(context: Context) -> bytes:
     """The caller's address, of 4 or 16 octets; loopback's where it came by a socket of this machine."""
-    scheme, _, place = context.peer().partition(":")
-    host = place.rpartition(":")[0].replace("%5B", "").replace("%5D", "").strip("[]")
+    scheme, _, address = context.peer().partition(":")
+    host = address.rpartition(":")[0].replace("%5B", "").replace("%5D", "").strip("[]")
     return packed(host) if scheme in ("ipv4", "ipv6") else packed("127.0.0.1")
 
 
-def check_number(field: str, number: int) -> None:
+def check_batch_size(field: str, number: int) -> None:
     """See that there is something, and not too much. Raises `InvalidArgumentError`."""
-    if not 1 <= number <= MOST:
-        raise invalid(field, f"are {number}; give 1 to {MOST}")
+    if not 1 <= number <= MAX_BATCH_SIZE:
+        raise invalid(field, f"are {number}; give 1 to {MAX_BATCH_SIZE}")
 
 
 def page_size(size: int) -> int:
-    """The size of a page; 0 stands for `PAGE`. Raises `InvalidArgumentError`."""
-    if not 0 <= size <= LARGEST_PAGE:
-        raise invalid("page_size", f"{size} is not within 1 and {LARGEST_PAGE}, or 0 for {PAGE}")
-    return size or PAGE
+    """The size of a page; 0 stands for `DEFAULT_PAGE_SIZE`. Raises `InvalidArgumentError`."""
+    if not 0 <= size <= MAX_PAGE_SIZE:
+        raise invalid("page_size", f"{size} is not within 1 and {MAX_PAGE_SIZE}, or 0 for {DEFAULT_PAGE_SIZE}")
+    return size or DEFAULT_PAGE_SIZE
 
 
 def page_token(token: str) -> bytes:

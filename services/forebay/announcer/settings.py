@@ -5,8 +5,8 @@ from __future__ import annotations
 from ipaddress import ip_network
 from typing import TYPE_CHECKING
 
-from forebay.announcer.access import AccessList, Mode
-from forebay.announcer.forwarding.failurepolicy import OwnPolicy
+from forebay.announcer.access import AccessList, AccessMode
+from forebay.announcer.forwarding.failurepolicy import PolicyOverrides
 from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from forebay.announcer.frontends.announce_handler import AnnounceSettings
@@ -26,14 +26,14 @@ def announce_settings(clients: ClientSettings) -> AnnounceSettings:
         interval=round(clients.interval.total_seconds()),
         min_interval=round(clients.min_interval.total_seconds()),
         numwant=clients.numwant,
-        most_numwant=clients.max_numwant,
+        max_numwant=clients.max_numwant,
         tracker_id=clients.tracker_id.encode(),
     )
 
 
 def http_limits(clients: ClientSettings) -> HttpLimits:
     """How much clients may ask of the front for HTTP."""
-    return HttpLimits(most_connections=clients.max_connections)
+    return HttpLimits(max_connections=clients.max_connections)
 
 
 def trusted_proxies(clients: ClientSettings) -> TrustedProxies:
@@ -48,28 +48,28 @@ def swarm_limits(swarms: SwarmSettings) -> SwarmLimits:
 
 def access_list(torrents: TorrentList) -> AccessList:
     """Which torrents are tracked."""
-    return AccessList(Mode(torrents.mode.value), map(bytes.fromhex, torrents.info_hashes))
+    return AccessList(AccessMode(torrents.mode.value), map(bytes.fromhex, torrents.info_hashes))
 
 
 def forwarding_settings(spec: AnnouncerSpec) -> ForwardingSettings:
     """How announces are passed on."""
-    wanted: Forwarding = spec.forwarding
+    forwarding: Forwarding = spec.forwarding
     return ForwardingSettings(
-        queue_size=wanted.queue_size,
-        workers=wanted.workers,
-        max_workers=wanted.max_workers,
-        scale_threshold=wanted.scale_threshold,
-        rate_limit_threshold=wanted.rate_limit_threshold,
-        rate_limit_per_second=wanted.rate_limit_per_second,
-        rate_limit_burst=wanted.rate_limit_burst,
-        throttle_threshold=wanted.throttle_threshold,
-        throttle_top=wanted.throttle_top,
-        max_forwarders=wanted.max_forwarders,
-        retry_period=wanted.retry_period.total_seconds(),
-        suspension=wanted.suspension.total_seconds(),
-        attempts=wanted.attempts,
-        retry_base=wanted.retry_base.total_seconds(),
-        fail_threshold=wanted.fail_threshold,
+        queue_size=forwarding.queue_size,
+        workers=forwarding.workers,
+        max_workers=forwarding.max_workers,
+        scale_threshold=forwarding.scale_threshold,
+        rate_limit_threshold=forwarding.rate_limit_threshold,
+        rate_limit_per_second=forwarding.rate_limit_per_second,
+        rate_limit_burst=forwarding.rate_limit_burst,
+        throttle_threshold=forwarding.throttle_threshold,
+        throttle_top=forwarding.throttle_top,
+        max_forwarders=forwarding.max_forwarders,
+        retry_period=forwarding.retry_period.total_seconds(),
+        suspension=forwarding.suspension.total_seconds(),
+        attempts=forwarding.attempts,
+        retry_base=forwarding.retry_base.total_seconds(),
+        fail_threshold=forwarding.fail_threshold,
     )
 
 
@@ -82,7 +82,7 @@ def forwarder_spec(forwarder: Forwarder) -> ForwarderSpec:
         host=spec.host_header or "",
         ip=spec.external_ip or "",
         timeout=spec.timeout.total_seconds(),
-        own=OwnPolicy(
+        own=PolicyOverrides(
             suspension=_seconds(policy.suspension),
             attempts=policy.attempts,
             retry_base=_seconds(policy.retry_base),

@@ -46,7 +46,7 @@ from forebay.runtime.secret import Secret
 from forebay.runtime.tasks import Supervisor
 
 if TYPE_CHECKING:
-    from forebay.runtime.certificates import CertificateFolder
+    from forebay.runtime.certificates import CertificateDirectory, CertificateFolder
     from forebay.runtime.channel import ChannelSettings, ClientChannel
     from forebay.runtime.grpcserver import GrpcSettings
     from forebay.runtime.host import DrainSettings, Host, HostSettings, run, serve
@@ -56,7 +56,8 @@ if TYPE_CHECKING:
     from forebay.runtime.service import Degradation, Service
     from forebay.runtime.status import describe, from_rpc_error
 
-_LOADED_LATER = {
+_LAZY_EXPORTS = {
+    "CertificateDirectory": ".certificates",
     "CertificateFolder": ".certificates",
     "ChannelSettings": ".channel",
     "ClientChannel": ".channel",
@@ -84,6 +85,7 @@ __all__ = [
     "Backoff",
     "BackoffSettings",
     "ByteBudget",
+    "CertificateDirectory",
     "CertificateError",
     "CertificateFolder",
     "ChannelSettings",
@@ -137,4 +139,4 @@ __all__ = [
 ]
 
 if not TYPE_CHECKING:  # a checker of types shall miss no wrong name
-    __getattr__ = late_names(__name__, _LOADED_LATER)
+    __getattr__ = late_names(__name__, _LAZY_EXPORTS)

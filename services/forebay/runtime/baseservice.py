@@ -76,11 +76,11 @@ class BaseSelection(Generic[R]):
     def not_running(self, kind: str) -> list[ResourceResult]:
         """Return the results for a service of this kind that cannot start, with its children marked as not applied."""
         violation = FieldViolation(f"spec.{parent_field(kind)}.name", f"the {kind} is not running: fix its errors")
-        return [result.but(violation) if self.is_child(result) else result for result in self.results]
+        return [result.with_violations(violation) if self.is_child(result) else result for result in self.results]
 
     def results_with(self, violations: Mapping[tuple[str, str], Iterable[FieldViolation]]) -> list[ResourceResult]:
         """Return the results with further violations, which are given by kind and name."""
-        return [result.but(*violations.get((result.kind, result.name), ())) for result in self.results]
+        return [result.with_violations(*violations.get((result.kind, result.name), ())) for result in self.results]
 
 
 S = TypeVar("S", bound=BaseSelection[Any])

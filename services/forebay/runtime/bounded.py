@@ -39,16 +39,16 @@ class ByteBudget:
         if not self._waiting and self.used + size <= self.limit:
             self.used += size
             return
-        await self._turn(size)
+        await self._wait(size)
 
-    async def _turn(self, size: int) -> None:
-        turn: Future[None] = get_running_loop().create_future()
-        self._waiting.append((size, turn))
+    async def _wait(self, size: int) -> None:
+        waiter: Future[None] = get_running_loop().create_future()
+        self._waiting.append((size, waiter))
         try:
-            await turn
+            await waiter
         except BaseException:
             # Cancelled: either its turn had come already, or those behind it may fit now.
-            self.release(0 if turn.cancelled() else size)
+            self.release(0 if waiter.cancelled() else size)
             raise
 
     def release(self, size: int) -> None:
@@ -58,10 +58,10 @@ class ByteBudget:
 
     def _admit(self) -> None:
         while self._waiting:
-            size, turn = self._waiting[0]
-            if not turn.cancelled():
+            size, waiter = self._waiting[0]
+            if not waiter.cancelled():
                 if self.used + size > self.limit:
                     return
                 self.used += size
-                turn.set_result(None)
+                waiter.set_result(None)
             self._waiting.popleft()

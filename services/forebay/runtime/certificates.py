@@ -31,13 +31,13 @@ class Certificates(NamedTuple):
         return f"Certificates(expires={self.expires:%Y-%m-%dT%H:%M:%SZ})"
 
 
-def load(folder: Path) -> Certificates:
+def load(directory: Path) -> Certificates:
     """Read and check the three files of a folder.
 
     Raises `CertificateError` when one is missing or is no PEM, or when key and certificate do not belong together.
     """
     try:
-        chain, key, authorities = ((folder / name).read_bytes() for name in (CHAIN, KEY, AUTHORITIES))
+        chain, key, authorities = ((directory / name).read_bytes() for name in (CHAIN, KEY, AUTHORITIES))
     except OSError as error:
         raise CertificateError(
             f"{error.filename}: {error.strerror}; the folder needs {CHAIN}, {KEY} and {AUTHORITIES}"
@@ -47,14 +47,14 @@ def load(folder: Path) -> Certificates:
         private_key = load_pem_private_key(key, None)
         x509.load_pem_x509_certificates(authorities)
     except (ValueError, TypeError) as error:
-        raise CertificateError(f"{folder}: a file is no PEM of its kind, or the key has a password: {error}") from error
+        raise CertificateError(f"{directory}: invalid PEM file, or the key is encrypted: {error}") from error
     form = Encoding.DER, PublicFormat.SubjectPublicKeyInfo
     if private_key.public_key().public_bytes(*form) != certificate.public_key().public_bytes(*form):
-        raise CertificateError(f"{folder}: {KEY} is not the key of {CHAIN}; both have to come from the same Secret")
+        raise CertificateError(f"{directory}: {KEY} does not match {CHAIN}; both must come from the same Secret")
     return Certificates(chain, key, authorities, certificate.not_valid_after_utc)
 
 
-class CertificateFolder:
+class CertificateDirectory:
     """The certificates of a folder, read again when its files have changed; the last good ones are kept.
 
     The folder has to be mounted whole: a file mounted by subPath is never renewed by Kubernetes. May be used by any
@@ -65,7 +65,7 @@ class CertificateFolder:
         """Raises `CertificateError` when there is nothing good to begin with."""
         self.folder = folder
         self._lock = Lock()
-        self._stamp = self._look()
+        self._stamp = self._fingerprint()
         self.current = load(folder)
         self.problem = ""
         """Why the newest files are not used; empty when they are."""
@@ -73,16 +73,16 @@ class CertificateFolder:
     def refresh(self) -> bool:
         """Look at the files, and read them when they differ from last time; whether `current` is new."""
         with self._lock:
-            stamp = self._look()
+            stamp = self._fingerprint()
             if stamp == self._stamp:
                 return False
             return self._reload(stamp)
 
-    def _look(self) -> tuple[object, ...]:
+    def _fingerprint(self) -> tuple[object, ...]:
         """What changes when one of the files does."""
-        return tuple(self._look_at(name) for name in (CHAIN, KEY, AUTHORITIES))
+        return tuple(self._stat(name) for name in (CHAIN, KEY, AUTHORITIES))
 
-    def _look_at(self, name: str) -> tuple[int, int, int] | None:
+    def _stat(self, name: str) -> tuple[int, int, int] | None:
         try:
             found = (self.folder / name).stat()
         except OSError:
@@ -103,3 +103,7 @@ class CertificateFolder:
         if changed:
             log.info("certificates renewed", folder=str(self.folder), expires=fresh.expires.isoformat())
         return changed
+
+
+CertificateFolder = CertificateDirectory
+"""Former name, kept for compatibility."""

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 
 import grpc
 
-from forebay.runtime.certificates import CertificateFolder
+from forebay.runtime.certificates import CertificateDirectory
 from forebay.runtime.grpcserver import MESSAGE_LIMIT, MIN_PING_SECONDS, keepalive_options
 from forebay.runtime.tls import channel_credentials
 
-LONGEST_MEMORY = 30.0
+MAX_DNS_CACHE_SECONDS = 30.0
 """Seconds for which an address of a name is held to be good, at most; so long it is with grpc by default."""
 
 
@@ -45,7 +45,7 @@ class ChannelSettings:
             # Connections are its own: a channel that is made anew connects anew.
             ("grpc.use_local_subchannel_pool", 1),
             ("grpc.max_reconnect_backoff_ms", int(self.longest_backoff * 1000)),
-            ("grpc.dns_min_time_between_resolutions_ms", int(min(self.longest_backoff, LONGEST_MEMORY) * 1000)),
+            ("grpc.dns_min_time_between_resolutions_ms", int(min(self.longest_backoff, MAX_DNS_CACHE_SECONDS) * 1000)),
             ("grpc.max_receive_message_length", self.receive_limit),
             ("grpc.max_send_message_length", self.send_limit),
             *keepalive_options(max(self.keepalive, MIN_PING_SECONDS), self.keepalive_timeout),
@@ -63,25 +63,25 @@ class ClientChannel:
     def __init__(
         self,
         target: str,
-        folder: CertificateFolder | None = None,
+        folder: CertificateDirectory | None = None,
         settings: ChannelSettings | None = None,
         interceptors: Sequence[grpc.aio.ClientInterceptor] = (),
     ) -> None:
         """`target` is as grpc names it, `dns:///host:port`; without a folder the channel is plain text."""
         self.target = target
-        self._folder = folder
+        self._directory = folder
         self._settings = settings or ChannelSettings()
         self._interceptors = list(interceptors)
         self._retiring: set[asyncio.Task[None]] = set()
         self._certificates = folder.current if folder else None
-        self._channel = self._make()
+        self._channel = self._create()
 
     def get(self) -> grpc.aio.Channel:
         """The channel for the next call."""
-        if self._folder is not None:
-            self._folder.refresh()
-            if self._folder.current is not self._certificates:
-                self._certificates = self._folder.current
+        if self._directory is not None:
+            self._directory.refresh()
+            if self._directory.current is not self._certificates:
+                self._certificates = self._directory.current
                 self.renew()
         return self._channel
 
@@ -93,9 +93,9 @@ class ClientChannel:
         task = asyncio.get_running_loop().create_task(self._channel.close(self._settings.retire))
         self._retiring.add(task)
         task.add_done_callback(self._retiring.discard)
-        self._channel = self._make()
+        self._channel = self._create()
 
-    def _make(self) -> grpc.aio.Channel:
+    def _create(self) -> grpc.aio.Channel:
         options = self._settings.options()
         if self._certificates is None:
             return grpc.aio.insecure_channel(self.target, options, interceptors=self._interceptors)

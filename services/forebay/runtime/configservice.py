@@ -11,7 +11,7 @@ from forebay.pb.config.v1.config_pb2_grpc import ConfigServiceServicer
 from forebay.runtime.configuration import Configuration
 from forebay.runtime.document import decode
 from forebay.runtime.revisions import ResourceResult
-from forebay.runtime.state import State
+from forebay.runtime.state import ServiceState
 
 ApplyContext: TypeAlias = ServicerContext[pb.ApplyRequest, pb.ApplyResponse]
 PlanContext: TypeAlias = ServicerContext[pb.PlanRequest, pb.PlanResponse]
@@ -21,7 +21,7 @@ StatusContext: TypeAlias = ServicerContext[pb.GetStatusRequest, pb.GetStatusResp
 class ConfigServicer(ConfigServiceServicer):
     """Answers Apply, Plan and GetStatus of one service."""
 
-    def __init__(self, configuration: Configuration, state: State) -> None:
+    def __init__(self, configuration: Configuration, state: ServiceState) -> None:
         self._configuration = configuration
         self._state = state
 

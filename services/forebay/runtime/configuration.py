@@ -28,7 +28,7 @@ class Configuration:
         self._service = service
         self._document = ConfigDocument(0)
         """The last document that the service did not ignore."""
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self._working: set[asyncio.Task[Any]] = set()
         self.revisions = Revisions()
 
@@ -48,7 +48,7 @@ class Configuration:
         """Return what `apply` would do. Raises `UnimplementedError` if the service cannot predict that."""
         if self._service is None:
             raise UnimplementedError("this service cannot evaluate a configuration without applying it")
-        async with self._turn:
+        async with self._lock:
             whole = changes.merge(self._document, document) if merge else document
             plan = await self._service.plan(whole)
             found = await asyncio.to_thread(changes.compare, self._document, whole, self._service.resource)
@@ -61,14 +61,14 @@ class Configuration:
         return await asyncio.shield(task)
 
     async def _apply_if_newer(self, document: ConfigDocument, merge: bool) -> bool:
-        async with self._turn:
+        async with self._lock:
             if not self.revisions.is_newer(document.revision):
                 return False
             await self._activate(changes.merge(self._document, document) if merge else document)
             return True
 
     async def _apply_again(self) -> None:
-        async with self._turn:
+        async with self._lock:
             await self._activate(replace(self._document, revision=self.revisions.current))
 
     async def _activate(self, document: ConfigDocument) -> None:

@@ -13,7 +13,7 @@ from forebay.runtime.secret import Secret
 
 INFLATED_LIMIT = 64 * 1024 * 1024
 """Octets of JSON that a document may have."""
-SHORTEST_KEY, LONGEST_KEY = 16, 64
+MIN_KEY_BYTES, MAX_KEY_BYTES = 16, 64
 """Octets of a key that seals datagrams."""
 
 
@@ -40,8 +40,8 @@ class ConfigDocument:
     def referenced_key(self, namespace: str, name: str, key: str, source: str) -> bytes:
         """As `referenced`, of a key that seals datagrams, in octets. Raises `FieldError`."""
         found = self.referenced(namespace, name, key, source).reveal().encode()
-        if not SHORTEST_KEY <= len(found) <= LONGEST_KEY:
-            raise FieldError(source, f"the value has {len(found)} octets; give {SHORTEST_KEY} to {LONGEST_KEY}")
+        if not MIN_KEY_BYTES <= len(found) <= MAX_KEY_BYTES:
+            raise FieldError(source, f"the value has {len(found)} octets; give {MIN_KEY_BYTES} to {MAX_KEY_BYTES}")
         return found
 
 
@@ -64,15 +64,17 @@ def decode(revision: int, data: bytes) -> ConfigDocument:
     holds nothing of the content.
     """
     if revision < 1:
-        raise unreadable("revision", f"{revision} is no revision: they begin at 1")
+        raise invalid_document("revision", f"{revision} is no revision: they begin at 1")
     content = parsed(inflated(data))
     manifests = content.get("manifests", [])
     if not isinstance(manifests, list) or not all(isinstance(manifest, dict) for manifest in manifests):
-        raise unreadable("document.manifests", "has to be a list of objects")
+        raise invalid_document("document.manifests", "has to be a list of objects")
     secrets = content.get("secrets", {})
     if not isinstance(secrets, dict):
-        raise unreadable("document.secrets", "has to be an object")
-    return ConfigDocument(revision, tuple(manifests), {name: decoded(name, keys) for name, keys in secrets.items()})
+        raise invalid_document("document.secrets", "has to be an object")
+    return ConfigDocument(
+        revision, tuple(manifests), {name: decode_secret(name, keys) for name, keys in secrets.items()}
+    )
 
 
 def inflated(data: bytes) -> bytes:
@@ -81,11 +83,11 @@ def inflated(data: bytes) -> bytes:
     try:
         text = inflate.decompress(data, INFLATED_LIMIT)
     except zlib.error as error:
-        raise unreadable("document", "is not compressed by zlib") from error
+        raise invalid_document("document", "is not compressed by zlib") from error
     if inflate.unconsumed_tail:
-        raise unreadable("document", f"is larger than {INFLATED_LIMIT} octets once decompressed")
+        raise invalid_document("document", f"is larger than {INFLATED_LIMIT} octets once decompressed")
     if not inflate.eof or inflate.unused_data:
-        raise unreadable("document", "is cut short, or has more behind its end")
+        raise invalid_document("document", "is cut short, or has more behind its end")
     return text
 
 
@@ -95,28 +97,28 @@ def parsed(text: bytes) -> dict[str, Any]:
         content = json.loads(text)
     except (ValueError, RecursionError):
         # The cause would carry the text, and with it the secrets.
-        raise unreadable("document", "is not JSON") from None
+        raise invalid_document("document", "is not JSON") from None
     if not isinstance(content, dict):
-        raise unreadable("document", "has to be a JSON object")
+        raise invalid_document("document", "has to be a JSON object")
     return content
 
 
-def decoded(name: str, keys: object) -> dict[str, Secret]:
+def decode_secret(name: str, keys: object) -> dict[str, Secret]:
     """The values of one Secret."""
     if not isinstance(keys, dict) or not all(isinstance(value, str) for value in keys.values()):
-        raise unreadable(f"document.secrets[{name}]", "has to be an object of texts")
-    return {key: secret(f"document.secrets[{name}].{key}", value) for key, value in keys.items()}
+        raise invalid_document(f"document.secrets[{name}]", "has to be an object of texts")
+    return {key: decode_secret_value(f"document.secrets[{name}].{key}", value) for key, value in keys.items()}
 
 
-def secret(path: str, value: str) -> Secret:
+def decode_secret_value(path: str, value: str) -> Secret:
     """One value, which is base64 of UTF-8."""
     try:
         return Secret(base64.b64decode(value, validate=True).decode())
     except (binascii.Error, ValueError):
-        raise unreadable(path, "has to be base64 of a UTF-8 text") from None
+        raise invalid_document(path, "has to be base64 of a UTF-8 text") from None
 
 
-def unreadable(field_path: str, description: str) -> InvalidArgumentError:
+def invalid_document(field_path: str, description: str) -> InvalidArgumentError:
     """The error for a document that cannot be read."""
     return InvalidArgumentError(
         f"{field_path} {description}", reason="INVALID_DOCUMENT", violations=[FieldViolation(field_path, description)]

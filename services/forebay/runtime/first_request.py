@@ -10,16 +10,16 @@ T = TypeVar("T")
 
 
 async def opening_of(
-    requests: AsyncIterator[T], ending: asyncio.Event, stopping: Callable[[], ServiceError]
+    requests: AsyncIterator[T], stop: asyncio.Event, make_error: Callable[[], ServiceError]
 ) -> T | None:
-    """The first request; None when there is none. Raises what `stopping` makes when `ending` is set before it comes."""
+    """The first request; None when there is none. Raises what `make_error` makes when `stop` is set before it comes."""
     first = asyncio.ensure_future(anext(aiter(requests), None))
-    ended = asyncio.ensure_future(ending.wait())
+    stopped = asyncio.ensure_future(stop.wait())
     try:
-        await asyncio.wait([first, ended], return_when=asyncio.FIRST_COMPLETED)
+        await asyncio.wait([first, stopped], return_when=asyncio.FIRST_COMPLETED)
         if not first.done():
-            raise stopping()
+            raise make_error()
         return first.result()
     finally:
         first.cancel()
-        ended.cancel()
+        stopped.cancel()

@@ -7,7 +7,7 @@ from pathlib import Path
 import grpc
 
 from forebay.runtime.address import check_plaintext, parse_address
-from forebay.runtime.certificates import CertificateFolder
+from forebay.runtime.certificates import CertificateDirectory
 from forebay.runtime.errors import AddressError
 from forebay.runtime.interceptor import DeadlineSettings
 from forebay.runtime.tls import server_credentials
@@ -84,17 +84,17 @@ def make_server(settings: GrpcSettings, interceptors: Sequence[grpc.aio.ServerIn
     )
 
 
-def bind(server: grpc.aio.Server, settings: GrpcSettings, folder: CertificateFolder | None) -> int:
+def bind(server: grpc.aio.Server, settings: GrpcSettings, certificates: CertificateDirectory | None) -> int:
     """Listen where the settings say, with TLS if there is a folder; the port.
 
     Raises `AddressError` when the address cannot be used, `InsecureBindError` when it would be open in plain text.
     """
     address = parse_address(settings.listen)
-    if folder is None:
+    if certificates is None:
         check_plaintext(address, settings.insecure)
     try:
-        if folder is None:
+        if certificates is None:
             return server.add_insecure_port(str(address))
-        return server.add_secure_port(str(address), server_credentials(folder))
+        return server.add_secure_port(str(address), server_credentials(certificates))
     except RuntimeError as error:
         raise AddressError(f"cannot listen on {address}: is it taken by another process, or not ours?") from error

@@ -18,7 +18,7 @@ LOCAL = "forebay-local"
 """Metadata key of a call that the pod which receives it must answer itself, and not forward."""
 
 
-def wrapped(handler: Handler, around: Around) -> Handler:
+def wrap_handler(handler: Handler, around: Around) -> Handler:
     """The same handler with each call inside `around(context)`.
 
     Responses of a stream are written here instead of being yielded, so that what is around the call always ends in the
@@ -28,8 +28,8 @@ def wrapped(handler: Handler, around: Around) -> Handler:
     behavior = getattr(handler, name)
     wrap = _streaming if handler.response_streaming else _unary
     make = getattr(grpc, f"{name}_rpc_method_handler")
-    made: Handler = make(wrap(behavior, around), handler.request_deserializer, handler.response_serializer)
-    return made
+    wrapper: Handler = make(wrap(behavior, around), handler.request_deserializer, handler.response_serializer)
+    return wrapper
 
 
 def shape_of(handler: Handler) -> str:

@@ -19,9 +19,9 @@ class Health(health.aio.HealthServicer):
     def __init__(self) -> None:
         super().__init__()
         self._watches: set[asyncio.Task[None]] = set()
-        self._over = False
+        self._stopping = False
 
-    async def know(self, names: Iterable[str]) -> None:
+    async def register(self, names: Iterable[str]) -> None:
         """Answer for these services, and for the server as a whole, with NOT_SERVING."""
         for name in ("", *names):
             await self.set(name, health_pb2.HealthCheckResponse.NOT_SERVING)
@@ -33,7 +33,7 @@ class Health(health.aio.HealthServicer):
 
     def end_watches(self) -> None:
         """End all Watch calls: a server that stops would wait for them."""
-        self._over = True
+        self._stopping = True
         for watch in self._watches:
             watch.cancel()
 
@@ -44,7 +44,7 @@ class Health(health.aio.HealthServicer):
         try:
             await watch
         except asyncio.CancelledError:
-            if self._over:
+            if self._stopping:
                 raise UnavailableError("the service is ending", reason="DRAINING") from None
             raise
         finally:

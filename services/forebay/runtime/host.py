@@ -17,7 +17,7 @@ from forebay.pb.config.v1 import config_pb2
 from forebay.pb.config.v1.config_pb2_grpc import add_ConfigServiceServicer_to_server
 from forebay.runtime.access import HEALTH, Authorizer
 from forebay.runtime.address import parse_address
-from forebay.runtime.certificates import CertificateFolder
+from forebay.runtime.certificates import CertificateDirectory
 from forebay.runtime.configservice import ConfigServicer
 from forebay.runtime.configuration import Configuration
 from forebay.runtime.document import ConfigDocument
@@ -25,14 +25,14 @@ from forebay.runtime.errors import DrainTimeoutError
 from forebay.runtime.grpcserver import GrpcSettings, bind, make_server
 from forebay.runtime.health import Health
 from forebay.runtime.hostmetrics import host_metrics
-from forebay.runtime.interceptor import Guard, Interceptor, OpenCalls
+from forebay.runtime.interceptor import CallGuard, Interceptor, OpenCalls
 from forebay.runtime.metrics import LoopCollector, make_registry
-from forebay.runtime.monitoring_server import Pages
+from forebay.runtime.monitoring_server import MonitoringServer
 from forebay.runtime.revisions import ResourceResult
 from forebay.runtime.rpcmetrics import RpcMetrics
 from forebay.runtime.service import ResourceService, Service
 from forebay.runtime.signals import Reload, Signals
-from forebay.runtime.state import Phase, State
+from forebay.runtime.state import Phase, ServiceState
 from forebay.runtime.tasks import Supervisor
 from forebay.runtime.tracing import make_tracing
 
@@ -91,12 +91,12 @@ class Host:
         self.http_port = 0
         """Known once started."""
         tls = self.settings.grpc.tls
-        self.state = State(service, CertificateFolder(tls) if tls else None)
+        self.state = ServiceState(service, CertificateDirectory(tls) if tls else None)
         self._document = document
-        self._begun = False
+        self._started = False
         self._registry = make_registry()
         self._tracing = make_tracing(self.settings.traces, service.name)
-        self._pages = Pages(self.state, self._registry, service.pages())
+        self._monitoring = MonitoringServer(self.state, self._registry, service.pages())
         self._health = Health()
         self._calls = OpenCalls()
         route = service.route if isinstance(service, ResourceService) else None
@@ -105,9 +105,9 @@ class Host:
     async def _apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
         return await self.service.apply(document)
 
-    def _guard(self) -> Guard:
+    def _guard(self) -> CallGuard:
         """What every call of the server passes through."""
-        return Guard(
+        return CallGuard(
             calls=self._calls,
             admit=self.state.admit,
             authorizer=Authorizer(self.service.access, self.settings.operator, self.service.watched),
@@ -123,9 +123,9 @@ class Host:
         """
         with bound_contextvars(service=self.service.name):
             self._registry.register(LoopCollector(self._collect))
-            self.http_port = await self._pages.start(parse_address(self.settings.http))
+            self.http_port = await self._monitoring.start(parse_address(self.settings.http))
             names = await self._listen()
-            self._begun = True
+            self._started = True
             await self.service.start(self.tasks)
             if self._document is not None:
                 await self.configuration.apply(self._document)
@@ -144,7 +144,7 @@ class Host:
         if self.settings.grpc.reflection:
             shown = [*names, HEALTH, reflection.SERVICE_NAME]
             reflection.enable_server_reflection(shown, self._server)
-        await self._health.know(names)
+        await self._health.register(names)
         self.grpc_port = bind(self._server, self.settings.grpc, self.state.folder)
         await self._server.start()
         return names
@@ -178,21 +178,21 @@ class Host:
         self.state.phase = Phase.DRAINING
         await self._health.enter_graceful_shutdown()
         log.info("draining")
-        if self._begun:
+        if self._started:
             await asyncio.sleep(drain.endpoints)
             self.service.quiesce()
         self._health.end_watches()
         await self._server.stop(drain.calls)
-        await self._calls.ended()
+        await self._calls.wait_idle()
         log.info("calls ended")
-        if self._begun:
+        if self._started:
             await self.service.drain()
             log.info("drained")
 
     async def _close(self) -> None:
         await self._server.stop(0)
         await self.tasks.close()
-        await self._pages.stop()
+        await self._monitoring.stop()
         await asyncio.to_thread(self._tracing.close)
         log.info("stopped")
 
@@ -213,19 +213,19 @@ async def serve(hosts: Sequence[Host], reload: Reload | None = None) -> None:
     Raises what kept a service from starting, `TaskCrashedError` when one failed later, and `DrainTimeoutError`.
     """
     async with Signals(reload) as signals:
-        living = asyncio.ensure_future(live(hosts))
-        ending = asyncio.ensure_future(signals.stop.wait())
+        running = asyncio.ensure_future(run_until_crash(hosts))
+        stop_requested = asyncio.ensure_future(signals.stop.wait())
         try:
-            await asyncio.wait({living, ending}, return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait({running, stop_requested}, return_when=asyncio.FIRST_COMPLETED)
         finally:
-            failures = await ended(living, ending)
+            failures = await cancel_and_wait(running, stop_requested)
             failures += await asyncio.gather(*(host.stop() for host in hosts), return_exceptions=True)
         for failure in failures:
             if isinstance(failure, Exception):
                 raise failure
 
 
-async def live(hosts: Sequence[Host]) -> None:
+async def run_until_crash(hosts: Sequence[Host]) -> None:
     """Start services one after the other, and go on until one of them crashes."""
     starting = asyncio.ensure_future(start_all(hosts))
     crashes = {asyncio.ensure_future(host.tasks.crashed()) for host in hosts}
@@ -236,7 +236,7 @@ async def live(hosts: Sequence[Host]) -> None:
             await asyncio.wait(crashes, return_when=asyncio.FIRST_COMPLETED)
         raise next(crash.result() for crash in crashes if crash.done())
     finally:
-        await ended(starting, *crashes)
+        await cancel_and_wait(starting, *crashes)
 
 
 async def start_all(hosts: Sequence[Host]) -> None:
@@ -250,7 +250,7 @@ async def start_all(hosts: Sequence[Host]) -> None:
     gc.set_threshold(COLLECT_AFTER, *gc.get_threshold()[1:])
 
 
-async def ended(*tasks: asyncio.Future[Any]) -> list[Any]:
+async def cancel_and_wait(*tasks: asyncio.Future[Any]) -> list[Any]:
     """Cancel tasks and wait for their end; results and exceptions."""
     for task in tasks:
         task.cancel()

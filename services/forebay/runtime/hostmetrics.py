@@ -6,10 +6,10 @@ from importlib.metadata import version
 from prometheus_client.metrics_core import GaugeMetricFamily, InfoMetricFamily, Metric
 
 from forebay.runtime.revisions import Revisions
-from forebay.runtime.state import State
+from forebay.runtime.state import ServiceState
 
 
-def host_metrics(state: State, revisions: Revisions) -> Iterable[Metric]:
+def host_metrics(state: ServiceState, revisions: Revisions) -> Iterable[Metric]:
     """Version, readiness, degradations, revision in force, and when the certificate ends."""
     yield InfoMetricFamily("forebay", "The service.", {"service": state.name, "version": version("forebay")})
     yield GaugeMetricFamily("forebay_ready", "1 when the service takes requests.", value=float(state.ready))

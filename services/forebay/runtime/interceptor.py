@@ -20,7 +20,7 @@ from forebay.runtime.errors import (
     ServiceError,
     UnimplementedError,
 )
-from forebay.runtime.handlers import Context, Handler, wrapped
+from forebay.runtime.handlers import Context, Handler, wrap_handler
 from forebay.runtime.rpcmetrics import RpcMetrics
 from forebay.runtime.status import DETAILS_KEY, to_status
 from forebay.runtime.tracing import Tracing
@@ -52,28 +52,28 @@ class OpenCalls:
 
     def __init__(self) -> None:
         self._count = 0
-        self._none = asyncio.Event()
-        self._none.set()
+        self._idle = asyncio.Event()
+        self._idle.set()
 
     @contextmanager
-    def one(self) -> Iterator[None]:
+    def track(self) -> Iterator[None]:
         """One call."""
         self._count += 1
-        self._none.clear()
+        self._idle.clear()
         try:
             yield
         finally:
             self._count -= 1
             if not self._count:
-                self._none.set()
+                self._idle.set()
 
-    async def ended(self) -> None:
+    async def wait_idle(self) -> None:
         """Wait until there is none."""
-        await self._none.wait()
+        await self._idle.wait()
 
 
 @dataclass(frozen=True)
-class Guard:
+class CallGuard:
     """Around every call of a server."""
 
     calls: OpenCalls
@@ -89,7 +89,7 @@ class Guard:
         """What one call of `package.Service/Method` runs within; its errors become a status here."""
         request_id = request_id_of(context)
         with (
-            self.calls.one(),
+            self.calls.track(),
             bound_contextvars(request_id=request_id, method=method),
             self.metrics.call(method, context),
             self.tracing.call(method, context),
@@ -103,12 +103,12 @@ class Guard:
             except AbortError:
                 raise
             except Exception as error:  # noqa: BLE001 the one place where nothing unexpected may pass
-                await context.abort_with_status(as_status(presentable(error), request_id))
+                await context.abort_with_status(as_status(to_service_error(error), request_id))
 
     @asynccontextmanager
     async def limit(self, streaming: bool, context: Context) -> AsyncIterator[None]:
         """End the call at its deadline, which a stream has only if its client gave one."""
-        seconds = None if streaming else self.seconds_of(context)
+        seconds = None if streaming else self.deadline_seconds(context)
         try:
             async with asyncio.timeout(seconds) as scope:
                 yield
@@ -117,13 +117,13 @@ class Guard:
                 raise
             raise DeadlineExceededError(f"not done within {seconds:g} s", reason="DEADLINE_EXCEEDED") from error
 
-    def seconds_of(self, context: Context) -> float:
+    def deadline_seconds(self, context: Context) -> float:
         """How long a call may take."""
         given: float | None = context.time_remaining()
         return self.deadlines.default if given is None else min(given, self.deadlines.longest)
 
 
-def presentable(error: Exception) -> ServiceError:
+def to_service_error(error: Exception) -> ServiceError:
     """What the caller may know of an error: all of a service's own, of others only the id they are logged under."""
     if isinstance(error, ServiceError):
         return error
@@ -161,9 +161,9 @@ def request_id_of(context: Context) -> str:
 
 def caller_of(context: Context) -> Caller:
     """Who calls, by the certificate if there is one."""
-    facts = context.auth_context()
-    secure = b"ssl" in facts.get("transport_security_type", ())
-    names = [*facts.get("peer_dns", ()), *facts.get("peer_uri", ())] or facts.get("x509_common_name", ())
+    auth = context.auth_context()
+    secure = b"ssl" in auth.get("transport_security_type", ())
+    names = [*auth.get("peer_dns", ()), *auth.get("peer_uri", ())] or auth.get("x509_common_name", ())
     loopback = context.peer().startswith(LOOPBACK_PEERS)
     # A certificate without a common name is reported to have an empty one.
     return Caller(tuple(name.decode(errors="replace") for name in names if name), secure, loopback)
@@ -172,7 +172,7 @@ def caller_of(context: Context) -> Caller:
 class Interceptor(grpc.aio.ServerInterceptor):
     """Puts a guard around every handler of a server."""
 
-    def __init__(self, guard: Guard, route: Route | None = None) -> None:
+    def __init__(self, guard: CallGuard, route: Route | None = None) -> None:
         """`route` may replace the handler of a call."""
         self._guard = guard
         self._route = route
@@ -189,4 +189,4 @@ class Interceptor(grpc.aio.ServerInterceptor):
         if self._route:
             handler = await self._route(handler_call_details, handler)
         method = handler_call_details.method.removeprefix("/")
-        return wrapped(handler, partial(self._guard.around, method, handler.response_streaming))
+        return wrap_handler(handler, partial(self._guard.around, method, handler.response_streaming))

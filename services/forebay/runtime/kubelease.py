@@ -32,8 +32,8 @@ class KubeLease:
         self.name = f"{namespace}/{name}"
         self._api = api
         self._metadata = {"name": name, "namespace": namespace}
-        self._folder = f"/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases"
-        self._path = f"{self._folder}/{name}"
+        self._collection = f"/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases"
+        self._path = f"{self._collection}/{name}"
         self._clock = clock
         self._seen: tuple[object, float] = (None, 0.0)
         """Another's last renewal, and when by our clock it was first seen."""
@@ -43,7 +43,7 @@ class KubeLease:
         found = await self._read()
         if found is None:
             wanted = {"metadata": self._metadata, "spec": self._spec(holder, seconds, 1)}
-            return self._epoch(await self._api.request("POST", self._folder, wanted))
+            return self._epoch(await self._api.request("POST", self._collection, wanted))
         if not self._is_free(found, holder, patience):
             return None
         return self._epoch(await self._write(found, self._spec(holder, seconds, transitions(found) + 1)))
@@ -52,7 +52,7 @@ class KubeLease:
         """Write a new time of renewal; what others changed in the Lease meanwhile, as annotations, is kept."""
         found = await self._read()
         while found is not None and found.get("spec", {}).get("holderIdentity") == holder:
-            spec = {**found["spec"], "renewTime": self._now(), "leaseDurationSeconds": whole(seconds)}
+            spec = {**found["spec"], "renewTime": self._now(), "leaseDurationSeconds": whole_seconds(seconds)}
             if self._epoch(await self._write(found, spec)) is not None:
                 return True
             found = await self._read()
@@ -126,7 +126,7 @@ class KubeLease:
         now = self._now()
         return {
             "holderIdentity": holder,
-            "leaseDurationSeconds": whole(seconds),
+            "leaseDurationSeconds": whole_seconds(seconds),
             "acquireTime": now,
             "renewTime": now,
             "leaseTransitions": epoch,
@@ -142,6 +142,6 @@ def transitions(found: dict[str, Any]) -> int:
     return int(found.get("spec", {}).get("leaseTransitions") or 0)
 
 
-def whole(seconds: float) -> int:
+def whole_seconds(seconds: float) -> int:
     """Full seconds, rounded up: Kubernetes takes no parts, and shorter would let others in early."""
     return max(1, int(-(-seconds // 1)))

@@ -68,7 +68,7 @@ class LeaseSettings:
     """Between tries to acquire it."""
 
 
-class Tenure:
+class LeaseDeadline:
     """How long the holder may rely on what it has, by its own clock."""
 
     def __init__(self, clock: Clock, seconds: float) -> None:
@@ -76,9 +76,9 @@ class Tenure:
         self._seconds = seconds
         self._end = clock.monotonic()
 
-    def extend(self, asked: float) -> None:
+    def extend(self, requested_at: float) -> None:
         """It was granted upon a request sent at that monotonic time; only the time since then is certain."""
-        self._end = max(self._end, asked + self._seconds)
+        self._end = max(self._end, requested_at + self._seconds)
 
     def end(self) -> None:
         """Nothing may be relied on from now."""
@@ -110,13 +110,13 @@ class Lease:
         self._clock = clock
         self._settings = settings or LeaseSettings()
         self._backoff = Backoff(self._settings.retry, clock, random)
-        self._tenure = Tenure(clock, self._settings.seconds * self._settings.safe_part)
-        self._keeper: asyncio.Task[None] | None = None
+        self._deadline = LeaseDeadline(clock, self._settings.seconds * self._settings.safe_part)
+        self._renewer: asyncio.Task[None] | None = None
 
     @property
     def held(self) -> bool:
         """Whether it may be relied on at this moment; right also when the loop was stalled and `lost` is late."""
-        return self._tenure.remaining() > 0
+        return self._deadline.remaining() > 0
 
     async def acquire(self) -> int:
         """Wait until it is ours, and keep it from then on; the epoch."""
@@ -127,7 +127,7 @@ class Lease:
 
     async def try_acquire(self) -> bool:
         """Take it if it is free, and keep it from then on."""
-        asked = self._clock.monotonic()
+        requested_at = self._clock.monotonic()
         try:
             epoch = await self._record.take(self.holder, self._settings.seconds, self.patience)
         except LeaseError as error:
@@ -137,46 +137,48 @@ class Lease:
             return False
         self.epoch = epoch
         self.lost.clear()
-        self._tenure.extend(asked)
-        self._keeper = asyncio.get_running_loop().create_task(self._keep(), name=f"lease {self._record.name}")
+        self._deadline.extend(requested_at)
+        self._renewer = asyncio.get_running_loop().create_task(
+            self._renew_periodically(), name=f"lease {self._record.name}"
+        )
         log.info("lease acquired", lease=self._record.name, holder=self.holder, epoch=epoch)
         return True
 
     async def release(self) -> None:
         """Stop relying on it and let others in. Nothing happens when it is not ours."""
-        keeper, self._keeper = self._keeper, None
-        if keeper is None:
+        renewer, self._renewer = self._renewer, None
+        if renewer is None:
             return
-        keeper.cancel()
-        await asyncio.gather(keeper, return_exceptions=True)
-        self._tenure.end()
+        renewer.cancel()
+        await asyncio.gather(renewer, return_exceptions=True)
+        self._deadline.end()
         try:
             await self._record.release(self.holder)
         except LeaseError as error:
             log.warning("lease left to run out", lease=self._record.name, problem=str(error))
 
-    async def _keep(self) -> None:
+    async def _renew_periodically(self) -> None:
         pause = self._settings.seconds * self._settings.safe_part / self._settings.renewals
         try:
-            while (left := self._tenure.remaining()) > 0:
+            while (left := self._deadline.remaining()) > 0:
                 await self._clock.sleep(min(pause, left))
                 await self._renew()
         except Exception:
             log.exception("lease given up by an unexpected error", lease=self._record.name)
-            self._tenure.end()
+            self._deadline.end()
         log.error("lease lost", lease=self._record.name, holder=self.holder, epoch=self.epoch)
         self.lost.set()
 
     async def _renew(self) -> None:
         """Extend the tenure, or end it when the lease is another's; what is not known leaves it to run out."""
-        asked = self._clock.monotonic()
+        requested_at = self._clock.monotonic()
         try:
-            async with asyncio.timeout(self._tenure.remaining()):
+            async with asyncio.timeout(self._deadline.remaining()):
                 renewed = await self._record.renew(self.holder, self._settings.seconds)
         except (LeaseError, TimeoutError) as error:
             log.warning("lease not renewed", lease=self._record.name, problem=str(error) or "no answer in time")
             return
         if renewed:
-            self._tenure.extend(asked)
+            self._deadline.extend(requested_at)
         else:
-            self._tenure.end()
+            self._deadline.end()

@@ -7,13 +7,13 @@ NAME = "holder"
 OCTETS = 8
 
 
-def holder(folder: Path) -> str:
+def holder(directory: Path) -> str:
     """Random hexadecimal digits of a folder that is locked; made where there are none, or a power loss took them."""
-    file = folder / NAME
+    file = directory / NAME
     if file.exists() and (text := file.read_text()):
         return text
     text = secrets.token_hex(OCTETS)
-    fresh = file.with_suffix(".new")
-    fresh.write_text(text)
-    fresh.replace(file)
+    temporary = file.with_suffix(".new")
+    temporary.write_text(text)
+    temporary.replace(file)
     return text

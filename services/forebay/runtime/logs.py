@@ -38,14 +38,18 @@ def configure_logs(level: Level = "info", form: Form = "auto", stream: TextIO | 
     stream = stream or sys.stderr
     console = form == "console" or (form == "auto" and stream.isatty())
     handler = logging.StreamHandler(stream)
-    handler.setFormatter(structlog.stdlib.ProcessorFormatter(processors=ending(console), foreign_pre_chain=common()))
+    handler.setFormatter(
+        structlog.stdlib.ProcessorFormatter(
+            processors=output_processors(console), foreign_pre_chain=shared_processors()
+        )
+    )
     root = logging.getLogger()
     root.handlers[:] = [handler]
     root.setLevel(level.upper())
     structlog.configure(
         processors=[
             structlog.stdlib.filter_by_level,
-            *common(),
+            *shared_processors(),
             structlog.stdlib.ProcessorFormatter.wrap_for_formatter,
         ],
         logger_factory=structlog.stdlib.LoggerFactory(),
@@ -54,7 +58,7 @@ def configure_logs(level: Level = "info", form: Form = "auto", stream: TextIO | 
     )
 
 
-def common() -> list[Processor]:
+def shared_processors() -> list[Processor]:
     """What every entry gets, whoever logged it: bound values such as the request id, level, logger and time."""
     return [
         structlog.contextvars.merge_contextvars,
@@ -66,7 +70,7 @@ def common() -> list[Processor]:
     ]
 
 
-def ending(console: bool) -> list[Processor]:
+def output_processors(console: bool) -> list[Processor]:
     """How an entry becomes a line. Tracebacks become text before secrets are looked for."""
     render: Processor = structlog.dev.ConsoleRenderer() if console else structlog.processors.JSONRenderer(default=str)
     return [

@@ -11,17 +11,22 @@ from forebay.runtime.address import Address
 from forebay.runtime.dualstack import dualstack_socket
 from forebay.runtime.errors import AddressError
 from forebay.runtime.metrics import rendered
-from forebay.runtime.state import State
+from forebay.runtime.state import ServiceState
 
 
-class Pages:
+class MonitoringServer:
     """Serves /metrics, /healthz, /readyz and the service's own pages."""
 
-    def __init__(self, state: State, registry: CollectorRegistry, more: Mapping[str, Handler]) -> None:
+    def __init__(self, state: ServiceState, registry: CollectorRegistry, extra_pages: Mapping[str, Handler]) -> None:
         self._state = state
         self._registry = registry
         application = web.Application()
-        pages: dict[str, Handler] = {"/metrics": self.metrics, "/healthz": self.healthz, "/readyz": self.readyz, **more}
+        pages: dict[str, Handler] = {
+            "/metrics": self.metrics,
+            "/healthz": self.healthz,
+            "/readyz": self.readyz,
+            **extra_pages,
+        }
         application.add_routes([web.get(path, handler) for path, handler in pages.items()])
         self._runner = web.AppRunner(application, access_log=None, shutdown_timeout=2.0)
 
@@ -41,8 +46,8 @@ class Pages:
         return int(self._runner.addresses[0][1])
 
     def _site(self, address: Address) -> web.BaseSite:
-        if made := dualstack_socket(address.host, address.port):
-            return web.SockSite(self._runner, made)
+        if sock := dualstack_socket(address.host, address.port):
+            return web.SockSite(self._runner, sock)
         return web.TCPSite(self._runner, address.host, address.port)
 
     async def stop(self) -> None:

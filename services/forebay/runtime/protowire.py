@@ -7,7 +7,7 @@ generated classes may follow: their parsers merge it all.
 from collections.abc import Iterable
 from functools import lru_cache
 
-VARINT, OCTETS = 0, 2
+VARINT, LENGTH_DELIMITED = 0, 2
 """Wire types: a number, and so many octets."""
 
 _LAST = [bytes((low,)) for low in range(0x80)]
@@ -16,12 +16,12 @@ _MORE = [bytes((low | 0x80,)) for low in range(0x80)]
 
 def varint(number: int) -> bytes:
     """A number that is not below 0."""
-    octets = bytearray()
+    encoded = bytearray()
     while number > 0x7F:
-        octets.append(number & 0x7F | 0x80)
+        encoded.append(number & 0x7F | 0x80)
         number >>= 7
-    octets.append(number)
-    return bytes(octets)
+    encoded.append(number)
+    return bytes(encoded)
 
 
 def varints(first: int, count: int, before: bytes = b"") -> list[bytes]:
@@ -48,7 +48,7 @@ def tag(field: int, wire_type: int) -> bytes:
 @lru_cache(maxsize=8192)
 def opening(field: int, length: int) -> bytes:
     """What stands before the octets of a field that has so many."""
-    return tag(field, OCTETS) + varint(length)
+    return tag(field, LENGTH_DELIMITED) + varint(length)
 
 
 def repeated(field: int, contents: list[bytes]) -> bytes:

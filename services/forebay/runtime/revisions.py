@@ -25,9 +25,13 @@ class ResourceResult(NamedTuple):
         """Kind, namespace and name."""
         return self.kind, self.namespace, self.name
 
-    def but(self, *violations: FieldViolation) -> "ResourceResult":
-        """The same with more that is wrong."""
+    def with_violations(self, *violations: FieldViolation) -> "ResourceResult":
+        """Return a copy with additional violations."""
         return self._replace(violations=(*self.violations, *violations))
+
+    def but(self, *violations: FieldViolation) -> "ResourceResult":
+        """Call `with_violations`. This former name is kept for compatibility."""
+        return self.with_violations(*violations)
 
     @property
     def applied(self) -> bool:
@@ -57,4 +61,6 @@ def with_violations(
 ) -> list[ResourceResult]:
     """Add violations, given by name, to the results of one kind and namespace."""
     found = {(kind, namespace, name): violation for name, violation in violations.items()}
-    return [result.but(found[result.identity]) if result.identity in found else result for result in results]
+    return [
+        result.with_violations(found[result.identity]) if result.identity in found else result for result in results
+    ]

@@ -35,9 +35,9 @@ class RpcMetrics:
         code = StatusCode.CANCELLED.name
         try:
             yield
-            code = answered(context)
+            code = status_name(context)
         except AbortError:
-            code = answered(context)
+            code = status_name(context)
             raise
         finally:
             self._open.labels(method).dec()
@@ -45,7 +45,7 @@ class RpcMetrics:
             self._calls.labels(method, code).inc()
 
 
-def answered(context: Context) -> str:
+def status_name(context: Context) -> str:
     """The name of the status that a call ends with. grpc.aio keeps it as a code, as its number, or not at all."""
     code = context.code()
     if isinstance(code, StatusCode):

@@ -2,7 +2,7 @@
 
 from enum import Enum
 
-from forebay.runtime.certificates import CertificateFolder
+from forebay.runtime.certificates import CertificateDirectory
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.service import Degradation, ResourceService, Service
 
@@ -15,10 +15,10 @@ class Phase(Enum):
     DRAINING = "draining"
 
 
-class State:
+class ServiceState:
     """What probes, GetStatus and metrics say of one service."""
 
-    def __init__(self, service: Service, folder: CertificateFolder | None) -> None:
+    def __init__(self, service: Service, folder: CertificateDirectory | None) -> None:
         self.name = service.name
         self.phase = Phase.STARTING
         self.folder = folder

@@ -15,7 +15,7 @@ DOMAIN = "forebay.dev"
 DETAILS_KEY = "grpc-status-details-bin"
 MESSAGE_LIMIT = 1024
 """Characters of a message that are sent: gRPC limits a call's metadata to 8 KiB, and details go there too."""
-CUT_OFF = "the service went away in the midst of the call"
+INTERRUPTED = "the service went away in the midst of the call"
 VIOLATIONS_LIMIT = 2048
 """Octets of field violations that are sent, for the same reason; the message tells how many were left out."""
 
@@ -23,7 +23,7 @@ VIOLATIONS_LIMIT = 2048
 def to_status(error: ServiceError, request_id: str = "") -> status_pb2.Status:
     """The status of an error: ErrorInfo always, and BadRequest, RetryInfo, ResourceInfo, RequestInfo where they fit."""
     violations, left_out = bad_request(error)
-    message = clipped(error.message)
+    message = truncate(error.message)
     if left_out:
         message += f" (and {left_out} more fields)"
     status = status_pb2.Status(code=error.code.value[0], message=message)
@@ -42,7 +42,7 @@ def to_status(error: ServiceError, request_id: str = "") -> status_pb2.Status:
     return status
 
 
-def clipped(text: str) -> str:
+def truncate(text: str) -> str:
     """The text, its end replaced by an ellipsis when it is too long to send."""
     return text if len(text) <= MESSAGE_LIMIT else text[: MESSAGE_LIMIT - 1] + "…"
 
@@ -66,7 +66,7 @@ def from_rpc_error(call_error: AioRpcError) -> ServiceError:
     code = call_error.code()
     if code is StatusCode.CANCELLED and not status.message:
         # Whoever cancels a call gets no error: a server that ends has cut it off, as it may by UNAVAILABLE, too.
-        return UnavailableError(CUT_OFF)
+        return UnavailableError(INTERRUPTED)
     message = status.message or call_error.details() or code.value[1]
     error = error_class(code)(message)
     for detail in status.details:

@@ -44,13 +44,13 @@ class Supervisor:
 
     def spawn(self, name: str, work: Work, restart: BackoffSettings | None = None) -> asyncio.Task[None]:
         """Run `work()`. When it raises, it is run again after a back-off; without `restart` the service has failed."""
-        run = self._once(name, work) if restart is None else self._again(name, work, restart)
+        run = self._run_once(name, work) if restart is None else self._run_with_restart(name, work, restart)
         task = asyncio.get_running_loop().create_task(run, name=name)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
 
-    async def _once(self, name: str, work: Work) -> None:
+    async def _run_once(self, name: str, work: Work) -> None:
         try:
             await work()
         except Exception as error:
@@ -60,7 +60,7 @@ class Supervisor:
                 self._crash.__cause__ = error
             self._crashed.set()
 
-    async def _again(self, name: str, work: Work, restart: BackoffSettings) -> None:
+    async def _run_with_restart(self, name: str, work: Work, restart: BackoffSettings) -> None:
         backoff = Backoff(restart, self._clock, self._random)
         while True:
             started = self._clock.monotonic()

@@ -2,20 +2,20 @@
 
 import grpc
 
-from forebay.runtime.certificates import CertificateFolder, Certificates
+from forebay.runtime.certificates import CertificateDirectory, Certificates
 
 
-def server_credentials(folder: CertificateFolder) -> grpc.ServerCredentials:
+def server_credentials(directory: CertificateDirectory) -> grpc.ServerCredentials:
     """Credentials that ask each client for a certificate, and follow the folder without a restart.
 
     grpc asks at every handshake, from threads of its own.
     """
 
     def renewed() -> grpc.ServerCertificateConfiguration | None:
-        return server_configuration(folder.current) if folder.refresh() else None
+        return server_configuration(directory.current) if directory.refresh() else None
 
     return grpc.dynamic_ssl_server_credentials(
-        server_configuration(folder.current),
+        server_configuration(directory.current),
         renewed,  # type: ignore[arg-type]  # None means no change, which the stubs do not know
         require_client_authentication=True,
     )

@@ -56,10 +56,10 @@ class OtelTracing(Tracing):
     def client_interceptors(self) -> Sequence[grpc.aio.ClientInterceptor]:  # noqa: D102
         from opentelemetry.instrumentation.grpc import aio_client_interceptors, filters
 
-        made: Sequence[grpc.aio.ClientInterceptor] = aio_client_interceptors(  # type: ignore[no-untyped-call]
+        interceptors: Sequence[grpc.aio.ClientInterceptor] = aio_client_interceptors(  # type: ignore[no-untyped-call]
             tracer_provider=self._provider, filter_=filters.negate(filters.health_check())
         )
-        return made
+        return interceptors
 
     def close(self) -> None:  # noqa: D102
         self._provider.shutdown()

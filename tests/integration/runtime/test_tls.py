@@ -9,7 +9,7 @@ from forebay.api.v1alpha1 import AccessRule
 from forebay.pb.config.v1.config_pb2 import ApplyRequest, GetStatusRequest
 from forebay.pb.config.v1.config_pb2_grpc import ConfigServiceStub
 from forebay.runtime import (
-    CertificateFolder,
+    CertificateDirectory,
     ConfigDocument,
     GrpcSettings,
     HostSettings,
@@ -50,7 +50,7 @@ def as_client(authority, host, tmp_path):
 
     def connect(*names, common_name="client"):
         folder = authority.write(tmp_path / "client", common_name, *names)
-        return connected(host, CertificateFolder(folder))
+        return connected(host, CertificateDirectory(folder))
 
     return connect
 
@@ -71,7 +71,7 @@ async def test_another_authoritys_certificate_is_not(host, tmp_path):
     folder = stranger.write(tmp_path / "client", "client", x509.DNSName("news.example"))
     (folder / "ca.crt").unlink()
     (folder / "ca.crt").write_bytes((host.settings.grpc.tls / "ca.crt").read_bytes())
-    async with connected(host, CertificateFolder(folder)) as client:
+    async with connected(host, CertificateDirectory(folder)) as client:
         assert (await failure(client.call(b"hello"))).code is grpc.StatusCode.UNAVAILABLE
 
 
@@ -151,7 +151,7 @@ async def test_a_new_authority_counts_at_once(host, service, server_folder, tmp_
     newcomer = Authority("newcomer")
     folder = newcomer.write(tmp_path / "client", "client", x509.DNSName("news.example"))
     newcomer.write(server_folder, "server", LOCALHOST)
-    async with connected(host, CertificateFolder(folder)) as client:
+    async with connected(host, CertificateDirectory(folder)) as client:
         assert await client.call(b"hello") == b"hello"
 
 
@@ -167,7 +167,7 @@ async def test_the_last_good_certificates_serve_on_and_the_service_is_degraded(a
 async def test_a_client_follows_its_own_certificates(authority, host, service, tmp_path):
     service.rules = (AccessRule(principal="new.example"),)
     folder = authority.write(tmp_path / "client", "client", x509.DNSName("old.example"))
-    async with connected(host, CertificateFolder(folder)) as client:
+    async with connected(host, CertificateDirectory(folder)) as client:
         assert isinstance(await failure(client.call(b"hello")), PermissionDeniedError)
         authority.write(folder, "client", x509.DNSName("new.example"))
         assert await client.call(b"hello") == b"hello"
@@ -175,7 +175,7 @@ async def test_a_client_follows_its_own_certificates(authority, host, service, t
 
 async def test_calls_in_progress_outlive_a_clients_renewal(authority, host, tmp_path):
     folder = authority.write(tmp_path / "client", "client", x509.DNSName("a.example"))
-    async with connected(host, CertificateFolder(folder)) as client:
+    async with connected(host, CertificateDirectory(folder)) as client:
         chat = client.chat()()
         await chat.write(b"one")
         assert await chat.read() == b"one"

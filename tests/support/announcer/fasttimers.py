@@ -10,7 +10,7 @@ from yarl import URL
 
 from forebay.announcer import service, tracker
 from forebay.announcer.forwarding import worker_pool
-from forebay.announcer.lasting.swarm_store import SwarmKeeper
+from forebay.announcer.lasting.swarm_store import SwarmStore
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from support.announcer.server import AnnouncerServer, create_announcer
 from support.common.harness import Factory
@@ -21,7 +21,7 @@ SNAPSHOT = 0.25
 """Seconds between two snapshots."""
 
 
-class HastyKeeper(SwarmKeeper):
+class HastyKeeper(SwarmStore):
     """Writes more often than any spec may say."""
 
     interval = property(lambda self: SNAPSHOT, lambda self, seconds: None)  # type: ignore[assignment]
@@ -31,7 +31,7 @@ def _create(data: Path, ahead: float) -> service.AnnouncerService:
     real = time.time
     time.time = lambda: real() + ahead
     worker_pool.TICK = TICK
-    tracker.SwarmKeeper = HastyKeeper
+    tracker.SwarmStore = HastyKeeper
     return create_announcer(data)
 
 

@@ -5,12 +5,12 @@ from random import Random
 from forebay.announcer.announce import Announce, Event
 from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
-from forebay.announcer.forwarding.outcome import Answer, Cause, Failure
+from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure, UpstreamResponse
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from forebay.announcer.forwarding.status import forwarder_statuses, queue_status
 
 START = 1000.0
-ANSWER = Answer(interval=1800.0)
+ANSWER = UpstreamResponse(interval=1800.0)
 
 
 def octets(text):
@@ -31,7 +31,7 @@ def spec(name="one", url="http://tracker.example/announce", **fields):
 
 
 def failure(cause=Cause.SERVER_ERROR, wait=None, reason="no"):
-    return Failure(cause, reason, wait)
+    return UpstreamFailure(cause, reason, wait)
 
 
 class Driven:
@@ -63,13 +63,13 @@ class Driven:
     def scheduled(self):
         return self.core.jobs.schedule.upcoming(1000)
 
-    def announced(self, torrent="torrent", peer="peer", event=Event.NONE, initial=False, **fields):
-        return self.core.announced(announce(torrent, peer, event, **fields), lambda _: not initial, self.now)
+    def handle_announce(self, torrent="torrent", peer="peer", event=Event.NONE, initial=False, **fields):
+        return self.core.handle_announce(announce(torrent, peer, event, **fields), lambda _: not initial, self.now)
 
     def fill(self, jobs):
         """Queue so many jobs, each of a torrent of its own."""
         for number in range(jobs):
-            assert self.announced(f"fill{number}") is None
+            assert self.handle_announce(f"fill{number}") is None
 
     def take(self):
         errand = self.core.take(self.now)
@@ -79,7 +79,7 @@ class Driven:
         return list(iter(self.take, None))
 
     def done(self, job, outcome=ANSWER):
-        self.core.done(job, outcome, self.now)
+        self.core.finish_job(job, outcome, self.now)
 
     def work(self, outcome=ANSWER):
         """Take one job and end it with this outcome; the job."""

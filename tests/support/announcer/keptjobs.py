@@ -10,7 +10,7 @@ from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.settings import ForwardingSettings
-from forebay.announcer.lasting.job_store import JobKeeper
+from forebay.announcer.lasting.job_store import JobStore
 from forebay.runtime import Clock
 from forebay.spill import Spill, SpillSettings
 from support.announcer.forwardings import announce, spec
@@ -36,7 +36,7 @@ class Life:
         self.core = Dispatcher(self.settings, Random(0), clock.monotonic())
         self.specs = [spec(f"f{number}") for number in range(forwarders)]
         self.configure()
-        self.keeper = JobKeeper(self.core, spill, clock, overflow=overflow)
+        self.keeper = JobStore(self.core, spill, clock, overflow=overflow)
 
     @property
     def now(self) -> float:
@@ -45,9 +45,11 @@ class Life:
     def configure(self) -> None:
         self.core.configure(self.settings, self.specs, self.now)
 
-    def announced(self, torrent: str = "torrent", peer: str = "peer", event: Event = Event.NONE, **fields: Any) -> Any:
+    def handle_announce(
+        self, torrent: str = "torrent", peer: str = "peer", event: Event = Event.NONE, **fields: Any
+    ) -> Any:
         initial = fields.pop("initial", False)
-        return self.core.announced(announce(torrent, peer, event, **fields), lambda _: not initial, self.now)
+        return self.core.handle_announce(announce(torrent, peer, event, **fields), lambda _: not initial, self.now)
 
     def take(self) -> Job | None:
         errand = self.core.take(self.now)

@@ -48,5 +48,5 @@ class AnnouncerServer(ServiceHarness):
 
 def create_announcer(data: Path) -> AnnouncerService:
     """Runs in the service's own process."""
-    tracker.SETTLING = 20.0  # tests rely on GetQueue to wait for a slow Redis
+    tracker.SYNC_TIMEOUT = 20.0  # tests rely on GetQueue to wait for a slow Redis
     return AnnouncerService((NAMESPACE, NAME), data, Surroundings(lambda _: ""))

@@ -4,7 +4,7 @@ from random import Random
 
 from forebay.announcer.access import AccessList
 from forebay.announcer.announce import Announce, Event
-from forebay.announcer.frontends.announce_handler import AnnounceSettings, Desk
+from forebay.announcer.frontends.announce_handler import AnnounceHandler, AnnounceSettings
 from forebay.announcer.swarms.swarmtable import SwarmLimits, SwarmTable
 
 V4, V6 = 4, 16
@@ -40,7 +40,7 @@ def swarm_table(**limits):
 
 
 def desk(table=None, access=None, forward=None, **settings):
-    return Desk(table or swarm_table(), access or AccessList(), AnnounceSettings(**settings), forward)
+    return AnnounceHandler(table or swarm_table(), access or AccessList(), AnnounceSettings(**settings), forward)
 
 
 def split(row, family=V4):

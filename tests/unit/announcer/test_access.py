@@ -2,14 +2,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.announcer.access import AccessList, Mode, read_info_hashes
+from forebay.announcer.access import AccessList, AccessMode, read_info_hashes
 from forebay.announcer.errors import AccessListError
 
 LISTED, OTHER = b"a" * 20, b"b" * 20
 
 
 @pytest.mark.parametrize(
-    ("mode", "listed", "other"), [(Mode.OFF, True, True), (Mode.ALLOW, True, False), (Mode.DENY, False, True)]
+    ("mode", "listed", "other"),
+    [(AccessMode.OFF, True, True), (AccessMode.ALLOW, True, False), (AccessMode.DENY, False, True)],
 )
 def test_the_mode_says_what_being_listed_means(mode, listed, other):
     access = AccessList(mode, [LISTED])

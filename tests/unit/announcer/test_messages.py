@@ -4,9 +4,9 @@ import pytest
 
 from forebay.announcer.announce import Announce, Event
 from forebay.announcer.errors import RequestError
-from forebay.announcer.forwarding.outcome import Answer, Cause
-from forebay.announcer.messages import forwarder, paused, peer, place_of, queue, read_announce, swarm
-from forebay.announcer.swarms.swarm_stats import Candidate, Figures
+from forebay.announcer.forwarding.outcome import Cause, UpstreamResponse
+from forebay.announcer.messages import forwarder, paused, peer, queue, read_announce, swarm, tracker_origin
+from forebay.announcer.swarms.swarm_stats import PeerInfo, SwarmStats
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from support.announcer.forwardings import Driven, failure, octets, spec
 
@@ -62,12 +62,12 @@ def test_what_is_wrong_names_the_field(fields, problem):
 
 
 def test_a_peer_of_either_family():
-    assert peer(Candidate(CALLER + b"\x1a\xe1", octets("p"))) == pb.Peer(ip="192.0.2.1", port=6881, peer_id=octets("p"))
-    assert peer(Candidate(bytes(15) + b"\x01\x00\x09", b"")) == pb.Peer(ip="::1", port=9)
+    assert peer(PeerInfo(CALLER + b"\x1a\xe1", octets("p"))) == pb.Peer(ip="192.0.2.1", port=6881, peer_id=octets("p"))
+    assert peer(PeerInfo(bytes(15) + b"\x01\x00\x09", b"")) == pb.Peer(ip="::1", port=9)
 
 
 def test_a_swarm():
-    message = swarm(octets("torrent"), Figures(complete=1, downloaded=2, incomplete=3, downloaders=4))
+    message = swarm(octets("torrent"), SwarmStats(complete=1, downloaded=2, incomplete=3, downloaders=4))
     assert (message.complete, message.downloaded, message.incomplete, message.downloaders) == (1, 2, 3, 4)
     assert message.info_hash == octets("torrent")
 
@@ -81,10 +81,10 @@ def test_a_forwarder_that_was_never_asked_has_no_figures():
 
 def test_a_forwarder_that_answered():
     driven = Driven()
-    driven.announced()
+    driven.handle_announce()
     job = driven.take()
     driven.now += 0.5
-    driven.done(job, Answer(interval=900.0))
+    driven.done(job, UpstreamResponse(interval=900.0))
     driven.now += 3
     message = forwarder(driven.state())
     assert (message.mean_response, message.answers) == (0.5, 1)
@@ -101,7 +101,7 @@ def test_a_forwarder_that_answered():
 )
 def test_a_forwarder_that_gets_nothing_has_its_reason(cause, condition, suspended):
     driven = Driven()
-    driven.announced()
+    driven.handle_announce()
     driven.work(failure(cause, reason="why"))
     message = forwarder(driven.state())
     assert (message.condition, message.cause, message.reason) == (condition, cause, "why")
@@ -124,12 +124,12 @@ def test_a_paused_forwarder():
     ids=["query", "user", "ipv6"],
 )
 def test_a_place_is_a_url_without_what_may_be_a_key(url, place):
-    assert place_of(url) == place
+    assert tracker_origin(url) == place
 
 
 def test_the_queue_with_what_waits():
     driven = Driven(forwarders=1, queue_size=10)
-    driven.announced("waits")
+    driven.handle_announce("waits")
     driven.work(failure(wait=90.0))
     driven.fill(3)
     driven.counters.rate_limited = 4

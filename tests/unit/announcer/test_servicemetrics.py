@@ -2,7 +2,7 @@
 
 from prometheus_client import CollectorRegistry, generate_latest
 
-from forebay.announcer.forwarding.outcome import Answer, Cause
+from forebay.announcer.forwarding.outcome import Cause, UpstreamResponse
 from forebay.announcer.servicemetrics import service_metrics
 from support.announcer.forwardings import announce, failure, spec
 
@@ -37,9 +37,9 @@ async def test_they_can_be_scraped_and_no_name_is_given_twice(make_tracker):
 
 async def test_requests_by_protocol(make_tracker):
     tracker = make_tracker()
-    tracker.listeners.site.tally.announces = 1
-    tracker.listeners.udp_desk.tally.ignored = 2
-    tracker.grpc_desk.tally.failures = 3
+    tracker.listeners.http_handler.counters.announces = 1
+    tracker.listeners.udp_handler.counters.ignored = 2
+    tracker.grpc_handler.counters.failures = 3
     found = samples(tracker)
     assert (found["announces_total", "http"], found["ignored_total", "udp"], found["failures_total", "grpc"]) == (
         1,
@@ -60,7 +60,7 @@ async def test_swarms(make_tracker):
 async def test_the_queue(make_tracker):
     tracker = make_tracker(spec("one"), forwarding={"queue_size": 10, "throttle_threshold": 20})
     for number in range(3):
-        tracker.dispatcher.announced(announce(f"t{number}"), lambda _: True, 1000.0)
+        tracker.dispatcher.handle_announce(announce(f"t{number}"), lambda _: True, 1000.0)
     found = samples(tracker)
     assert (found["queue_depth",], found["queue_capacity",], found["queue_fill_pct",]) == (3, 10, 30)
     assert (found["queue_throttling",], found["jobs_pending",], found["jobs_scheduled",]) == (1, 3, 0)
@@ -98,8 +98,8 @@ async def test_each_forwarder_has_one_condition(make_tracker):
 
 async def test_answers_are_counted_as_they_come(make_tracker):
     tracker = make_tracker(spec("one"))
-    for outcome in (Answer(interval=900.0), failure(Cause.REJECTED)):
-        tracker.dispatcher.announced(announce(str(outcome)), lambda _: True, 1000.0)
-        tracker.dispatcher.done(tracker.dispatcher.take(1000.0).job, outcome, 1001.0)
+    for outcome in (UpstreamResponse(interval=900.0), failure(Cause.REJECTED)):
+        tracker.dispatcher.handle_announce(announce(str(outcome)), lambda _: True, 1000.0)
+        tracker.dispatcher.finish_job(tracker.dispatcher.take(1000.0).job, outcome, 1001.0)
     found = samples(tracker)
     assert (found["forwarder_answers_total", "one"], found["forwarder_status", "one", "disabled"]) == (1, 1)

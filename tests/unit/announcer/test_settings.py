@@ -4,7 +4,7 @@ from dataclasses import fields
 
 import pytest
 
-from forebay.announcer.forwarding.failurepolicy import NOTHING_OWN, OwnPolicy
+from forebay.announcer.forwarding.failurepolicy import NO_OVERRIDES, PolicyOverrides
 from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from forebay.announcer.frontends.announce_handler import AnnounceSettings
@@ -66,7 +66,7 @@ def test_what_clients_are_told_and_how_many_are_served():
     told = {"interval": "20m", "minInterval": "90s", "numwant": 5, "maxNumwant": 6, "trackerId": "lan"}
     spec = spec_of(announces=told | {"maxConnections": 7})
     assert announce_settings(spec.announces) == AnnounceSettings(1200, 90, 5, 6, b"lan")
-    assert http_limits(spec.announces).most_connections == 7
+    assert http_limits(spec.announces).max_connections == 7
 
 
 def test_what_is_remembered():
@@ -92,12 +92,12 @@ def test_proxies_are_networks_or_addresses():
 
 def test_a_forwarder_by_default():
     assert forwarder_of(url="http://t.example/a?k=1") == ForwarderSpec("one", "http://t.example/a?k=1")
-    assert forwarder_of().own == NOTHING_OWN
+    assert forwarder_of().own == NO_OVERRIDES
 
 
 def test_every_field_of_a_forwarder_arrives():
     policy = {"suspension": "7s", "attempts": 2, "retryBase": "1s", "failThreshold": 0}
     spec = forwarder_of(hostHeader="h.example", externalIp="203.0.113.7", timeout="9s", failurePolicy=policy)
     assert spec == ForwarderSpec(
-        "one", "udp://one.example:1", "h.example", "203.0.113.7", 9.0, OwnPolicy(7.0, 2, 1.0, 0)
+        "one", "udp://one.example:1", "h.example", "203.0.113.7", 9.0, PolicyOverrides(7.0, 2, 1.0, 0)
     )

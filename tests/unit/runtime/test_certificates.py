@@ -1,7 +1,7 @@
 import pytest
 from cryptography import x509
 
-from forebay.runtime import CertificateError, CertificateFolder
+from forebay.runtime import CertificateDirectory, CertificateError
 from support.common.authority import Authority, mount
 
 AUTHORITY = Authority()
@@ -14,14 +14,14 @@ def folder(tmp_path):
 
 
 def test_unchanged_files_are_not_read_again(folder):
-    certificates = CertificateFolder(folder)
+    certificates = CertificateDirectory(folder)
     before = certificates.current
     assert not certificates.refresh()
     assert certificates.current is before
 
 
 def test_new_files_are_read(folder):
-    certificates = CertificateFolder(folder)
+    certificates = CertificateDirectory(folder)
     before = certificates.current
     AUTHORITY.write(folder, "server", NAME, days=5)
     assert certificates.refresh()
@@ -30,7 +30,7 @@ def test_new_files_are_read(folder):
 
 
 def test_the_last_good_ones_are_kept_while_files_are_missing(folder):
-    certificates = CertificateFolder(folder)
+    certificates = CertificateDirectory(folder)
     before = certificates.current
     (folder / "tls.key").unlink()
     assert not certificates.refresh()
@@ -39,7 +39,7 @@ def test_the_last_good_ones_are_kept_while_files_are_missing(folder):
 
 
 def test_half_replaced_files_are_read_again_until_they_fit(folder):
-    certificates = CertificateFolder(folder)
+    certificates = CertificateDirectory(folder)
     chain, key = AUTHORITY.issue("server", NAME)
     old = certificates.current
     mount(folder, {"tls.crt": chain, "tls.key": old.key, "ca.crt": AUTHORITY.pem})
@@ -55,15 +55,15 @@ def test_half_replaced_files_are_read_again_until_they_fit(folder):
 def test_a_file_that_is_no_pem_is_refused(folder, name):
     (folder / "..data" / name).write_bytes(b"hello")
     with pytest.raises(CertificateError, match="a file is no PEM"):
-        CertificateFolder(folder)
+        CertificateDirectory(folder)
 
 
 @pytest.mark.parametrize("name", ["tls.crt", "tls.key", "ca.crt"])
 def test_a_missing_file_is_refused_by_name(folder, name):
     (folder / name).unlink()
     with pytest.raises(CertificateError, match=f"{name}: No such file.*needs tls.crt, tls.key and ca.crt"):
-        CertificateFolder(folder)
+        CertificateDirectory(folder)
 
 
 def test_printing_shows_no_key(folder):
-    assert "PRIVATE" not in repr(CertificateFolder(folder).current)
+    assert "PRIVATE" not in repr(CertificateDirectory(folder).current)

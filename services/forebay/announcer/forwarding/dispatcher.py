@@ -1,7 +1,7 @@
 """The dispatcher: decides which announces go on to which forwarders, when, and what follows from the answers.
 
 It does no I/O and has no clock: `now` is monotonic seconds. Whoever drives it calls `tick` every `TICK` seconds,
-`scale` every second, and lets workers `take` jobs and tell `done`.
+`scale` every second, and lets workers `take` jobs and tell `finish_job`.
 """
 
 from __future__ import annotations
@@ -9,15 +9,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.announcer.announce import Event
-from forebay.announcer.forwarding.eligibility import Eligibility
-from forebay.announcer.forwarding.failurepolicy import Decision, Step, decide
-from forebay.announcer.forwarding.forwarders import Forwarders
+from forebay.announcer.forwarding.eligibility import EligibilityTable
+from forebay.announcer.forwarding.failurepolicy import FailureAction, FailureDecision, decide
+from forebay.announcer.forwarding.forwarders import ForwarderRegistry
 from forebay.announcer.forwarding.interval import due_after
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.job_observer import NoOverflow
-from forebay.announcer.forwarding.jobs import Flight, Jobs
-from forebay.announcer.forwarding.load_control import Refusal, Scaling, TokenBucket, Why, quota
-from forebay.announcer.forwarding.outcome import Answer, Cause, Failure, Outcome
+from forebay.announcer.forwarding.jobs import InFlightJob, JobTable
+from forebay.announcer.forwarding.load_control import Refusal, RefusalReason, TokenBucket, WorkerScaler, quota
+from forebay.announcer.forwarding.outcome import Cause, Outcome, UpstreamFailure, UpstreamResponse
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -32,11 +32,11 @@ if TYPE_CHECKING:
 
 TICK = 5.0
 """Seconds from one look at the schedule to the next."""
-STALE = 3 * 3600.0
+MAX_JOB_AGE = 3 * 3600.0
 """Seconds after which a request is not sent again: its client may be long gone, or announces anew."""
 
 
-class Errand(NamedTuple):
+class Assignment(NamedTuple):
     """What a worker is given."""
 
     job: Job
@@ -48,14 +48,14 @@ class Dispatcher:
 
     def __init__(self, settings: ForwardingSettings, random: Random, now: float) -> None:
         self.settings = settings
-        self.jobs = Jobs(settings)
-        self.eligibility = Eligibility()
-        self.forwarders = Forwarders(self.eligibility.look_again)
+        self.jobs = JobTable(settings)
+        self.eligibility = EligibilityTable()
+        self.forwarders = ForwarderRegistry(self.eligibility.invalidate)
         self.overflow: Overflow = NoOverflow()
         """Where jobs wait for which the queue has no room."""
         self.wake: Callable[[], None] = lambda: None
         """Is called when jobs came into the queue, for workers to look."""
-        self._scaling = Scaling(settings)
+        self._scaler = WorkerScaler(settings)
         self._random = random
         self._bucket = _bucket(settings, now)
 
@@ -67,13 +67,13 @@ class Dispatcher:
         paused: Iterable[ForwarderSpec] = (),
     ) -> None:
         """Take these from now on. Jobs follow their forwarder by name, and are detached while it is absent."""
-        gone = self.forwarders.configure(specs, paused)
+        removed = self.forwarders.configure(specs, paused)
         withdrawn = []
-        if gone:
-            withdrawn = self.jobs.withdraw({state.name for state in gone})
-            self.eligibility.forget_slots(state.slot for state in gone)
+        if removed:
+            withdrawn = self.jobs.withdraw({state.name for state in removed})
+            self.eligibility.forget_slots(state.slot for state in removed)
         if settings != self.settings:
-            self.settings = self._scaling.settings = settings
+            self.settings = self._scaler.settings = settings
             self.jobs.resize(settings)
             self._bucket = _bucket(settings, now)
         for job in self.jobs.detached.remove_if(lambda job: self.forwarders.get(job.forwarder) is not None):
@@ -84,10 +84,10 @@ class Dispatcher:
     def _reassign(self, job: Job, now: float) -> None:
         """Give a job that is not pending to the forwarder of its name, or detach it."""
         if self.restore(job, now):
-            self.jobs.watcher.kept(job)
+            self.jobs.observer.job_updated(job)
             self.wake()
         elif job.pending_key not in self.jobs.pending and job.pending_key not in self.jobs.detached:
-            self.jobs.watcher.gone(job.pending_key)
+            self.jobs.observer.job_removed(job.pending_key)
 
     def enable(self, name: str) -> bool:
         """Give announces to a forwarder again that was disabled or suspended; False when there is no such."""
@@ -96,7 +96,7 @@ class Dispatcher:
             forwarder.enable()
         return forwarder is not None
 
-    def announced(self, announce: Announce, knows: Callable[[Announce], bool], now: float) -> Refusal | None:
+    def handle_announce(self, announce: Announce, knows: Callable[[Announce], bool], now: float) -> Refusal | None:
         """Pass an announce on to the forwarders that are to have it.
 
         `knows`: whether its client has announced the torrent before, which is asked only where it matters: a first
@@ -104,7 +104,7 @@ class Dispatcher:
         """
         if self.jobs.detached.forwarders:
             for job in self.jobs.detached.supersede(announce):
-                self.jobs.watcher.kept(job)
+                self.jobs.observer.job_updated(job)
         if announce.event is Event.STOPPED and not self.overflow.is_empty:
             self.overflow.stopped(announce.info_hash, announce.peer_id, now)
         if not self.forwarders:
@@ -118,18 +118,18 @@ class Dispatcher:
         initial = not knows(announce)
         if initial and self._rate_limited(now):
             self.jobs.counters.rate_limited += 1
-            return Refusal(Why.RATE_LIMITED, self.settings.retry_period)
+            return Refusal(RefusalReason.RATE_LIMITED, self.settings.retry_period)
         return self._enqueue(announce, eligible, initial, now)
 
     def _supersede(self, announce: Announce, pending: Iterable[str]) -> None:
         for name in pending:
             key = (announce.info_hash, name, announce.peer_id)
-            if self._is_news(announce, name) or not self.jobs.cancel(key):
+            if self._is_relevant(announce, name) or not self.jobs.cancel(key):
                 self.jobs.supersede(key, announce)
             else:
                 self.jobs.counters.cancelled += 1
 
-    def _is_news(self, announce: Announce, name: str) -> bool:
+    def _is_relevant(self, announce: Announce, name: str) -> bool:
         """False for the stop of a client that the forwarder never heard of."""
         if announce.event is not Event.STOPPED:
             return True
@@ -144,11 +144,11 @@ class Dispatcher:
         forwarders = self.forwarders.all()
         if announce.event in (Event.NONE, Event.STARTED):
             return self.eligibility.due(announce.info_hash, forwarders, now).without(pending)
-        knowing = self.eligibility.knowing(announce.info_hash, announce.peer_id, forwarders, now)
+        informed = self.eligibility.informed(announce.info_hash, announce.peer_id, forwarders, now)
         if announce.event is not Event.STOPPED:
             due = self.eligibility.due(announce.info_hash, forwarders, now).forwarders
-            knowing += [forwarder for forwarder in due if forwarder not in knowing]
-        return [forwarder for forwarder in knowing if forwarder.name not in pending]
+            informed += [forwarder for forwarder in due if forwarder not in informed]
+        return [forwarder for forwarder in informed if forwarder.name not in pending]
 
     def _rate_limited(self, now: float) -> bool:
         return self.jobs.queue.reaches(self.settings.rate_limit_threshold) and not self._bucket.take(now)
@@ -156,16 +156,16 @@ class Dispatcher:
     def _enqueue(
         self, announce: Announce, eligible: Sequence[ForwarderState], initial: bool, now: float
     ) -> Refusal | None:
-        share = quota(len(eligible), self.jobs.queue, self.settings)
-        self.jobs.counters.throttled += share.throttled
-        fitting = min(share.forwarders, self._room)
+        limit = quota(len(eligible), self.jobs.queue, self.settings)
+        self.jobs.counters.throttled += limit.throttled
+        fitting = min(limit.forwarders, self._free_slots)
         if self.overflow.is_open:
-            number = share.forwarders
+            number = limit.forwarders
         elif initial and not fitting:
             self.jobs.counters.refused_full += 1
-            return Refusal(Why.QUEUE_FULL, self.settings.retry_period)
+            return Refusal(RefusalReason.QUEUE_FULL, self.settings.retry_period)
         else:
-            self.jobs.counters.dropped_full += share.forwarders - fitting
+            self.jobs.counters.dropped_full += limit.forwarders - fitting
             number = fitting
         if not number:
             return None
@@ -179,13 +179,13 @@ class Dispatcher:
         return None
 
     @property
-    def _room(self) -> int:
+    def _free_slots(self) -> int:
         """How many new jobs may go into the queue: none while others that came first wait outside."""
-        return self.jobs.queue.room if self.overflow.is_empty or not self.overflow.is_open else 0
+        return self.jobs.queue.free_slots if self.overflow.is_empty or not self.overflow.is_open else 0
 
-    def bring_back(self, job: Job, now: float) -> bool:
+    def requeue_overflow(self, job: Job, now: float) -> bool:
         """Queue a job that waited outside; False when there is no room. One that nobody wants any more is dropped."""
-        if not self.jobs.queue.room:
+        if not self.jobs.queue.free_slots:
             return False
         if job.pending_key in self.jobs.pending:
             if job.announce.event is not Event.NONE:
@@ -200,7 +200,7 @@ class Dispatcher:
 
     def restore(self, job: Job, now: float) -> bool:
         """Take back a stored job, detached if its forwarder is absent. Returns False if it is discarded."""
-        restored = now - job.made <= STALE and self._restore(job, now)
+        restored = now - job.created <= MAX_JOB_AGE and self._restore(job, now)
         self.jobs.counters.discarded += not restored
         return restored
 
@@ -213,13 +213,13 @@ class Dispatcher:
         if (job.scheduled is None and not self._is_wanted(job, now)) or not self.jobs.restore(job, now):
             return False
         if job.scheduled is not None:
-            self.eligibility.put_off(job.announce.info_hash, forwarder, job.scheduled, now)
+            self.eligibility.defer(job.announce.info_hash, forwarder, job.scheduled, now)
         return True
 
     def _is_wanted(self, job: Job, now: float) -> bool:
         """Whether its forwarder is still to have a job that has waited."""
         forwarder, announce = self.forwarders.get(job.forwarder), job.announce
-        if forwarder is None or forwarder.blocked_until > now or now - job.made > STALE:
+        if forwarder is None or forwarder.blocked_until > now or now - job.created > MAX_JOB_AGE:
             return False
         # An event was news to the forwarder when the job was made, and it may have been forgotten since that it is.
         is_event = announce.event not in (Event.NONE, Event.STARTED)
@@ -230,18 +230,18 @@ class Dispatcher:
         for job in self.jobs.schedule.pop_due(now):
             if self._may_run(job, now):
                 self.jobs.enqueue_scheduled(job, now)
-        for job in self.jobs.detached.remove_if(lambda job: now - job.made > STALE):
+        for job in self.jobs.detached.remove_if(lambda job: now - job.created > MAX_JOB_AGE):
             self.jobs.counters.discarded += 1
-            self.jobs.watcher.gone(job.pending_key)
+            self.jobs.observer.job_removed(job.pending_key)
         self.eligibility.expire(now)
 
-    def take(self, now: float) -> Errand | None:
+    def take(self, now: float) -> Assignment | None:
         """The next job for a worker; none when none is ready."""
         while (job := self.jobs.take(now)) is not None:
             forwarder = self.forwarders.get(job.forwarder)
             if forwarder is not None and self._may_run(job, now):
-                self.jobs.launch(job, forwarder, now)
-                return Errand(job, forwarder.spec)
+                self.jobs.mark_in_flight(job, forwarder, now)
+                return Assignment(job, forwarder.spec)
         return None
 
     def _may_run(self, job: Job, now: float) -> bool:
@@ -256,62 +256,62 @@ class Dispatcher:
             self.jobs.reschedule(job, forwarder.blocked_until)
         return False
 
-    def done(self, job: Job, outcome: Outcome, now: float) -> None:
+    def finish_job(self, job: Job, outcome: Outcome, now: float) -> None:
         """A worker has carried the job out. If it failed under a spec that has changed since, it starts again."""
-        flight = self.jobs.land(job)
-        if self.forwarders.get(job.forwarder) is not flight.forwarder:
+        in_flight = self.jobs.pop_in_flight(job)
+        if self.forwarders.get(job.forwarder) is not in_flight.forwarder:
             self.jobs.drop(job)
-            if isinstance(outcome, Failure) or flight.follow is not None:
-                self._reassign(flight.current.restarted(), now)
-        elif isinstance(outcome, Answer):
-            self._answered(flight, outcome, now)
+            if isinstance(outcome, UpstreamFailure) or in_flight.follow_up is not None:
+                self._reassign(in_flight.current.restarted(), now)
+        elif isinstance(outcome, UpstreamResponse):
+            self._succeeded(in_flight, outcome, now)
         else:
-            self._failed(flight, outcome, now)
+            self._failed(in_flight, outcome, now)
 
-    def _answered(self, flight: Flight, answer: Answer, now: float) -> None:
-        forwarder, announce = flight.forwarder, flight.job.announce
+    def _succeeded(self, in_flight: InFlightJob, response: UpstreamResponse, now: float) -> None:
+        forwarder, announce = in_flight.forwarder, in_flight.job.announce
         forwarder.failures = 0
-        forwarder.times.add(now - flight.started, answer.interval, now)
+        forwarder.times.add(now - in_flight.started, response.interval, now)
         if announce.event is Event.STOPPED:
             self.eligibility.stopped(announce.info_hash, announce.peer_id, forwarder, now)
         else:
-            at = now + due_after(answer.interval)
-            self.eligibility.told(announce.info_hash, announce.peer_id, forwarder, at, now)
-        self.jobs.drop(flight.job)
-        if flight.follow is not None:
-            self._follow(Job(flight.follow, forwarder.name, now))
+            at = now + due_after(response.interval)
+            self.eligibility.record_announce(announce.info_hash, announce.peer_id, forwarder, at, now)
+        self.jobs.drop(in_flight.job)
+        if in_flight.follow_up is not None:
+            self._enqueue_follow_up(Job(in_flight.follow_up, forwarder.name, now))
 
-    def _follow(self, job: Job) -> None:
-        if self._room:
+    def _enqueue_follow_up(self, job: Job) -> None:
+        if self._free_slots:
             self.jobs.enqueue(job)
         elif self.overflow.is_open:
             self.overflow.put(job)
         else:
             self.jobs.counters.dropped_full += 1
 
-    def _failed(self, flight: Flight, failure: Failure, now: float) -> None:
-        forwarder = flight.forwarder
-        settings = forwarder.spec.own.over(self.settings)
-        decision = decide(failure, flight.job.attempt, settings)
-        impose(decision, failure, forwarder, settings.fail_threshold, now)
-        if decision.step not in (Step.DISABLE, Step.SUSPEND):
-            self.eligibility.put_off(flight.job.announce.info_hash, forwarder, now + decision.seconds, now)
-        if decision.step is Step.RETRY:
-            self._retry(flight, failure, decision, now)
+    def _failed(self, in_flight: InFlightJob, failure: UpstreamFailure, now: float) -> None:
+        forwarder = in_flight.forwarder
+        settings = forwarder.spec.own.apply_to(self.settings)
+        decision = decide(failure, in_flight.job.attempt, settings)
+        _apply_penalty(decision, failure, forwarder, settings.fail_threshold, now)
+        if decision.action not in (FailureAction.DISABLE, FailureAction.SUSPEND):
+            self.eligibility.defer(in_flight.job.announce.info_hash, forwarder, now + decision.seconds, now)
+        if decision.action is FailureAction.RETRY:
+            self._retry(in_flight, failure, decision, now)
         else:
-            self.jobs.drop(flight.job)
+            self.jobs.drop(in_flight.job)
 
-    def _retry(self, flight: Flight, failure: Failure, decision: Decision, now: float) -> None:
+    def _retry(self, in_flight: InFlightJob, failure: UpstreamFailure, decision: FailureDecision, now: float) -> None:
         """Schedule the same request again, or the event that its client told of meanwhile."""
-        job = flight.job._replace(
-            announce=flight.follow or flight.job.announce,
+        job = in_flight.job._replace(
+            announce=in_flight.follow_up or in_flight.job.announce,
             # A repetition that the tracker asked for is no failed try.
-            attempt=flight.job.attempt + (failure.wait is None),
+            attempt=in_flight.job.attempt + (failure.wait is None),
         )
-        if now - job.made > STALE:
+        if now - job.created > MAX_JOB_AGE:
             self.jobs.counters.discarded += 1
             self.jobs.drop(job)
-        elif flight.follow is not None and not self._is_news(flight.follow, job.forwarder):
+        elif in_flight.follow_up is not None and not self._is_relevant(in_flight.follow_up, job.forwarder):
             self.jobs.counters.cancelled += 1
             self.jobs.drop(job)
         else:
@@ -319,28 +319,30 @@ class Dispatcher:
 
     def scale(self, workers: int, now: float) -> int:
         """1: start a worker; -1: tell one to leave; 0: neither. `workers` leaves out those that were told to leave."""
-        return self._scaling.step(self.jobs.queue, workers, now)
+        return self._scaler.step(self.jobs.queue, workers, now)
 
 
 def _bucket(settings: ForwardingSettings, now: float) -> TokenBucket:
     return TokenBucket(settings.rate_limit_per_second, settings.rate_limit_burst, now)
 
 
-def impose(decision: Decision, failure: Failure, forwarder: ForwarderState, threshold: int, now: float) -> None:
+def _apply_penalty(
+    decision: FailureDecision, failure: UpstreamFailure, forwarder: ForwarderState, threshold: int, now: float
+) -> None:
     """Disable or suspend it where that was decided, or count the failure.
 
     `threshold`: failures in a row that disable it; 0: never.
     """
-    if decision.step is Step.DISABLE:
+    if decision.action is FailureAction.DISABLE:
         forwarder.disable(failure.cause, failure.reason)
-    elif decision.step is Step.SUSPEND:
+    elif decision.action is FailureAction.SUSPEND:
         forwarder.suspend(now + decision.seconds, failure.cause, failure.reason)
     # An unavailable name server or an error on our side says nothing about the tracker.
-    elif decision.step is Step.GIVE_UP and failure.cause not in {Cause.NAME_SERVER_AWAY, Cause.INTERNAL}:
-        _count(failure, forwarder, threshold)
+    elif decision.action is FailureAction.GIVE_UP and failure.cause not in {Cause.NAME_SERVER_AWAY, Cause.INTERNAL}:
+        _count_failure(failure, forwarder, threshold)
 
 
-def _count(failure: Failure, forwarder: ForwarderState, threshold: int) -> None:
+def _count_failure(failure: UpstreamFailure, forwarder: ForwarderState, threshold: int) -> None:
     forwarder.failures += 1
     if 0 < threshold <= forwarder.failures:
         reason = f"{forwarder.failures} requests in a row failed; the last: {failure.reason}"

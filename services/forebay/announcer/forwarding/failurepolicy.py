@@ -6,25 +6,25 @@ from dataclasses import dataclass, fields, replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING, NamedTuple
 
-from forebay.announcer.forwarding.interval import COMPLETED_FROM
+from forebay.announcer.forwarding.interval import MAX_SCHEDULED_WAIT
 from forebay.announcer.forwarding.outcome import Cause
 
 if TYPE_CHECKING:
-    from forebay.announcer.forwarding.outcome import Failure
+    from forebay.announcer.forwarding.outcome import UpstreamFailure
     from forebay.announcer.forwarding.settings import ForwardingSettings
 
 DISABLING = frozenset({Cause.NAME_UNKNOWN, Cause.CONNECTION_REFUSED, Cause.NO_ROUTE, Cause.REJECTED, Cause.RETRY_NEVER})
 """Causes that time does not mend."""
-SHORTEST_SUSPENSION = 10.0
+MIN_SUSPENSION = 10.0
 """Seconds, where the tracker says itself how long it wants to be left alone."""
-LONGEST_SUSPENSION = 3600.0
+MAX_SUSPENSION = 3600.0
 """Seconds, likewise."""
-PAUSE = 60.0
+FAILURE_COOLDOWN = 60.0
 """Seconds until the torrent of a request that failed for good may be announced to that forwarder again."""
 
 
 @dataclass(frozen=True, slots=True)
-class OwnPolicy:
+class PolicyOverrides:
     """What of the settings is otherwise for one forwarder; None: as they say. Times are in seconds."""
 
     suspension: float | None = None
@@ -36,16 +36,16 @@ class OwnPolicy:
     fail_threshold: int | None = None
     """Failed requests in a row that disable it; 0: never."""
 
-    def over(self, settings: ForwardingSettings) -> ForwardingSettings:
+    def apply_to(self, settings: ForwardingSettings) -> ForwardingSettings:
         """The settings, with its own in their place."""
-        own = {field.name: value for field in fields(self) if (value := getattr(self, field.name)) is not None}
-        return replace(settings, **own) if own else settings
+        overrides = {field.name: value for field in fields(self) if (value := getattr(self, field.name)) is not None}
+        return replace(settings, **overrides) if overrides else settings
 
 
-NOTHING_OWN = OwnPolicy()
+NO_OVERRIDES = PolicyOverrides()
 
 
-class Step(Enum):
+class FailureAction(Enum):
     """What happens next."""
 
     DISABLE = auto()
@@ -60,27 +60,29 @@ class Step(Enum):
     """The job has failed, which counts, and the torrent is left alone for some time."""
 
 
-class Decision(NamedTuple):
+class FailureDecision(NamedTuple):
     """A step and its time in seconds."""
 
-    step: Step
+    action: FailureAction
     seconds: float = 0
 
 
-def decide(failure: Failure, attempt: int, settings: ForwardingSettings) -> Decision:
+def decide(failure: UpstreamFailure, attempt: int, settings: ForwardingSettings) -> FailureDecision:
     """What follows when the `attempt`-th try, counted from 1, ended like this."""
     if failure.cause in DISABLING:
-        return Decision(Step.DISABLE)
+        return FailureDecision(FailureAction.DISABLE)
     if failure.cause is Cause.TOO_MANY_REQUESTS:
-        return Decision(Step.SUSPEND, _suspension(failure, settings))
+        return FailureDecision(FailureAction.SUSPEND, _suspension(failure, settings))
     if failure.wait is not None:
-        return Decision(Step.RETRY if failure.wait < COMPLETED_FROM else Step.COMPLETE, failure.wait)
+        return FailureDecision(
+            FailureAction.RETRY if failure.wait < MAX_SCHEDULED_WAIT else FailureAction.COMPLETE, failure.wait
+        )
     if attempt < settings.attempts:
-        return Decision(Step.RETRY, settings.retry_base * 2.0**attempt)
-    return Decision(Step.GIVE_UP, PAUSE)
+        return FailureDecision(FailureAction.RETRY, settings.retry_base * 2.0**attempt)
+    return FailureDecision(FailureAction.GIVE_UP, FAILURE_COOLDOWN)
 
 
-def _suspension(failure: Failure, settings: ForwardingSettings) -> float:
+def _suspension(failure: UpstreamFailure, settings: ForwardingSettings) -> float:
     if failure.wait is None:
         return settings.suspension
-    return min(LONGEST_SUSPENSION, max(SHORTEST_SUSPENSION, failure.wait))
+    return min(MAX_SUSPENSION, max(MIN_SUSPENSION, failure.wait))

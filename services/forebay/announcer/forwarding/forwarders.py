@@ -19,7 +19,7 @@ _WEIGHT = 0.02
 """What one more response time weighs in their mean."""
 
 
-class Forwarders:
+class ForwarderRegistry:
     """One state for each forwarder. A changed spec begins a new one: another tracker, enabled and never told.
 
     A paused one is no forwarder for the time being, but what blocks it, and why, is there again when it goes on.
@@ -51,8 +51,8 @@ class Forwarders:
         """Take these from now on; the states of those that are gone, changed or paused."""
         wanted = {spec.name: spec for spec in specs}
         before = {state.name: state for state in self.with_paused()}
-        gone = [state for state in self._states.values() if wanted.get(state.name) != state.spec]
-        for state in gone:
+        removed = [state for state in self._states.values() if wanted.get(state.name) != state.spec]
+        for state in removed:
             del self._states[state.name]
         self._paused = {spec.name: self._state(spec, before) for spec in paused}
         for spec in wanted.values():
@@ -62,7 +62,7 @@ class Forwarders:
                 state.slot = self._free_slot()
                 self._states[spec.name] = state
         self._changed()
-        return gone
+        return removed
 
     def _state(self, spec: ForwarderSpec, before: Mapping[str, ForwarderState]) -> ForwarderState:
         """The state that there was under this spec, or a new one."""
@@ -74,7 +74,7 @@ class Forwarders:
         return next(slot for slot in count() if slot not in taken)
 
 
-class Condition(StrEnum):
+class ForwarderCondition(StrEnum):
     """Whether a forwarder gets announces."""
 
     ENABLED = "ENABLED"
@@ -128,11 +128,11 @@ class ForwarderState:
         """Whether nothing but a call or a change of its spec brings it back."""
         return self.blocked_until == math.inf
 
-    def condition(self, now: float) -> Condition:
+    def condition(self, now: float) -> ForwarderCondition:
         """Whether it gets announces now."""
         if self.disabled:
-            return Condition.DISABLED
-        return Condition.SUSPENDED if self.blocked_until > now else Condition.ENABLED
+            return ForwarderCondition.DISABLED
+        return ForwarderCondition.SUSPENDED if self.blocked_until > now else ForwarderCondition.ENABLED
 
     def disable(self, cause: Cause, reason: str) -> None:
         """It gets nothing more until `enable`. The first reason stays."""

@@ -16,9 +16,9 @@ from forebay.api.v1alpha1.metadata import API_VERSION
 SCHEMES = ("http", "https", "udp")
 
 _KEYS = ("uri", "name", "ip", "host")
-_LONGEST_LABEL = 55
+_MAX_LABEL_LENGTH = 55
 """Below what RFC 1123 allows, so that a number fits behind it; the same for the whole name."""
-_LONGEST_NAME = 240
+_MAX_NAME_LENGTH = 240
 
 
 def read_forwarders(text: str, announcer: str) -> list[dict[str, Any]]:
@@ -94,8 +94,8 @@ def _name(entry: dict[str, str]) -> str:
     """A name of RFC 1123 that resembles the entry's."""
     wanted = entry.get("name") or urlsplit(entry["uri"]).hostname or ""
     labels = re.sub(r"[^a-z0-9.]+", "-", wanted.lower()).split(".")
-    fitting = [label.strip("-")[:_LONGEST_LABEL].rstrip("-") for label in labels]
-    return ".".join(filter(None, fitting))[:_LONGEST_NAME].rstrip("-.") or "forwarder"
+    fitting = [label.strip("-")[:_MAX_LABEL_LENGTH].rstrip("-") for label in labels]
+    return ".".join(filter(None, fitting))[:_MAX_NAME_LENGTH].rstrip("-.") or "forwarder"
 
 
 def _unique(name: str, taken: dict[str, dict[str, Any]]) -> str:

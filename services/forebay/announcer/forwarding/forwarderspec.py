@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from forebay.announcer.forwarding.failurepolicy import NOTHING_OWN, OwnPolicy
+from forebay.announcer.forwarding.failurepolicy import NO_OVERRIDES, PolicyOverrides
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,5 +19,5 @@ class ForwarderSpec:
     """The address that the tracker is told to give to peers; empty: the one that it sees."""
     timeout: float = 30
     """Seconds for a request from its start to the end of the answer."""
-    own: OwnPolicy = NOTHING_OWN
+    own: PolicyOverrides = NO_OVERRIDES
     """What of the failure policy is otherwise for it."""

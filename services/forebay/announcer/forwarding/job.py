@@ -20,7 +20,7 @@ class Job(NamedTuple):
     """The request. A retry sends the same again, peer id and all."""
     forwarder: str
     """The name of the forwarder."""
-    made: float
+    created: float
     """When it was made."""
     scheduled: float | None = None
     """When it may run; none: at once."""
@@ -29,7 +29,7 @@ class Job(NamedTuple):
 
     def restarted(self) -> Job:
         """Return the job without its back-off, which does not apply to a changed forwarder."""
-        return Job(self.announce, self.forwarder, self.made)
+        return Job(self.announce, self.forwarder, self.created)
 
     @property
     def pending_key(self) -> PendingKey:

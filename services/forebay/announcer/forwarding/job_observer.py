@@ -8,18 +8,18 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.job import Job, PendingKey
 
 
-class Watcher(Protocol):
+class JobObserver(Protocol):
     """Is told of each change; it must be quick and raise nothing."""
 
-    def kept(self, job: Job) -> None:
+    def job_updated(self, job: Job) -> None:
         """A job is queued, scheduled or in flight like this now."""
         ...
 
-    def gone(self, key: PendingKey) -> None:
+    def job_removed(self, key: PendingKey) -> None:
         """There is no more to do about the job with this key."""
         ...
 
-    async def settle(self) -> None:
+    async def sync(self) -> None:
         """Return once all that was told is safe, or cannot be made safe now."""
         ...
 
@@ -46,16 +46,16 @@ class Overflow(Protocol):
         ...
 
 
-class Nobody:
+class NullObserver:
     """A watcher that keeps nothing."""
 
-    def kept(self, job: Job) -> None:
+    def job_updated(self, job: Job) -> None:
         """Forget it."""
 
-    def gone(self, key: PendingKey) -> None:
+    def job_removed(self, key: PendingKey) -> None:
         """Forget it."""
 
-    async def settle(self) -> None:
+    async def sync(self) -> None:
         """Nothing is ever to be made safe."""
 
 

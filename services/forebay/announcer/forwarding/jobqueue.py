@@ -31,7 +31,7 @@ class JobQueue:
         return len(self._jobs)
 
     @property
-    def room(self) -> int:
+    def free_slots(self) -> int:
         """How many more jobs fit."""
         return max(0, self.capacity - self.depth)
 
@@ -46,7 +46,7 @@ class JobQueue:
 
     def put(self, job: Job) -> bool:
         """Add a job at the end; False when there is no room."""
-        if not self.room:
+        if not self.free_slots:
             return False
         self._jobs[job.pending_key] = job
         return True

@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from forebay.announcer.announce import Announce, Event
-from forebay.announcer.forwarding.job_observer import Nobody
+from forebay.announcer.forwarding.job_observer import NullObserver
 from forebay.announcer.forwarding.jobqueue import JobQueue
-from forebay.announcer.forwarding.schedule import Schedule
+from forebay.announcer.forwarding.schedule import RetrySchedule
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Container, Iterator
@@ -16,16 +16,16 @@ if TYPE_CHECKING:
 
     from forebay.announcer.forwarding.forwarders import ForwarderState
     from forebay.announcer.forwarding.job import Job, PendingKey
-    from forebay.announcer.forwarding.job_observer import Watcher
+    from forebay.announcer.forwarding.job_observer import JobObserver
     from forebay.announcer.forwarding.settings import ForwardingSettings
 
-PARKED = 10.0
+DEFER_SECONDS = 10.0
 """Seconds that a scheduled job is put off which finds the queue full."""
 _NONE: frozenset[str] = frozenset()
 
 
 @dataclass(slots=True)
-class Counters:
+class QueueCounters:
     """What happened since the start."""
 
     dropped_full: int = 0
@@ -46,47 +46,47 @@ class Counters:
     """Waiting jobs that were too old, no longer due, for a blocked forwarder, or without room when restored."""
 
 
-class Flight:
+class InFlightJob:
     """A job that a worker carries out."""
 
-    __slots__ = ("follow", "forwarder", "job", "started")
+    __slots__ = ("follow_up", "forwarder", "job", "started")
 
     def __init__(self, job: Job, forwarder: ForwarderState, now: float) -> None:
         self.job = job
         self.forwarder = forwarder
         self.started = now
-        self.follow: Announce | None = None
+        self.follow_up: Announce | None = None
         """An event that its client told of meanwhile, and that has to go the same way."""
 
     @property
     def current(self) -> Job:
         """What would have to be sent if nothing came of the request."""
-        return self.job if self.follow is None else self.job._replace(announce=self.follow)
+        return self.job if self.follow_up is None else self.job._replace(announce=self.follow_up)
 
-    def superseded(self, announce: Announce) -> None:
+    def set_follow_up(self, announce: Announce) -> None:
         """The client told of an event. That it started is news only to who is just told that it stopped."""
-        news = announce.event is not Event.STARTED or self.job.announce.event is Event.STOPPED
-        self.follow = announce if news else None
+        relevant = announce.event is not Event.STARTED or self.job.announce.event is Event.STOPPED
+        self.follow_up = announce if relevant else None
 
 
-class Jobs:
+class JobTable:
     """Moves jobs between queue, schedule and workers, so that what is pending is right at any time."""
 
     def __init__(self, settings: ForwardingSettings) -> None:
         self.queue = JobQueue(settings.queue_size)
-        self.schedule = Schedule(settings.schedule_size)
-        self.pending = Pending()
+        self.schedule = RetrySchedule(settings.schedule_size)
+        self.pending = PendingIndex()
         self.detached = DetachedJobs()
         """Not pending, but kept by the watcher like the others."""
-        self.counters = Counters()
-        self.watcher: Watcher = Nobody()
+        self.counters = QueueCounters()
+        self.observer: JobObserver = NullObserver()
         """Is told of all that becomes of jobs."""
-        self._flights: dict[PendingKey, Flight] = {}
+        self._in_flight: dict[PendingKey, InFlightJob] = {}
 
     def __iter__(self) -> Iterator[Job]:
         """All jobs: those in flight, queued and scheduled."""
-        for flight in self._flights.values():
-            yield flight.current
+        for in_flight in self._in_flight.values():
+            yield in_flight.current
         yield from self.queue
         yield from self.schedule
 
@@ -100,7 +100,7 @@ class Jobs:
         if not self.queue.put(job):
             return False
         self.pending.mark(job.pending_key)
-        self.watcher.kept(job)
+        self.observer.job_updated(job)
         return True
 
     def restore(self, job: Job, now: float) -> bool:
@@ -111,7 +111,7 @@ class Jobs:
         if job.pending_key in self.pending:
             return False
         if job.scheduled is not None or not self.queue.put(job):
-            later = job if job.scheduled is not None else job._replace(scheduled=now + PARKED)
+            later = job if job.scheduled is not None else job._replace(scheduled=now + DEFER_SECONDS)
             if self.schedule.full or not self.schedule.add(later):
                 return False
         self.pending.mark(job.pending_key)
@@ -125,13 +125,13 @@ class Jobs:
             self.reschedule(job, job.scheduled)
         return None
 
-    def launch(self, job: Job, forwarder: ForwarderState, now: float) -> None:
+    def mark_in_flight(self, job: Job, forwarder: ForwarderState, now: float) -> None:
         """A worker carries it out from now on."""
-        self._flights[job.pending_key] = Flight(job, forwarder, now)
+        self._in_flight[job.pending_key] = InFlightJob(job, forwarder, now)
 
-    def land(self, job: Job) -> Flight:
+    def pop_in_flight(self, job: Job) -> InFlightJob:
         """The worker is done with it. The job is pending until it is dropped or scheduled."""
-        return self._flights.pop(job.pending_key)
+        return self._in_flight.pop(job.pending_key)
 
     def drop(self, job: Job) -> None:
         """There is no more to do about this job, which is neither queued nor scheduled."""
@@ -147,7 +147,7 @@ class Jobs:
             self.counters.dropped_full += 1
             self.drop(job)
         elif self.schedule.add(later):
-            self.watcher.kept(later)
+            self.observer.job_updated(later)
         else:
             self.counters.duplicates += 1
             # The other may be this client's own, restored after a restart: then the key is that one's.
@@ -158,13 +158,13 @@ class Jobs:
         """Queue a job whose time has come. Where the queue is full, it is put off."""
         if not self.queue.put(job):
             self.counters.parked += 1
-            self.reschedule(job, now + PARKED)
+            self.reschedule(job, now + DEFER_SECONDS)
 
     def supersede(self, key: PendingKey, announce: Announce) -> None:
         """Send this in place of a request that still waits, or after the one that is in flight."""
-        if flight := self._flights.get(key):
-            flight.superseded(announce)
-            self.watcher.kept(flight.current)
+        if in_flight := self._in_flight.get(key):
+            in_flight.set_follow_up(announce)
+            self.observer.job_updated(in_flight.current)
         elif job := self.queue.get(key):
             self._replace(self.queue, job._replace(announce=announce))
         elif job := self.schedule.get(key):
@@ -172,17 +172,17 @@ class Jobs:
 
     def cancel(self, key: PendingKey) -> bool:
         """Take back a job that still waits; False when it is in flight."""
-        if key in self._flights:
+        if key in self._in_flight:
             return False
-        where = self.queue if self.queue.get(key) else self.schedule
-        where.remove(key)
+        container = self.queue if self.queue.get(key) else self.schedule
+        container.remove(key)
         self._forget(key)
         return True
 
     def withdraw(self, forwarders: Container[str]) -> list[Job]:
         """Take out and return all jobs that wait for these forwarders."""
-        places = (self.queue, self.schedule)
-        jobs = [job for where in places for job in where.remove_if(lambda job: job.forwarder in forwarders)]
+        containers = (self.queue, self.schedule)
+        jobs = [job for container in containers for job in container.remove_if(lambda job: job.forwarder in forwarders)]
         for job in jobs:
             self.drop(job)
         return jobs
@@ -194,16 +194,16 @@ class Jobs:
         self.detached.add(job)
         return True
 
-    def _replace(self, where: JobQueue | Schedule, job: Job) -> None:
-        where.replace(job)
-        self.watcher.kept(job)
+    def _replace(self, container: JobQueue | RetrySchedule, job: Job) -> None:
+        container.replace(job)
+        self.observer.job_updated(job)
 
     def _forget(self, key: PendingKey) -> None:
         self.pending.unmark(key)
-        self.watcher.gone(key)
+        self.observer.job_removed(key)
 
 
-class Pending:
+class PendingIndex:
     """The keys of all jobs, grouped by client and torrent: an announce asks about all its forwarders at once."""
 
     def __init__(self) -> None:

@@ -13,11 +13,11 @@ if TYPE_CHECKING:
 
 SCALE_DOWN = 40
 """Fill of the queue, in per cent, below which workers leave."""
-PACE = 1.0
+SCALE_INTERVAL = 1.0
 """Seconds from one change to the next, at least."""
 
 
-class Quota(NamedTuple):
+class ForwarderQuota(NamedTuple):
     """How many of the eligible forwarders an announce goes to."""
 
     forwarders: int
@@ -25,13 +25,13 @@ class Quota(NamedTuple):
     """How many fewer they are for the throttle; those that the maximum leaves out are not among them."""
 
 
-def quota(eligible: int, queue: JobQueue, settings: ForwardingSettings) -> Quota:
+def quota(eligible: int, queue: JobQueue, settings: ForwardingSettings) -> ForwarderQuota:
     """The share of an announce that has `eligible` forwarders: the smaller of the limits that hold now."""
     allowed = min(eligible, settings.max_forwarders)
     if not throttles(queue, settings):
-        return Quota(allowed, 0)
+        return ForwarderQuota(allowed, 0)
     chosen = min(allowed, settings.throttle_top)
-    return Quota(chosen, allowed - chosen)
+    return ForwarderQuota(chosen, allowed - chosen)
 
 
 def throttles(queue: JobQueue, settings: ForwardingSettings) -> bool:
@@ -58,7 +58,7 @@ class TokenBucket:
         return True
 
 
-class Scaling:
+class WorkerScaler:
     """Decides about one worker at a time."""
 
     def __init__(self, settings: ForwardingSettings) -> None:
@@ -67,7 +67,7 @@ class Scaling:
 
     def step(self, queue: JobQueue, workers: int, now: float) -> int:
         """1: start a worker; -1: tell one to leave; 0: neither. `workers` leaves out those that were told to leave."""
-        if now - self._changed < PACE:
+        if now - self._changed < SCALE_INTERVAL:
             return 0
         change = self._wanted(queue, workers)
         if change:
@@ -78,13 +78,13 @@ class Scaling:
         if workers < self.settings.workers:
             return 1
         if queue.reaches(self.settings.scale_threshold):
-            return 1 if workers < self.settings.most_workers else 0
+            return 1 if workers < self.settings.worker_limit else 0
         if not queue.reaches(SCALE_DOWN):
             return -1 if workers > self.settings.workers else 0
         return 0
 
 
-class Why(StrEnum):
+class RefusalReason(StrEnum):
     """Why an announce is refused."""
 
     QUEUE_FULL = "QUEUE_FULL"
@@ -95,7 +95,7 @@ class Why(StrEnum):
 class Refusal:
     """The client is told to come back: `failure reason` with `retry in` over HTTP, an error packet over UDP."""
 
-    why: Why
+    reason: RefusalReason
     retry_after: float
     """Seconds."""
 

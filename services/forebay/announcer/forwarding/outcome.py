@@ -38,7 +38,7 @@ class Cause(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class UpstreamResponse:
     """A tracker's answer. Peers are compact: 4 or 16 octets of address and 2 of port each."""
 
     interval: float
@@ -54,7 +54,7 @@ class Answer:
 
 
 @dataclass(frozen=True, slots=True)
-class Failure:
+class UpstreamFailure:
     """A request that failed."""
 
     cause: Cause
@@ -65,4 +65,4 @@ class Failure:
     """Seconds that the tracker wants to be left alone; infinite: for ever; none: not told."""
 
 
-Outcome = Answer | Failure
+Outcome = UpstreamResponse | UpstreamFailure

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.job import Job, PendingKey, ScheduleKey
 
 
-class Schedule:
+class RetrySchedule:
     """At most `capacity` jobs, all with a time."""
 
     def __init__(self, capacity: int) -> None:
@@ -77,14 +77,14 @@ class Schedule:
     def upcoming(self, number: int) -> list[Job]:
         """The next so many jobs, the earliest first. It looks at little more than those, however many wait."""
         found: dict[ScheduleKey, Job] = {}
-        front = [(self._times[0], 0)] if self._times else []
-        while front and len(found) < number:
-            (time, _, key), at = heapq.heappop(front)
+        frontier = [(self._times[0], 0)] if self._times else []
+        while frontier and len(found) < number:
+            (time, _, key), at = heapq.heappop(frontier)
             job = self._jobs.get(key)
             if job is not None and job.scheduled == time:
                 found[key] = job
             # Nobody is earlier than the one above in the heap: those below come into question now.
-            for below in (2 * at + 1, 2 * at + 2):
-                if below < len(self._times):
-                    heapq.heappush(front, (self._times[below], below))
+            for child in (2 * at + 1, 2 * at + 2):
+                if child < len(self._times):
+                    heapq.heappush(frontier, (self._times[child], child))
         return list(found.values())

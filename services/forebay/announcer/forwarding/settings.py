@@ -39,7 +39,7 @@ class ForwardingSettings:
     """Failed requests in a row that disable a forwarder; 0: never."""
 
     @property
-    def most_workers(self) -> int:
+    def worker_limit(self) -> int:
         """Most workers, told or not; never fewer than those that always run."""
         return 2 * self.workers if self.max_workers is None else max(self.workers, self.max_workers)
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from forebay.announcer.forwarding.forwarders import Condition
+from forebay.announcer.forwarding.forwarders import ForwarderCondition
 from forebay.announcer.forwarding.load_control import throttles
 
 if TYPE_CHECKING:
     from forebay.announcer.forwarding.dispatcher import Dispatcher
     from forebay.announcer.forwarding.forwarders import ForwarderState
     from forebay.announcer.forwarding.job import Job
-    from forebay.announcer.forwarding.jobs import Counters
+    from forebay.announcer.forwarding.jobs import QueueCounters
     from forebay.announcer.forwarding.outcome import Cause
 
 UPCOMING = 10
@@ -52,7 +52,7 @@ class QueueStatus:
     """The next ten of them, the earliest first."""
     throttling: bool
     """Whether announces go to fewer forwarders now, for the queue is long."""
-    counters: Counters
+    counters: QueueCounters
     """What happened since the start."""
 
 
@@ -62,7 +62,7 @@ class ForwarderStatus:
 
     name: str
     url: str
-    condition: Condition
+    condition: ForwarderCondition
     """Whether it gets announces."""
     cause: Cause | None
     """Why not, for programs."""
@@ -90,7 +90,7 @@ def queue_status(dispatcher: Dispatcher, workers: int, now: float) -> QueueStatu
         capacity=jobs.queue.capacity,
         fill=jobs.queue.fill,
         workers=workers,
-        max_workers=dispatcher.settings.most_workers,
+        max_workers=dispatcher.settings.worker_limit,
         pending=jobs.pending.count,
         scheduled=len(jobs.schedule),
         next_scheduled=tuple(_scheduled(job, now) for job in jobs.schedule.upcoming(UPCOMING)),
@@ -111,14 +111,14 @@ def forwarder_statuses(dispatcher: Dispatcher, now: float) -> list[ForwarderStat
 
 def _forwarder(state: ForwarderState, now: float) -> ForwarderStatus:
     condition, times = state.condition(now), state.times
-    blocked = condition is not Condition.ENABLED
+    blocked = condition is not ForwarderCondition.ENABLED
     return ForwarderStatus(
         name=state.name,
         url=state.spec.url,
         condition=condition,
         cause=state.cause if blocked else None,
         reason=state.reason if blocked else "",
-        suspended_for=state.blocked_until - now if condition is Condition.SUSPENDED else 0.0,
+        suspended_for=state.blocked_until - now if condition is ForwarderCondition.SUSPENDED else 0.0,
         failures=state.failures,
         mean_response=times.mean,
         samples=times.samples,

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, NoReturn
 import structlog
 
 from forebay.announcer.forwarding.dispatcher import TICK
-from forebay.announcer.forwarding.load_control import PACE
-from forebay.announcer.forwarding.outcome import Answer, Cause, Failure
+from forebay.announcer.forwarding.load_control import SCALE_INTERVAL
+from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure, UpstreamResponse
 from forebay.announcer.forwarding.status import queue_status
 
 if TYPE_CHECKING:
@@ -27,26 +27,26 @@ if TYPE_CHECKING:
 
     Send = Callable[[ForwarderSpec, Announce], Awaitable[Outcome]]
     """Asks an upstream tracker; failures are outcomes, not exceptions."""
-    Heard = Callable[[Announce, str, Answer], None]
+    OnResponse = Callable[[Announce, str, UpstreamResponse], None]
     """Is told of each answer: the request, the forwarder's name, the answer."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Relay:
-    """Runs workers between `workers` and `most_workers` of the settings; no request outlives its worker."""
+class WorkerPool:
+    """Runs workers between `workers` and `worker_limit` of the settings; no request outlives its worker."""
 
-    def __init__(self, dispatcher: Dispatcher, send: Send, heard: Heard, clock: Clock) -> None:
+    def __init__(self, dispatcher: Dispatcher, send: Send, on_response: OnResponse, clock: Clock) -> None:
         self._dispatcher = dispatcher
         self._send = send
-        self._heard = heard
+        self._on_response = on_response
         self._clock = clock
         self._idle: deque[asyncio.Future[None]] = deque()
-        self._leaving = 0
+        self._retiring = 0
         dispatcher.wake = self._wake
         self._in_flight = 0
-        self._landed = asyncio.Event()
-        self._is_ending = False
+        self._request_finished = asyncio.Event()
+        self._stopping = False
         self.workers = 0
         """Workers that run."""
 
@@ -56,12 +56,12 @@ class Relay:
 
     async def finish(self, grace: float) -> None:
         """Begin no more requests, and wait so many seconds at most for those in flight."""
-        self._is_ending = True
+        self._stopping = True
         with suppress(TimeoutError):
             async with asyncio.timeout(grace):
                 while self._in_flight:
-                    self._landed.clear()
-                    await self._landed.wait()
+                    self._request_finished.clear()
+                    await self._request_finished.wait()
 
     async def run(self) -> None:
         """Forward until cancelled; by then all workers and their requests have ended."""
@@ -83,32 +83,32 @@ class Relay:
 
     async def _scale(self, group: asyncio.TaskGroup) -> NoReturn:
         while True:
-            await self._clock.sleep(PACE)
-            step = self._dispatcher.scale(self.workers - self._leaving, self._clock.monotonic())
+            await self._clock.sleep(SCALE_INTERVAL)
+            step = self._dispatcher.scale(self.workers - self._retiring, self._clock.monotonic())
             if step < 0:
-                self._leaving += 1
+                self._retiring += 1
                 self._wake_one()
-            elif step > 0 and self._leaving:
-                self._leaving -= 1
+            elif step > 0 and self._retiring:
+                self._retiring -= 1
             elif step > 0:
                 self._start(group)
 
     async def _work(self) -> None:
         try:
-            while not self._leaves():
-                errand = None if self._is_ending else self._dispatcher.take(self._clock.monotonic())
-                if errand is None:
+            while not self._should_retire():
+                assignment = None if self._stopping else self._dispatcher.take(self._clock.monotonic())
+                if assignment is None:
                     await self._wait()
                 else:
-                    await self._carry_out(*errand)
+                    await self._execute(*assignment)
         finally:
             self.workers -= 1
 
-    def _leaves(self) -> bool:
+    def _should_retire(self) -> bool:
         """Whether this worker is the one to leave."""
-        if not self._leaving:
+        if not self._retiring:
             return False
-        self._leaving -= 1
+        self._retiring -= 1
         return self.workers > self._dispatcher.settings.workers
 
     async def _wait(self) -> None:
@@ -124,25 +124,25 @@ class Relay:
         if self._idle and not (woken := self._idle.popleft()).done():
             woken.set_result(None)
 
-    async def _carry_out(self, job: Job, spec: ForwarderSpec) -> None:
+    async def _execute(self, job: Job, spec: ForwarderSpec) -> None:
         self._in_flight += 1
         try:
-            outcome = await self._ask(spec, job.announce)
+            outcome = await self._request(spec, job.announce)
         finally:
             self._in_flight -= 1
-            self._landed.set()
-        self._dispatcher.done(job, outcome, self._clock.monotonic())
-        if isinstance(outcome, Answer):
-            self._heard(job.announce, spec.name, outcome)
+            self._request_finished.set()
+        self._dispatcher.finish_job(job, outcome, self._clock.monotonic())
+        if isinstance(outcome, UpstreamResponse):
+            self._on_response(job.announce, spec.name, outcome)
         # Else a restart would carry out again not only what is in flight then, but also what has just ended.
-        await self._dispatcher.jobs.watcher.settle()
+        await self._dispatcher.jobs.observer.sync()
 
-    async def _ask(self, spec: ForwarderSpec, announce: Announce) -> Outcome:
+    async def _request(self, spec: ForwarderSpec, announce: Announce) -> Outcome:
         try:
             async with asyncio.timeout(spec.timeout):
                 return await self._send(spec, announce)
         except TimeoutError:
-            return Failure(Cause.TIMEOUT, f"no answer within {spec.timeout:g} s")
+            return UpstreamFailure(Cause.TIMEOUT, f"no answer within {spec.timeout:g} s")
         except Exception:
             log.exception("request crashed", forwarder=spec.name)
-            return Failure(Cause.INTERNAL, "a fault of ours; the log tells more")
+            return UpstreamFailure(Cause.INTERNAL, "a fault of ours; the log tells more")

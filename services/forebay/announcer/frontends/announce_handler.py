@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from forebay.announcer.access import AccessList
     from forebay.announcer.announce import Announce
     from forebay.announcer.swarms.swarm import Swarm
-    from forebay.announcer.swarms.swarm_stats import Candidate, Figures
+    from forebay.announcer.swarms.swarm_stats import PeerInfo, SwarmStats
     from forebay.announcer.swarms.swarmtable import SwarmTable
 
 BOTH_FAMILIES = 4 + 16
@@ -48,13 +48,13 @@ class AnnounceSettings:
     """Seconds that a client has to let pass at least; told over HTTP only."""
     numwant: int = 50
     """Peers for a client that does not say how many it wants."""
-    most_numwant: int = 200
+    max_numwant: int = 200
     """Peers for a client that wants more."""
     tracker_id: bytes = b""
     """What clients shall send back with their next announces; told over HTTP only; empty: nothing."""
 
 
-class Desk:
+class AnnounceHandler:
     """Enters clients in the table, if the access list permits the torrent, and passes their announces on."""
 
     def __init__(
@@ -66,7 +66,7 @@ class Desk:
         self.settings = settings
         self._forward = forward
 
-    def enter(self, announce: Announce, now: float) -> tuple[Swarm, int]:
+    def register(self, announce: Announce, now: float) -> tuple[Swarm, int]:
         """Take an announce; the swarm, and the client's place among the peers of its family, -1 when it has stopped.
 
         Raises `RefusedError`.
@@ -80,33 +80,33 @@ class Desk:
                 raise RefusedError("the tracker is busy", refusal.retry_after)
         return self.table.announce(announce, now)
 
-    def wanted(self, announce: Announce) -> int:
+    def numwant(self, announce: Announce) -> int:
         """How many peers the client gets, if there are so many."""
         if announce.event is STOPPED:
             return 0
-        wanted, settings = announce.numwant, self.settings
-        if wanted is None:
+        numwant, settings = announce.numwant, self.settings
+        if numwant is None:
             return settings.numwant
-        return wanted if wanted < settings.most_numwant else settings.most_numwant
+        return numwant if numwant < settings.max_numwant else settings.max_numwant
 
-    def candidates(self, announce: Announce, swarm: Swarm, place: int) -> list[Candidate]:
+    def peer_infos(self, announce: Announce, swarm: Swarm, index: int) -> list[PeerInfo]:
         """The peers that the client at this place gets, those of its own family first."""
         count, family, seeder, random = (
-            self.wanted(announce),
+            self.numwant(announce),
             len(announce.address),
             announce.left == 0,
             self.table.random,
         )
-        found = swarm.candidates(family, place, seeder, count, random)
-        return found + swarm.candidates(BOTH_FAMILIES - family, -1, seeder, count - len(found), random)
+        found = swarm.peer_infos(family, index, seeder, count, random)
+        return found + swarm.peer_infos(BOTH_FAMILIES - family, -1, seeder, count - len(found), random)
 
-    def scrape(self, info_hashes: Iterable[bytes]) -> list[Figures]:
+    def scrape(self, info_hashes: Iterable[bytes]) -> list[SwarmStats]:
         """The sizes of swarms; zeros for those that are unknown, or not permitted."""
-        return [self.table.figures(info_hash) for info_hash in info_hashes]
+        return [self.table.stats(info_hash) for info_hash in info_hashes]
 
 
 @dataclass(slots=True)
-class Tally:
+class RequestCounters:
     """Counts since the start."""
 
     announces: int = 0

@@ -5,35 +5,35 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from forebay.announcer.errors import RefusedError, RequestError
-from forebay.announcer.frontends.announce_handler import Tally
+from forebay.announcer.frontends.announce_handler import RequestCounters
 from forebay.announcer.messages import peer, read_announce
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 
 if TYPE_CHECKING:
-    from forebay.announcer.frontends.announce_handler import Desk
+    from forebay.announcer.frontends.announce_handler import AnnounceHandler
 
 
-class GrpcDesk:
+class GrpcHandler:
     """Answers announces, each by itself. Addresses are of 4 or 16 octets, times monotonic seconds."""
 
-    def __init__(self, desk: Desk) -> None:
-        self.tally = Tally()
-        self._desk = desk
+    def __init__(self, handler: AnnounceHandler) -> None:
+        self.counters = RequestCounters()
+        self._handler = handler
 
-    def announce(self, told: pb.ClientAnnounce, caller: bytes, now: float) -> pb.AnnounceAnswer:
+    def announce(self, request: pb.ClientAnnounce, caller: bytes, now: float) -> pb.AnnounceAnswer:
         """The answer to an announce, or the reason of its failure."""
         try:
-            answer = self._announce(told, caller, now)
+            answer = self._announce(request, caller, now)
         except (RequestError, RefusedError) as error:
-            self.tally.failures += 1
-            again = error.retry_after if isinstance(error, RefusedError) else None
-            return pb.AnnounceAnswer(failure=str(error), retry_after=again or 0.0)
-        self.tally.announces += 1
+            self.counters.failures += 1
+            retry_after = error.retry_after if isinstance(error, RefusedError) else None
+            return pb.AnnounceAnswer(failure=str(error), retry_after=retry_after or 0.0)
+        self.counters.announces += 1
         return answer
 
-    def _announce(self, told: pb.ClientAnnounce, caller: bytes, now: float) -> pb.AnnounceAnswer:
-        announce, settings = read_announce(told, caller), self._desk.settings
-        swarm, place = self._desk.enter(announce, now)
+    def _announce(self, request: pb.ClientAnnounce, caller: bytes, now: float) -> pb.AnnounceAnswer:
+        announce, settings = read_announce(request, caller), self._handler.settings
+        swarm, index = self._handler.register(announce, now)
         complete, incomplete = swarm.sizes()
         return pb.AnnounceAnswer(
             interval=settings.interval,
@@ -41,5 +41,5 @@ class GrpcDesk:
             complete=complete,
             incomplete=incomplete,
             downloaded=swarm.downloaded,
-            peers=map(peer, self._desk.candidates(announce, swarm, place)),
+            peers=map(peer, self._handler.peer_infos(announce, swarm, index)),
         )

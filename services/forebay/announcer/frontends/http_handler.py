@@ -6,40 +6,40 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING
 
 from forebay.announcer.errors import RefusedError, RequestError
-from forebay.announcer.frontends.announce_handler import BOTH_FAMILIES, Tally
+from forebay.announcer.frontends.announce_handler import BOTH_FAMILIES, RequestCounters
 from forebay.announcer.frontends.http_response import Page
 from forebay.announcer.wire.http_query import read_announce, read_scrape
-from forebay.announcer.wire.tracker_response import AnnounceAnswers, failure_answer, scrape_answer
+from forebay.announcer.wire.tracker_response import AnnounceEncoder, failure_response, scrape_response
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from forebay.announcer.announce import Announce
-    from forebay.announcer.frontends.announce_handler import AnnounceSettings, Desk
+    from forebay.announcer.frontends.announce_handler import AnnounceHandler, AnnounceSettings
     from forebay.announcer.swarms.swarm import Swarm
 
 
-class HttpSite:
+class HttpHandler:
     """Answers announces and scrapes, and shows the pages that it was given."""
 
-    def __init__(self, desk: Desk, pages: Mapping[bytes, Callable[[bytes], Page]]) -> None:
+    def __init__(self, handler: AnnounceHandler, pages: Mapping[bytes, Callable[[bytes], Page]]) -> None:
         """`pages`: by their paths; each takes the query."""
-        self.tally = Tally()
-        self._desk = desk
+        self.counters = RequestCounters()
+        self._handler = handler
         self._pages = pages
-        self._settings = desk.settings
-        self._answers = _answers(desk.settings)
+        self._settings = handler.settings
+        self._encoder = _encoder(handler.settings)
 
     def announce(self, query: bytes, address: bytes, now: float) -> bytes:
         """The answer to an announce, or the reason of its failure."""
         try:
-            answer = self._announce(read_announce(query, address), now)
+            response = self._announce(read_announce(query, address), now)
         except RequestError as error:
             return self._fail(str(error))
         except RefusedError as error:
             return self._fail(str(error), error.retry_after)
-        self.tally.announces += 1
-        return answer
+        self.counters.announces += 1
+        return response
 
     def scrape(self, query: bytes) -> bytes:
         """The answer to a scrape, or the reason of its failure."""
@@ -47,44 +47,44 @@ class HttpSite:
             info_hashes = read_scrape(query)
         except RequestError as error:
             return self._fail(str(error))
-        self.tally.scrapes += 1
-        return scrape_answer(dict(zip(info_hashes, self._desk.scrape(info_hashes), strict=True)))
+        self.counters.scrapes += 1
+        return scrape_response(dict(zip(info_hashes, self._handler.scrape(info_hashes), strict=True)))
 
-    def show(self, path: bytes, query: bytes) -> Page:
+    def get_page(self, path: bytes, query: bytes) -> Page:
         """Any other page."""
-        page = self._pages.get(path)
-        return page(query) if page is not None else Page(b"not found\n", status=HTTPStatus.NOT_FOUND)
+        render = self._pages.get(path)
+        return render(query) if render is not None else Page(b"not found\n", status=HTTPStatus.NOT_FOUND)
 
     def _fail(self, reason: str, retry_after: float | None = None) -> bytes:
-        self.tally.failures += 1
-        return failure_answer(reason, retry_after)
+        self.counters.failures += 1
+        return failure_response(reason, retry_after)
 
     def _announce(self, announce: Announce, now: float) -> bytes:
-        desk = self._desk
-        if desk.settings is not self._settings:
-            self._settings, self._answers = desk.settings, _answers(desk.settings)
-        swarm, place = desk.enter(announce, now)
+        handler = self._handler
+        if handler.settings is not self._settings:
+            self._settings, self._encoder = handler.settings, _encoder(handler.settings)
+        swarm, index = handler.register(announce, now)
         if not announce.compact:
-            return self._dictionaries(announce, swarm, place)
+            return self._dictionaries(announce, swarm, index)
         count, family, seeder, random = (
-            desk.wanted(announce),
+            handler.numwant(announce),
             len(announce.address),
             announce.left == 0,
-            desk.table.random,
+            handler.table.random,
         )
-        own = swarm.compact(family, place, seeder, count, random)
+        own = swarm.compact(family, index, seeder, count, random)
         count -= len(own) // (family + 2)
         others = swarm.compact(BOTH_FAMILIES - family, -1, seeder, count, random) if count else b""
         peers, peers6 = (own, others) if family == 4 else (others, own)
         complete, incomplete = swarm.sizes()
-        return self._answers.compact((complete, swarm.downloaded, incomplete), announce.address, peers, peers6)
+        return self._encoder.compact((complete, swarm.downloaded, incomplete), announce.address, peers, peers6)
 
-    def _dictionaries(self, announce: Announce, swarm: Swarm, place: int) -> bytes:
-        candidates = self._desk.candidates(announce, swarm, place)
+    def _dictionaries(self, announce: Announce, swarm: Swarm, index: int) -> bytes:
+        peer_infos = self._handler.peer_infos(announce, swarm, index)
         complete, incomplete = swarm.sizes()
         sizes = complete, swarm.downloaded, incomplete
-        return self._answers.dictionaries(sizes, announce.address, candidates, peer_ids=not announce.no_peer_id)
+        return self._encoder.dictionaries(sizes, announce.address, peer_infos, peer_ids=not announce.no_peer_id)
 
 
-def _answers(settings: AnnounceSettings) -> AnnounceAnswers:
-    return AnnounceAnswers(settings.interval, settings.min_interval, settings.tracker_id)
+def _encoder(settings: AnnounceSettings) -> AnnounceEncoder:
+    return AnnounceEncoder(settings.interval, settings.min_interval, settings.tracker_id)

@@ -12,15 +12,15 @@ class Page(NamedTuple):
     status: HTTPStatus = HTTPStatus.OK
 
 
-_KEPT = b"HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n%b"
+_OK_TEMPLATE = b"HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n%b"
 
 
-def kept(page: Page | bytes) -> bytes:
+def keep_alive_response(page: Page | bytes) -> bytes:
     """An answer after which the connection stays, as it does in HTTP/1.1 when nobody says otherwise.
 
     Octets alone are a tracker's answer, which is what a front gives all day long.
     """
-    return _KEPT % (len(page), page) if isinstance(page, bytes) else _response(page, b"")
+    return _OK_TEMPLATE % (len(page), page) if isinstance(page, bytes) else _response(page, b"")
 
 
 def response(page: Page | bytes, connection: bytes) -> bytes:

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
 import structlog
 
-from forebay.announcer.frontends.http_handler import HttpSite
-from forebay.announcer.frontends.http_server import HttpFront
-from forebay.announcer.frontends.udp_handler import UdpDesk
-from forebay.announcer.frontends.udp_server import UdpFront
+from forebay.announcer.frontends.http_handler import HttpHandler
+from forebay.announcer.frontends.http_server import HttpServer
+from forebay.announcer.frontends.udp_handler import UdpHandler
+from forebay.announcer.frontends.udp_server import UdpServer
 from forebay.announcer.wire.connectionid import ConnectionIds
 from forebay.runtime.backoff import Backoff, BackoffSettings
 from forebay.runtime.errors import AddressError
@@ -20,31 +20,31 @@ from forebay.runtime.errors import AddressError
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from forebay.announcer.frontends.announce_handler import Desk
+    from forebay.announcer.frontends.announce_handler import AnnounceHandler
     from forebay.announcer.frontends.http_response import Page
     from forebay.announcer.frontends.http_server import HttpLimits
     from forebay.announcer.frontends.proxies import TrustedProxies
     from forebay.runtime import Address, Clock
 
-SECRET = 32
+SECRET_BYTES = 32
 """Octets of the key of connection ids."""
-AGAIN = BackoffSettings(first=1.0, longest=30.0)
+BIND_BACKOFF = BackoffSettings(first=1.0, longest=30.0)
 """When a place that cannot be used is tried again."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Places(NamedTuple):
+class ListenAddresses(NamedTuple):
     """Where clients announce; None: not by this protocol."""
 
     http: Address | None
     udp: Address | None
 
 
-class _Terms(NamedTuple):
+class _ListenConfig(NamedTuple):
     """What was asked for last."""
 
-    places: Places
+    addresses: ListenAddresses
     proxies: TrustedProxies
     limits: HttpLimits
 
@@ -52,10 +52,10 @@ class _Terms(NamedTuple):
 class Listeners:
     """Both fronts over one desk. Their counts go on when they move."""
 
-    def __init__(self, desk: Desk, pages: Mapping[bytes, Callable[[bytes], Page]], clock: Clock) -> None:
+    def __init__(self, handler: AnnounceHandler, pages: Mapping[bytes, Callable[[bytes], Page]], clock: Clock) -> None:
         """`pages`: what is shown over HTTP beside announces and scrapes, by path; each takes the query."""
-        self.site = HttpSite(desk, pages)
-        self.udp_desk = UdpDesk(desk, ConnectionIds(token_bytes(SECRET)))
+        self.http_handler = HttpHandler(handler, pages)
+        self.udp_handler = UdpHandler(handler, ConnectionIds(token_bytes(SECRET_BYTES)))
         self.http_port: int | None = None
         """Where HTTP is served; None when it is not."""
         self.udp_port: int | None = None
@@ -63,87 +63,87 @@ class Listeners:
         self.problems: dict[str, str] = {}
         """By protocol, what is wrong with a place that cannot be used."""
         self._clock = clock
-        self._http: HttpFront | None = None
-        self._udp: UdpFront | None = None
-        self._places = Places(None, None)
-        self._terms: _Terms
-        self._backoff = Backoff(AGAIN, clock, Random())  # noqa: S311 spreads tries, guards nothing
-        self._moving = asyncio.Lock()
-        self._lacking = asyncio.Event()
+        self._http: HttpServer | None = None
+        self._udp: UdpServer | None = None
+        self._addresses = ListenAddresses(None, None)
+        self._config: _ListenConfig
+        self._backoff = Backoff(BIND_BACKOFF, clock, Random())  # noqa: S311 spreads tries, guards nothing
+        self._lock = asyncio.Lock()
+        self._needs_retry = asyncio.Event()
 
     @property
     def connections(self) -> int:
         """Connections of HTTP that are open."""
         return len(self._http.connections) if self._http else 0
 
-    async def listen(self, places: Places, proxies: TrustedProxies, limits: HttpLimits) -> dict[str, str]:
+    async def listen(self, addresses: ListenAddresses, proxies: TrustedProxies, limits: HttpLimits) -> dict[str, str]:
         """Listen there from now on; by protocol, what is wrong with a place that cannot be used.
 
         Connections that were made before keep the proxies that were trusted then.
         """
-        async with self._moving:
-            self._terms = _Terms(places, proxies, limits)
+        async with self._lock:
+            self._config = _ListenConfig(addresses, proxies, limits)
             self._backoff.reset()
-            await self._move()
+            await self._rebind()
             return self.problems
 
     async def run(self) -> NoReturn:
         """Try places again that cannot be used, as long as there are any."""
         while True:
-            await self._lacking.wait()
+            await self._needs_retry.wait()
             await self._clock.sleep(self._backoff.fail())
-            async with self._moving:
+            async with self._lock:
                 if self.problems:
-                    await self._move()
+                    await self._rebind()
 
-    async def _move(self) -> None:
-        terms, problems = self._terms, {}
+    async def _rebind(self) -> None:
+        config, problems = self._config, {}
         for protocol, listen in (("http", self._listen_http), ("udp", self._listen_udp)):
             try:
-                await listen(terms)
+                await listen(config)
             except AddressError as error:
                 problems[protocol] = f"{error}; free it, or choose another"
-        self._places = terms.places
-        self._tell(problems)
+        self._addresses = config.addresses
+        self._set_problems(problems)
 
-    def _tell(self, problems: dict[str, str]) -> None:
+    def _set_problems(self, problems: dict[str, str]) -> None:
         self.problems = problems
         if problems:
-            self._lacking.set()
+            self._needs_retry.set()
         else:
-            self._lacking.clear()
+            self._needs_retry.clear()
 
-    async def _listen_http(self, terms: _Terms) -> None:
-        places, proxies, limits = terms
-        if self._http and places.http == self._places.http:
+    async def _listen_http(self, config: _ListenConfig) -> None:
+        addresses, proxies, limits = config
+        if self._http and addresses.http == self._addresses.http:
             self._http.proxies, self._http.limits = proxies, limits
             return
         if self._http:
             await self._http.stop()
             self._http = self.http_port = None
-        if places.http:
-            front = HttpFront(self.site, proxies, limits, self._clock)
-            self.http_port = await front.start(places.http)
-            self._http = front
-            log.info("announces are taken", protocol="http", address=places.http.host, port=self.http_port)
+        if addresses.http:
+            server = HttpServer(self.http_handler, proxies, limits, self._clock)
+            self.http_port = await server.start(addresses.http)
+            self._http = server
+            log.info("announces are taken", protocol="http", address=addresses.http.host, port=self.http_port)
 
-    async def _listen_udp(self, terms: _Terms) -> None:
-        places = terms.places
-        if self._udp and places.udp == self._places.udp:
+    async def _listen_udp(self, config: _ListenConfig) -> None:
+        addresses = config.addresses
+        if self._udp and addresses.udp == self._addresses.udp:
             return
         if self._udp:
             self._udp.stop()
             self._udp = self.udp_port = None
-        if places.udp:
-            front = UdpFront(self.udp_desk, self._clock)
-            self.udp_port = await front.start(places.udp)
-            self._udp = front
-            log.info("announces are taken", protocol="udp", address=places.udp.host, port=self.udp_port)
+        if addresses.udp:
+            server = UdpServer(self.udp_handler, self._clock)
+            self.udp_port = await server.start(addresses.udp)
+            self._udp = server
+            log.info("announces are taken", protocol="udp", address=addresses.udp.host, port=self.udp_port)
 
     async def stop(self) -> None:
         """Stop listening, and try no more to."""
-        async with self._moving:
-            self._tell({})
+        async with self._lock:
+            self._set_problems({})
             if self._http:
                 await self._http.stop()
             if self._udp:

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
     Network = IPv4Network | IPv6Network
 
-LONGEST_ADDRESS = 60
+MAX_ADDRESS_LENGTH = 60
 """Characters of an address with a port."""
 
 
@@ -48,7 +48,7 @@ class TrustedProxies:
 
 def _read(entry: bytes) -> bytes:
     """An address, with a port or without."""
-    text = entry.decode("latin-1")[:LONGEST_ADDRESS]
+    text = entry.decode("latin-1")[:MAX_ADDRESS_LENGTH]
     if text.startswith("["):
         text = text[1:].partition("]")[0]
     elif text.count(":") == 1:

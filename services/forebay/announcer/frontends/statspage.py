@@ -7,10 +7,10 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import parse_qs, urlsplit
 
-from forebay.announcer.forwarding.forwarders import Condition
+from forebay.announcer.forwarding.forwarders import ForwarderCondition
 from forebay.announcer.forwarding.status import ForwarderStatus
 from forebay.announcer.frontends.http_response import Page
-from forebay.announcer.messages import place_of
+from forebay.announcer.messages import tracker_origin
 from forebay.api.v1alpha1 import Listing
 from forebay.runtime.statuspage import Table, render_status_page
 
@@ -19,80 +19,80 @@ if TYPE_CHECKING:
 
     from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
     from forebay.announcer.forwarding.status import QueueStatus
-    from forebay.announcer.frontends.announce_handler import Tally
+    from forebay.announcer.frontends.announce_handler import RequestCounters
     from forebay.announcer.swarms.swarm import Swarm
     from forebay.api.v1alpha1 import AnnouncerSpec
     from forebay.runtime.clock import Clock
 
 PATH = b"/stats"
-LIFE = 1.0
+CACHE_SECONDS = 1.0
 """Seconds that a page is shown to whoever asks: many who look cost no more than one."""
-MOST_FORWARDERS = 500
+MAX_FORWARDERS = 500
 """Forwarders that are shown; those that get nothing come first."""
 PAUSED = "PAUSED"
 """Beside the conditions that a forwarder has by itself: its spec says so."""
 Json = dict[str, Any]
-_URGENCY = [Condition.DISABLED, Condition.SUSPENDED, Condition.ENABLED]
+_DISPLAY_ORDER = [ForwarderCondition.DISABLED, ForwarderCondition.SUSPENDED, ForwarderCondition.ENABLED]
 
 
 class StatsPage:
-    """Answers requests for the page; `look` is asked at most once a second."""
+    """Answers requests for the page; `get_status` is asked at most once a second."""
 
-    def __init__(self, look: Callable[[], Moment], clock: Clock) -> None:
-        self._look = look
+    def __init__(self, get_status: Callable[[], TrackerStatus], clock: Clock) -> None:
+        self._get_status = get_status
         self._clock = clock
-        self._figures: Json = {}
+        self._stats: Json = {}
         self._pages: dict[str, Page] = {}
-        self._until = float("-inf")
+        self._expires = float("-inf")
 
     def __call__(self, query: bytes) -> Page:
         """The page for a query: `format` may be `html` or `json`."""
-        wanted = parse_qs(query.decode("latin-1")).get("format", ["html"])[-1]
-        if wanted not in _WRITERS:
+        page_format = parse_qs(query.decode("latin-1")).get("format", ["html"])[-1]
+        if page_format not in _WRITERS:
             return Page(b"format is html or json\n", status=HTTPStatus.BAD_REQUEST)
         now = self._clock.monotonic()
-        if now >= self._until:
-            self._figures, self._pages, self._until = figures(self._look()), {}, now + LIFE
-        if wanted not in self._pages:
-            self._pages[wanted] = _WRITERS[wanted](self._figures)
-        return self._pages[wanted]
+        if now >= self._expires:
+            self._stats, self._pages, self._expires = stats_json(self._get_status()), {}, now + CACHE_SECONDS
+        if page_format not in self._pages:
+            self._pages[page_format] = _WRITERS[page_format](self._stats)
+        return self._pages[page_format]
 
 
-def _json(told: Json) -> Page:
-    return Page(json.dumps(told, indent=1).encode() + b"\n", b"application/json")
+def _json(stats: Json) -> Page:
+    return Page(json.dumps(stats, indent=1).encode() + b"\n", b"application/json")
 
 
-def _html(told: Json) -> Page:
-    tables = [table(told) for table in (_queue, _forwarders, _scheduled, _swarms, _fronts, _largest)]
+def _html(stats: Json) -> Page:
+    tables = [table(stats) for table in (_queue, _forwarders, _scheduled, _swarms, _requests, _largest)]
     return Page(render_status_page("Tracker", tables).encode(), b"text/html; charset=utf-8")
 
 
 _WRITERS = {"html": _html, "json": _json}
 
 
-def _queue(told: Json) -> Table:
+def _queue(stats: Json) -> Table:
     rows = [
-        ["jobs that wait for a worker", told["queue_depth"]],
-        ["most that may wait", told["queue_capacity"]],
-        ["fill", f"{told['queue_fill_pct']:g} %"],
-        ["workers", told["active_workers"]],
-        ["most workers", told["max_workers"]],
-        ["jobs queued, scheduled and carried out", told["pending_jobs"]],
-        ["jobs that wait for their time", told["scheduled_jobs"]],
-        ["jobs that wait in Redis", told["spilled_jobs"]],
-        ["announces go to fewer forwarders", "yes" if told["throttling"] else "no"],
-        ["jobs dropped for want of room", told["dropped_full"]],
-        ["first announces refused for want of room", told["refused_full"]],
-        ["first announces refused by the rate limit", told["rate_limited"]],
-        ["forwarders left out by the throttle", told["throttled_forwarders"]],
-        ["scheduled jobs put off, the queue being full", told["parked"]],
-        ["retries dropped as duplicates", told["duplicates"]],
-        ["jobs taken back since their client stopped", told["cancelled"]],
+        ["jobs that wait for a worker", stats["queue_depth"]],
+        ["most that may wait", stats["queue_capacity"]],
+        ["fill", f"{stats['queue_fill_pct']:g} %"],
+        ["workers", stats["active_workers"]],
+        ["most workers", stats["max_workers"]],
+        ["jobs queued, scheduled and carried out", stats["pending_jobs"]],
+        ["jobs that wait for their time", stats["scheduled_jobs"]],
+        ["jobs that wait in Redis", stats["spilled_jobs"]],
+        ["announces go to fewer forwarders", "yes" if stats["throttling"] else "no"],
+        ["jobs dropped for want of room", stats["dropped_full"]],
+        ["first announces refused for want of room", stats["refused_full"]],
+        ["first announces refused by the rate limit", stats["rate_limited"]],
+        ["forwarders left out by the throttle", stats["throttled_forwarders"]],
+        ["scheduled jobs put off, the queue being full", stats["parked"]],
+        ["retries dropped as duplicates", stats["duplicates"]],
+        ["jobs taken back since their client stopped", stats["cancelled"]],
     ]
     return Table("Queue", ("", ">"), rows)
 
 
-def _forwarders(told: Json) -> Table:
+def _forwarders(stats: Json) -> Table:
     heads = ("forwarder", "tracker", "condition", "reason", ">failures", ">answers", ">mean ms", ">last answer, s ago")
     rows = [
         [
@@ -105,7 +105,7 @@ def _forwarders(told: Json) -> Table:
             _or_blank(each["avg_response_time_ms"]),
             _or_blank(each["seconds_since_last_announce"]),
         ]
-        for each in told["forwarders"]
+        for each in stats["forwarders"]
     ]
     return Table("Forwarders", heads, rows)
 
@@ -115,29 +115,29 @@ def _reason(forwarder: Json) -> str:
     return f"{forwarder['reason']}, for {seconds:.0f} s more" if seconds else forwarder["reason"]
 
 
-def _scheduled(told: Json) -> Table:
+def _scheduled(stats: Json) -> Table:
     rows = [
-        [each["info_hash"], each["forwarder"], f"{each['time_to_exec']:.0f}"] for each in told["scheduled_announces"]
+        [each["info_hash"], each["forwarder"], f"{each['time_to_exec']:.0f}"] for each in stats["scheduled_announces"]
     ]
     return Table("Scheduled next", ("#info hash", "forwarder", ">in seconds"), rows)
 
 
-def _swarms(told: Json) -> Table:
-    rows = [["torrents", told["tracked_hashes"]], ["peers", told["peers"]]]
+def _swarms(stats: Json) -> Table:
+    rows = [["torrents", stats["tracked_hashes"]], ["peers", stats["peers"]]]
     return Table("Swarms", ("", ">"), rows)
 
 
-def _fronts(told: Json) -> Table:
+def _requests(stats: Json) -> Table:
     names = ("announces", "scrapes", "failures", "ignored")
-    rows = [[protocol, *(tally[name] for name in names)] for protocol, tally in told["fronts"].items()]
-    footer = f"Open HTTP connections: {told['http_connections']:,}"
+    rows = [[protocol, *(counters[name] for name in names)] for protocol, counters in stats["fronts"].items()]
+    footer = f"Open HTTP connections: {stats['http_connections']:,}"
     return Table("Requests", ("protocol", *(f">{name}" for name in names)), rows, footer)
 
 
-def _largest(told: Json) -> Table:
+def _largest(stats: Json) -> Table:
     heads = ("#info hash", ">peers here", ">told by others", ">seeders", ">leechers", ">completed")
     names = ("local_unique", "forwarder_unique", "complete", "incomplete", "downloaded")
-    rows = [[info_hash, *(swarm[name] for name in names)] for info_hash, swarm in told["hash_peer_stats"].items()]
+    rows = [[info_hash, *(swarm[name] for name in names)] for info_hash, swarm in stats["hash_peer_stats"].items()]
     return Table("Largest swarms", heads, rows)
 
 
@@ -145,7 +145,7 @@ def _or_blank(value: float | None) -> str:
     return "" if value is None else f"{value:,.0f}"
 
 
-class Moment(NamedTuple):
+class TrackerStatus(NamedTuple):
     """What the tracker knows now."""
 
     spec: AnnouncerSpec
@@ -159,38 +159,38 @@ class Moment(NamedTuple):
     swarms: int
     largest: Sequence[tuple[bytes, Swarm]]
     """The largest swarms by info hash, the largest first."""
-    tallies: Mapping[str, Tally]
+    request_counters: Mapping[str, RequestCounters]
     """What each front has done, by its protocol."""
     connections: int
     """Connections of HTTP that are open."""
 
 
-def figures(moment: Moment) -> Json:
+def stats_json(status: TrackerStatus) -> Json:
     """Everything, ready to be written as JSON. Times are in seconds but where a name says otherwise."""
-    queue, counters = moment.queue, moment.queue.counters
+    queue, counters = status.queue, status.queue.counters
     # Whoever knows an info hash may fetch the torrent: which ones are allowed is no news for everybody.
-    is_private = moment.spec.torrents.mode is Listing.ALLOW
-    ordered = sorted(moment.forwarders, key=lambda each: (_URGENCY.index(each.condition), each.name))
+    is_private = status.spec.torrents.mode is Listing.ALLOW
+    ordered = sorted(status.forwarders, key=lambda each: (_DISPLAY_ORDER.index(each.condition), each.name))
     return {
-        "config": _config(moment.spec),
+        "config": _config(status.spec),
         "pending_jobs": queue.pending,
         "scheduled_jobs": queue.scheduled,
-        "spilled_jobs": moment.spilled,
-        "tracked_hashes": moment.swarms,
-        "peers": moment.peers,
-        "http_connections": moment.connections,
-        "fronts": {protocol: _tally(tally) for protocol, tally in moment.tallies.items()},
-        "active_forwarders": _number(ordered, Condition.ENABLED),
-        "suspended_forwarders": _number(ordered, Condition.SUSPENDED),
-        "paused_forwarders": len(moment.paused),
+        "spilled_jobs": status.spilled,
+        "tracked_hashes": status.swarms,
+        "peers": status.peers,
+        "http_connections": status.connections,
+        "fronts": {protocol: _counters(counters) for protocol, counters in status.request_counters.items()},
+        "active_forwarders": _count(ordered, ForwarderCondition.ENABLED),
+        "suspended_forwarders": _count(ordered, ForwarderCondition.SUSPENDED),
+        "paused_forwarders": len(status.paused),
         "disabled_forwarders": [
             {"name": each.name, "cause": each.cause or "", "reason": each.reason}
-            for each in ordered[:MOST_FORWARDERS]
-            if each.condition is Condition.DISABLED
+            for each in ordered[:MAX_FORWARDERS]
+            if each.condition is ForwarderCondition.DISABLED
         ],
         "forwarders": [
-            *(_forwarder(each) for each in ordered[:MOST_FORWARDERS]),
-            *(_paused(each) for each in moment.paused[: max(0, MOST_FORWARDERS - len(ordered))]),
+            *(_forwarder(each) for each in ordered[:MAX_FORWARDERS]),
+            *(_paused(each) for each in status.paused[: max(0, MAX_FORWARDERS - len(ordered))]),
         ],
         "scheduled_announces": [
             {
@@ -201,7 +201,7 @@ def figures(moment: Moment) -> Json:
             for job in queue.next_scheduled
         ],
         "hash_peer_stats": {
-            info_hash.hex(): _swarm(swarm) for info_hash, swarm in ([] if is_private else moment.largest)
+            info_hash.hex(): _swarm(swarm) for info_hash, swarm in ([] if is_private else status.largest)
         },
         "queue_depth": queue.depth,
         "queue_capacity": queue.capacity,
@@ -230,23 +230,23 @@ def _config(spec: AnnouncerSpec) -> Json:
     }
 
 
-def _number(forwarders: Sequence[ForwarderStatus], condition: Condition) -> int:
+def _count(forwarders: Sequence[ForwarderStatus], condition: ForwarderCondition) -> int:
     return sum(each.condition is condition for each in forwarders)
 
 
-def _tally(tally: Tally) -> Json:
+def _counters(counters: RequestCounters) -> Json:
     return {
-        "announces": tally.announces,
-        "scrapes": tally.scrapes,
-        "failures": tally.failures,
-        "ignored": tally.ignored,
+        "announces": counters.announces,
+        "scrapes": counters.scrapes,
+        "failures": counters.failures,
+        "ignored": counters.ignored,
     }
 
 
 def _forwarder(status: ForwarderStatus) -> Json:
     return {
         "name": status.name,
-        "tracker": place_of(status.url),
+        "tracker": tracker_origin(status.url),
         "protocol": urlsplit(status.url).scheme,
         "condition": status.condition.value,
         "cause": status.cause or "",
@@ -262,10 +262,10 @@ def _forwarder(status: ForwarderStatus) -> Json:
 
 
 def _paused(spec: ForwarderSpec) -> Json:
-    unasked = ForwarderStatus(
+    placeholder = ForwarderStatus(
         name=spec.name,
         url=spec.url,
-        condition=Condition.DISABLED,
+        condition=ForwarderCondition.DISABLED,
         cause=None,
         reason="spec.pause is true",
         suspended_for=0.0,
@@ -275,14 +275,14 @@ def _paused(spec: ForwarderSpec) -> Json:
         last_interval=None,
         since_last_answer=None,
     )
-    return _forwarder(unasked) | {"condition": PAUSED}
+    return _forwarder(placeholder) | {"condition": PAUSED}
 
 
 def _swarm(swarm: Swarm) -> Json:
-    found = swarm.figures()
+    found = swarm.stats()
     return {
         "local_unique": len(swarm),
-        "forwarder_unique": swarm.outsiders,
+        "forwarder_unique": swarm.upstream_peers,
         "complete": found.complete,
         "incomplete": found.incomplete,
         "downloaded": found.downloaded,

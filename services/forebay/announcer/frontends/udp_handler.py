@@ -9,40 +9,40 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from forebay.announcer.errors import RefusedError, RequestError
-from forebay.announcer.frontends.announce_handler import Tally
+from forebay.announcer.frontends.announce_handler import RequestCounters
 from forebay.announcer.wire.udppacket import (
     ANNOUNCE,
     CONNECT,
     MAGIC,
-    MOST_PEERS,
+    MAX_PEERS,
+    MIN_ANNOUNCE_BYTES,
+    MIN_SCRAPE_BYTES,
     REQUEST,
     SCRAPE,
-    SMALLEST_ANNOUNCE,
-    SMALLEST_SCRAPE,
-    announce_answer,
-    connect_answer,
-    error_answer,
+    announce_response,
+    connect_response,
+    error_response,
     read_announce,
     read_scrape,
-    scrape_answer,
+    scrape_response,
 )
 
 if TYPE_CHECKING:
-    from forebay.announcer.frontends.announce_handler import Desk
+    from forebay.announcer.frontends.announce_handler import AnnounceHandler
     from forebay.announcer.wire.connectionid import ConnectionIds
 
-_SMALLEST = {ANNOUNCE: SMALLEST_ANNOUNCE, SCRAPE: SMALLEST_SCRAPE}
+_MIN_BYTES = {ANNOUNCE: MIN_ANNOUNCE_BYTES, SCRAPE: MIN_SCRAPE_BYTES}
 
 
-class UdpDesk:
+class UdpHandler:
     """Answers packets. Addresses are of 4 or 16 octets, times monotonic seconds."""
 
-    def __init__(self, desk: Desk, ids: ConnectionIds) -> None:
-        self.tally = Tally()
-        self._desk = desk
+    def __init__(self, handler: AnnounceHandler, ids: ConnectionIds) -> None:
+        self.counters = RequestCounters()
+        self._handler = handler
         self._ids = ids
 
-    def answer(self, packet: bytes, address: bytes, now: float) -> bytes | None:
+    def handle(self, packet: bytes, address: bytes, now: float) -> bytes | None:
         """The answer to a packet; None for what is no request, and may be anything."""
         if len(packet) < REQUEST.size:
             return None
@@ -50,35 +50,35 @@ class UdpDesk:
         if action == CONNECT:
             if connection_id != MAGIC:
                 return None
-            return connect_answer(transaction, self._ids.make(address, now))
-        if action not in _SMALLEST or len(packet) < _SMALLEST[action]:
+            return connect_response(transaction, self._ids.make(address, now))
+        if action not in _MIN_BYTES or len(packet) < _MIN_BYTES[action]:
             return None
         if not self._ids.is_valid(connection_id, address, now):
-            self.tally.failures += 1
-            return error_answer(transaction, "connect anew")
+            self.counters.failures += 1
+            return error_response(transaction, "connect anew")
         if action == SCRAPE:
-            self.tally.scrapes += 1
-            return scrape_answer(transaction, self._desk.scrape(read_scrape(packet)))
+            self.counters.scrapes += 1
+            return scrape_response(transaction, self._handler.scrape(read_scrape(packet)))
         return self._announce(transaction, packet, address, now)
 
     def _announce(self, transaction: bytes, packet: bytes, address: bytes, now: float) -> bytes:
         try:
-            answer = self._enter(transaction, packet, address, now)
+            response = self._register(transaction, packet, address, now)
         except RequestError as error:
-            self.tally.failures += 1
-            return error_answer(transaction, str(error))
+            self.counters.failures += 1
+            return error_response(transaction, str(error))
         except RefusedError as error:
-            self.tally.failures += 1
-            return error_answer(transaction, str(error), error.retry_after)
-        self.tally.announces += 1
-        return answer
+            self.counters.failures += 1
+            return error_response(transaction, str(error), error.retry_after)
+        self.counters.announces += 1
+        return response
 
-    def _enter(self, transaction: bytes, packet: bytes, address: bytes, now: float) -> bytes:
-        desk, family = self._desk, len(address)
+    def _register(self, transaction: bytes, packet: bytes, address: bytes, now: float) -> bytes:
+        handler, family = self._handler, len(address)
         announce = read_announce(packet, address)
-        swarm, place = desk.enter(announce, now)
-        count, most = desk.wanted(announce), MOST_PEERS[family]
-        if count > most:
-            count = most
-        peers = swarm.compact(family, place, announce.left == 0, count, desk.table.random)
-        return announce_answer(transaction, desk.settings.interval, *swarm.sizes(), peers)
+        swarm, index = handler.register(announce, now)
+        count, limit = handler.numwant(announce), MAX_PEERS[family]
+        if count > limit:
+            count = limit
+        peers = swarm.compact(family, index, announce.left == 0, count, handler.table.random)
+        return announce_response(transaction, handler.settings.interval, *swarm.sizes(), peers)

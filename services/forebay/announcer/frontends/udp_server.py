@@ -1,4 +1,4 @@
-"""The front for UDP: packets in, packets out. What is answered is the `UdpDesk`'s."""
+"""The front for UDP: packets in, packets out. What is answered is the `UdpHandler`'s."""
 
 from __future__ import annotations
 
@@ -12,24 +12,24 @@ from forebay.announcer.wire.addresses import packed
 from forebay.runtime.errors import AddressError
 
 if TYPE_CHECKING:
-    from forebay.announcer.frontends.udp_handler import UdpDesk
+    from forebay.announcer.frontends.udp_handler import UdpHandler
     from forebay.runtime import Address, Clock
 
-RECEIVED = 4 << 20
+RECEIVE_BUFFER_BYTES = 4 << 20
 """Octets of packets that the system keeps for us while we are busy; it may grant less."""
-LONGEST = 2048
+MAX_PACKET_BYTES = 2048
 """Octets of a packet that are read."""
-AT_ONCE = 100
+READ_BATCH = 100
 """Packets that are answered in a row, about a millisecond's work, before others have their turn."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
-class UdpFront:
+class UdpServer:
     """Listens for packets. It reads its socket itself: the transport of an event loop costs more than an answer."""
 
-    def __init__(self, desk: UdpDesk, clock: Clock) -> None:
-        self.desk = desk
+    def __init__(self, handler: UdpHandler, clock: Clock) -> None:
+        self.handler = handler
         self._clock = clock
         self._socket: socket.socket | None = None
 
@@ -39,12 +39,12 @@ class UdpFront:
         Raises `AddressError` when the address cannot be used.
         """
         try:
-            made = await _socket(address)
+            sock = await _socket(address)
         except OSError as error:
             raise AddressError(f"cannot listen on {address} for announces over UDP: {error.strerror}") from error
-        self._socket = made
-        asyncio.get_running_loop().add_reader(made, self._read, made)
-        return int(made.getsockname()[1])
+        self._socket = sock
+        asyncio.get_running_loop().add_reader(sock, self._read, sock)
+        return int(sock.getsockname()[1])
 
     def stop(self) -> None:
         """Stop listening."""
@@ -56,32 +56,32 @@ class UdpFront:
     def _read(self, source: socket.socket) -> None:
         """Answer packets that have come."""
         now = self._clock.monotonic()
-        for _ in range(AT_ONCE):
+        for _ in range(READ_BATCH):
             try:
-                packet, sender = source.recvfrom(LONGEST)
+                packet, sender = source.recvfrom(MAX_PACKET_BYTES)
             except OSError:  # none is left, as a rule
                 return
             try:
-                answer = self.desk.answer(packet, packed(sender[0]), now)
-                if answer is not None:
-                    source.sendto(answer, sender)
+                response = self.handler.handle(packet, packed(sender[0]), now)
+                if response is not None:
+                    source.sendto(response, sender)
             except OSError:  # the system does not take it: it is lost, as packets may be
-                self.desk.tally.ignored += 1
+                self.handler.counters.ignored += 1
             except Exception:  # a fault of ours must not end the front, as an exception here would
                 log.exception("announcer.udp_fault")
 
 
 async def _socket(address: Address) -> socket.socket:
     found = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_DGRAM)
-    family, kind, protocol, _, where = found[0]
-    made = socket.socket(family, kind, protocol)
+    family, kind, protocol, _, bind_address = found[0]
+    sock = socket.socket(family, kind, protocol)
     try:
-        made.setblocking(False)
-        made.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, RECEIVED)
+        sock.setblocking(False)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, RECEIVE_BUFFER_BYTES)
         if family == socket.AF_INET6:
-            made.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, address.host != "::")
-        made.bind(where)
+            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, address.host != "::")
+        sock.bind(bind_address)
     except OSError:
-        made.close()
+        sock.close()
         raise
-    return made
+    return sock

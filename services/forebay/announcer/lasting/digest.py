@@ -18,16 +18,16 @@ NO_DIGEST = bytes(SIZE)
 
 
 @lru_cache(16384)
-def digest_of(spec: ForwarderSpec) -> bytes:
+def spec_digest(spec: ForwarderSpec) -> bytes:
     """`SIZE` octets that differ for any two specs. A field that a later release adds changes none where it is unset."""
-    return sha256(json.dumps(_set(spec), sort_keys=True).encode()).digest()[:SIZE]
+    return sha256(json.dumps(_non_default_fields(spec), sort_keys=True).encode()).digest()[:SIZE]
 
 
-def _set(settings: Any) -> dict[str, Any]:
+def _non_default_fields(settings: Any) -> dict[str, Any]:
     """The fields that have other values than they would have by themselves."""
     values = {field.name: (getattr(settings, field.name), field.default) for field in fields(settings)}
     return {
-        name: _set(value) if is_dataclass(value) else value
+        name: _non_default_fields(value) if is_dataclass(value) else value
         for name, (value, default) in values.items()
         if value != default
     }

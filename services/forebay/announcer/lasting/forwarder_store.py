@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 import structlog
 
 from forebay.announcer.forwarding.outcome import Cause
-from forebay.announcer.lasting.digest import digest_of
+from forebay.announcer.lasting.digest import spec_digest
 from forebay.msgstore.disk import RealDisk, replace
 
 if TYPE_CHECKING:
@@ -22,13 +22,13 @@ if TYPE_CHECKING:
 
 NAME = "forwarders.json"
 VERSION = 1
-PACE = 1.0
+SAVE_INTERVAL = 1.0
 """Seconds from one look at the forwarders to the next."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Block(NamedTuple):
+class BlockedForwarder(NamedTuple):
     """Why a forwarder gets nothing, and until when."""
 
     digest: str
@@ -41,17 +41,17 @@ class Block(NamedTuple):
     """Seconds since the epoch; None: until it is enabled."""
 
 
-class ForwarderKeeper:
+class ForwarderStore:
     """One for a dispatcher. `load` comes once its forwarders are configured, and before announces are passed on."""
 
-    def __init__(self, dispatcher: Dispatcher, folder: Path, clock: Clock) -> None:
+    def __init__(self, dispatcher: Dispatcher, directory: Path, clock: Clock) -> None:
         self.problem = ""
         """Why the last change could not be written; empty when it was."""
         self._dispatcher = dispatcher
-        self._disk = RealDisk(folder)
-        self._path = folder / NAME
+        self._disk = RealDisk(directory)
+        self._path = directory / NAME
         self._clock = clock
-        self._written: list[Block] = []
+        self._written: list[BlockedForwarder] = []
         self._lock = asyncio.Lock()
 
     def load(self) -> int:
@@ -67,7 +67,7 @@ class ForwarderKeeper:
                 problem=str(error),
             )
             return 0
-        states = {digest_of(state.spec).hex(): state for state in self._dispatcher.forwarders.with_paused()}
+        states = {spec_digest(state.spec).hex(): state for state in self._dispatcher.forwarders.with_paused()}
         known = [block for block in blocks if block.digest in states]
         for block in known:
             self._apply(block, states[block.digest])
@@ -77,7 +77,7 @@ class ForwarderKeeper:
     async def run(self) -> NoReturn:
         """Write what has changed, within a second."""
         while True:
-            await self._clock.sleep(PACE)
+            await self._clock.sleep(SAVE_INTERVAL)
             await self.save()
 
     async def save(self) -> None:
@@ -96,7 +96,7 @@ class ForwarderKeeper:
             else:
                 self._written, self.problem = blocks, ""
 
-    def _apply(self, block: Block, state: ForwarderState) -> None:
+    def _apply(self, block: BlockedForwarder, state: ForwarderState) -> None:
         if block.until is None:
             state.disable(Cause(block.cause), block.reason)
         else:
@@ -104,12 +104,12 @@ class ForwarderKeeper:
             if wait > 0:
                 state.suspend(self._clock.monotonic() + wait, Cause(block.cause), block.reason)
 
-    def _blocks(self) -> list[Block]:
+    def _blocks(self) -> list[BlockedForwarder]:
         """Those that are in force; a suspension's end is rounded, so that it stays the same while the clocks drift."""
         now, wall = self._clock.monotonic(), self._clock.wall()
         return [
-            Block(
-                digest_of(state.spec).hex(),
+            BlockedForwarder(
+                spec_digest(state.spec).hex(),
                 state.name,
                 state.cause.value if state.cause else Cause.INTERNAL.value,
                 state.reason,
@@ -120,13 +120,16 @@ class ForwarderKeeper:
         ]
 
 
-def _parse(content: bytes) -> list[Block]:
+def _parse(content: bytes) -> list[BlockedForwarder]:
     """The blocks of a file. Raises `ValueError`."""
     document: Any = json.loads(content)
     try:
         if document["version"] != VERSION:
             raise ValueError(f"its format version is {document['version']}, this release reads {VERSION}")
-        blocks = [Block(**{name: entry[name] for name in Block._fields}) for entry in document["forwarders"]]
+        blocks = [
+            BlockedForwarder(**{name: entry[name] for name in BlockedForwarder._fields})
+            for entry in document["forwarders"]
+        ]
     except (KeyError, TypeError) as error:
         raise ValueError(f"it lacks what is wanted: {error!r}") from error
     for block in blocks:

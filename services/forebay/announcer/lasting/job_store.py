@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, NoReturn
 
 import structlog
 
-from forebay.announcer.lasting.change_buffer import Changes
-from forebay.announcer.lasting.digest import NO_DIGEST, digest_of
-from forebay.announcer.lasting.jobcodec import Times, decode, due, encode, key_of
+from forebay.announcer.lasting.change_buffer import ChangeBuffer
+from forebay.announcer.lasting.digest import NO_DIGEST, spec_digest
+from forebay.announcer.lasting.jobcodec import Times, decode, due, encode, row_key
 from forebay.announcer.lasting.overflowstream import OverflowStream
 from forebay.spill import LeaseLostError, Row, SpillError
 
@@ -27,22 +27,22 @@ if TYPE_CHECKING:
 OWNER = "jobs"
 BATCH = 1000
 """Most changes written at once: they take some 5 ms to make, and clients wait so long."""
-PACE = 0.01
+FLUSH_INTERVAL = 0.01
 """Seconds between two rounds of writing; what comes and goes within one is never written."""
-REST = 2
+IDLE_FACTOR = 2
 """Times as long as a round took, others have the machine; then comes the next one if workers wait for it."""
-LOOK = 1.0
+LEASE_CHECK_INTERVAL = 1.0
 """Seconds after which it is looked whether the lease is still held, though there is nothing to write."""
-PAUSE = 0.5
+RETRY_DELAY = 0.5
 """Seconds until Redis is tried again."""
-PATIENCE = 5.0
+SHUTDOWN_TIMEOUT = 5.0
 """Seconds that the last writing may take."""
 LOADING = "jobs of before are not loaded yet: another process has the lease on them, or had it until lately"
 
 log = structlog.stdlib.get_logger(__name__)
 
 
-class JobKeeper:
+class JobStore:
     """One for a dispatcher, made within a running event loop. It is the dispatcher's watcher and its overflow."""
 
     def __init__(self, dispatcher: Dispatcher, spill: Spill, clock: Clock, *, overflow: bool) -> None:
@@ -54,14 +54,14 @@ class JobKeeper:
         self._timetable = spill.timetable(OWNER)
         self._work = asyncio.Event()
         self._stream = OverflowStream(dispatcher, spill, clock, self._work.set)
-        self._changes = Changes()
-        self._settled: asyncio.Future[None] | None = None
-        self._writing: asyncio.Future[None] | None = None
+        self._changes = ChangeBuffer()
+        self._next_flush: asyncio.Future[None] | None = None
+        self._current_flush: asyncio.Future[None] | None = None
         """Done when the round in progress ends."""
         self._problem = LOADING
         self._loaded = False
         self.overflow = overflow
-        dispatcher.jobs.watcher = self
+        dispatcher.jobs.observer = self
         dispatcher.overflow = self._stream
 
     @property
@@ -83,43 +83,43 @@ class JobKeeper:
         """Jobs that wait in Redis for room in the queue."""
         return len(self._stream)
 
-    def kept(self, job: Job) -> None:
+    def job_updated(self, job: Job) -> None:
         """A job is like this now."""
-        self._changes.kept(job)
+        self._changes.job_updated(job)
         self._work.set()
 
-    def gone(self, key: PendingKey) -> None:
+    def job_removed(self, key: PendingKey) -> None:
         """There is no such job any more."""
-        self._changes.gone(key)
+        self._changes.job_removed(key)
         self._work.set()
 
-    async def settle(self) -> None:
+    async def sync(self) -> None:
         """Return once all that was told is written, or Redis cannot be used."""
-        if self._stream.usable and (self._changes or self._stream.unsettled):
-            if self._settled is None:
-                self._settled = asyncio.get_running_loop().create_future()
-            await asyncio.shield(self._settled)
-        elif self._stream.usable and self._writing:
-            await asyncio.shield(self._writing)
+        if self._stream.usable and (self._changes or self._stream.has_unsynced):
+            if self._next_flush is None:
+                self._next_flush = asyncio.get_running_loop().create_future()
+            await asyncio.shield(self._next_flush)
+        elif self._stream.usable and self._current_flush:
+            await asyncio.shield(self._current_flush)
 
     async def run(self) -> NoReturn:
         """Take the lease, load what lay there, then keep all in step until cancelled."""
         while True:
             try:
                 if not self._spill.available:
-                    self._give_up(self._spill.problem)
+                    self._mark_unavailable(self._spill.problem)
                     await self._spill.ready()
                 if not self._loaded:
                     await self._load()
-                await self._round()
+                await self._flush_cycle()
             except SpillError as error:
                 self._fail(error)
-                await self._clock.sleep(PAUSE)
+                await self._clock.sleep(RETRY_DELAY)
 
     async def close(self) -> None:
         """Write what is not written yet, and give the leases back. `run` has been cancelled by now."""
         try:
-            async with asyncio.timeout(PATIENCE if self._spill.available else 0):
+            async with asyncio.timeout(SHUTDOWN_TIMEOUT if self._spill.available else 0):
                 if not self._loaded:
                     await self._load()
                 await self._write()
@@ -130,18 +130,18 @@ class JobKeeper:
         self._loaded = self._stream.usable = False
 
     def _fail(self, error: SpillError) -> None:
-        self._give_up(str(error))
+        self._mark_unavailable(str(error))
         if isinstance(error, LeaseLostError):
             self._loaded = False
 
-    def _give_up(self, problem: str) -> None:
+    def _mark_unavailable(self, problem: str) -> None:
         """Nothing can be written for now: nobody waits for it."""
         if self._stream.usable:
             log.warning("jobs cannot be kept in Redis now", problem=problem)
         self._stream.usable = False
         self._problem = problem
-        self._release(self._settled)
-        self._settled = None
+        self._release(self._next_flush)
+        self._next_flush = None
 
     @staticmethod
     def _release(waiting: asyncio.Future[None] | None) -> None:
@@ -157,15 +157,15 @@ class JobKeeper:
         restored = 0
         async for page in self._timetable.rows():
             restored += self._adopt(page, rows)
-        if missing := max(self._timetable.missing, self._changes.missing_from(rows)):
+        if missing := max(self._timetable.missing, self._changes.count_missing(rows)):
             self.losses.record(OWNER, missing)
         jobs = [*self._dispatcher.jobs, *self._dispatcher.jobs.detached]
-        self._changes.begin_again(rows, jobs)
+        self._changes.reconcile(rows, jobs)
         if self._timetable.tenure.epoch != self._epoch:
             # After a rollback, a row that exists may be an older version of its job.
             self._epoch = self._timetable.tenure.epoch
             for job in jobs:
-                self._changes.kept(job)
+                self._changes.job_updated(job)
         self._loaded = True
         log.info("jobs loaded from Redis", restored=restored, spilled=len(self._stream))
 
@@ -186,46 +186,46 @@ class JobKeeper:
             if self._restore(job, digest, times):
                 restored += 1
             else:
-                self._changes.strike(key)
+                self._changes.delete_row(key)
         self._dispatcher.wake()
         return restored
 
     def _restore(self, job: Job, digest: bytes, times: Times) -> bool:
         forwarder = self._dispatcher.forwarders.get(job.forwarder)
-        if forwarder is not None and digest not in (NO_DIGEST, digest_of(forwarder.spec)):
+        if forwarder is not None and digest not in (NO_DIGEST, spec_digest(forwarder.spec)):
             job = job.restarted()
         return self._dispatcher.restore(job, times.monotonic)
 
-    async def _round(self) -> None:
+    async def _flush_cycle(self) -> None:
         """Write once there is something to write, and bring back what finds room."""
-        if not await self._something():
+        if not await self._wait_for_work():
             return
-        self._writing, self._settled = self._settled or asyncio.get_running_loop().create_future(), None
+        self._current_flush, self._next_flush = self._next_flush or asyncio.get_running_loop().create_future(), None
         began = self._clock.monotonic()
         try:
             await self._write()
-            await self._stream.round()
+            await self._stream.exchange()
         finally:
-            self._release(self._writing)
-            self._writing = None
+            self._release(self._current_flush)
+            self._current_flush = None
         self._stream.usable = True
         self._problem = ""
-        await self._clock.sleep(min(PACE, REST * (self._clock.monotonic() - began)))
-        if self._settled is None:
-            await self._clock.sleep(PACE)
+        await self._clock.sleep(min(FLUSH_INTERVAL, IDLE_FACTOR * (self._clock.monotonic() - began)))
+        if self._next_flush is None:
+            await self._clock.sleep(FLUSH_INTERVAL)
 
-    async def _something(self) -> bool:
+    async def _wait_for_work(self) -> bool:
         """Wait for something to do; False when there was nothing for long.
 
         Raises `LeaseLostError` when another has taken over.
         """
         # A waiter that arrived during the last round needs another one, even if that round left nothing to write.
-        pending = self._changes or self._stream.unsettled or self._settled
+        pending = self._changes or self._stream.has_unsynced or self._next_flush
         found = bool(pending) or not (self._stream.is_empty and self._stream.usable)
         if not found:
             self._work.clear()
             with suppress(TimeoutError):
-                async with asyncio.timeout(LOOK):
+                async with asyncio.timeout(LEASE_CHECK_INTERVAL):
                     found = await self._work.wait()
         self._timetable.tenure.require()
         self._stream.tenure.require()
@@ -245,12 +245,12 @@ class JobKeeper:
     async def _write_batch(self, batch: Batch) -> None:
         times = self._times()
         rows = [self._row(job, times) for job in batch.values() if job is not None]
-        await self._timetable.change(rows, [key_of(key) for key, job in batch.items() if job is None])
+        await self._timetable.change(rows, [row_key(key) for key, job in batch.items() if job is None])
 
     def _row(self, job: Job, times: Times) -> Row:
         forwarder = self._dispatcher.forwarders.get(job.forwarder)
-        digest = digest_of(forwarder.spec) if forwarder else NO_DIGEST
-        return Row(key_of(job.pending_key), due(job, times), encode(job, digest, times))
+        digest = spec_digest(forwarder.spec) if forwarder else NO_DIGEST
+        return Row(row_key(job.pending_key), due(job, times), encode(job, digest, times))
 
     def _times(self) -> Times:
         return Times(self._clock.monotonic(), self._clock.wall())

@@ -37,16 +37,16 @@ class Times(NamedTuple):
     wall: float
     """Seconds since the epoch."""
 
-    def kept(self, at: float) -> int:
+    def to_stored(self, at: float) -> int:
         """Microseconds since the epoch at a monotonic time."""
         return round((at - self.monotonic + self.wall) * _MICRO)
 
-    def restored(self, at: int) -> float:
+    def to_monotonic(self, at: int) -> float:
         """The monotonic time of so many microseconds since the epoch."""
         return at / _MICRO - self.wall + self.monotonic
 
 
-class Kept(NamedTuple):
+class StoredJob(NamedTuple):
     """What was kept of a job."""
 
     job: Job
@@ -54,7 +54,7 @@ class Kept(NamedTuple):
     """Of the spec of its forwarder."""
 
 
-def key_of(key: PendingKey) -> bytes:
+def row_key(key: PendingKey) -> bytes:
     """The key of a job's row."""
     info_hash, forwarder, peer_id = key
     return info_hash + peer_id + forwarder.encode()
@@ -62,7 +62,7 @@ def key_of(key: PendingKey) -> bytes:
 
 def due(job: Job, times: Times) -> int:
     """When a job is to run, or was queued: microseconds since the epoch."""
-    return times.kept(job.made if job.scheduled is None else job.scheduled)
+    return times.to_stored(job.created if job.scheduled is None else job.scheduled)
 
 
 def encode(job: Job, digest: bytes, times: Times) -> bytes:
@@ -85,8 +85,8 @@ def encode(job: Job, digest: bytes, times: Times) -> bytes:
         _bounded(announce.downloaded, 8),
         _bounded(announce.left or 0, 8),
         _bounded(announce.numwant or 0, 4),
-        times.kept(job.made),
-        times.kept(job.scheduled) if job.scheduled is not None else 0,
+        times.to_stored(job.created),
+        times.to_stored(job.scheduled) if job.scheduled is not None else 0,
         digest,
         announce.info_hash,
         announce.peer_id,
@@ -94,18 +94,18 @@ def encode(job: Job, digest: bytes, times: Times) -> bytes:
     return b"".join([head, _sized(announce.address), _sized(announce.key), job.forwarder.encode()])
 
 
-def decode(octets: bytes, times: Times) -> Kept:
+def decode(data: bytes, times: Times) -> StoredJob:
     """The job that these octets are. Raises `ValueError`."""
     try:
-        version, flags, event, attempt, port, *numbers, made, scheduled, digest, info_hash, peer_id = _HEAD.unpack_from(
-            octets
+        version, flags, event, attempt, port, *numbers, created, scheduled, digest, info_hash, peer_id = (
+            _HEAD.unpack_from(data)
         )
         uploaded, downloaded, left, numwant = numbers
-        address, at = _sized_at(octets, _HEAD.size)
-        key, at = _sized_at(octets, at)
-        happened = _EVENTS[event]
+        address, at = _sized_at(data, _HEAD.size)
+        key, at = _sized_at(data, at)
+        decoded_event = _EVENTS[event]
     except (error, IndexError) as problem:
-        raise ValueError(f"{len(octets)} octets are no job: {problem}") from problem
+        raise ValueError(f"{len(data)} octets are no job: {problem}") from problem
     if version != VERSION or len(address) not in (4, 16):
         raise ValueError(f"a job of format version {version}; this release reads {VERSION}")
     announce = Announce(
@@ -115,28 +115,28 @@ def decode(octets: bytes, times: Times) -> Kept:
         uploaded=uploaded,
         downloaded=downloaded,
         left=left if flags & LEFT else None,
-        event=happened,
+        event=decoded_event,
         numwant=numwant if flags & NUMWANT else None,
         key=key,
         address=address,
         compact=bool(flags & COMPACT),
         no_peer_id=bool(flags & NO_PEER_ID),
     )
-    at_time = times.restored(scheduled) if flags & SCHEDULED else None
-    return Kept(Job(announce, octets[at:].decode(), times.restored(made), at_time, attempt), digest)
+    at_time = times.to_monotonic(scheduled) if flags & SCHEDULED else None
+    return StoredJob(Job(announce, data[at:].decode(), times.to_monotonic(created), at_time, attempt), digest)
 
 
-def _bounded(number: int, octets: int) -> int:
-    return min(number, (1 << 8 * octets) - 1)
+def _bounded(number: int, size: int) -> int:
+    return min(number, (1 << 8 * size) - 1)
 
 
-def _sized(octets: bytes) -> bytes:
-    return bytes([len(octets)]) + octets
+def _sized(data: bytes) -> bytes:
+    return bytes([len(data)]) + data
 
 
-def _sized_at(octets: bytes, at: int) -> tuple[bytes, int]:
+def _sized_at(data: bytes, at: int) -> tuple[bytes, int]:
     """What stands at a place with its size before it, and where the next thing begins."""
-    end = at + 1 + octets[at]
-    if end > len(octets):
+    end = at + 1 + data[at]
+    if end > len(data):
         raise IndexError("it ends too early")
-    return octets[at + 1 : end], end
+    return data[at + 1 : end], end

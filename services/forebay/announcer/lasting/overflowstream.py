@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import structlog
 
 from forebay.announcer.announce import Event
-from forebay.announcer.lasting.digest import NO_DIGEST, digest_of
+from forebay.announcer.lasting.digest import NO_DIGEST, spec_digest
 from forebay.announcer.lasting.jobcodec import Times, decode, encode
 from forebay.spill import Kind, SpillFullError
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 OWNER = "overflow"
 BATCH = 1000
 """Most jobs that are written, or read, at once."""
-MOST_PUT = 10_000
+MAX_UNWRITTEN = 10_000
 """Most jobs that are not written yet; a job is some 1000 octets of memory."""
 REFILL = 10
 """What part of the queue must be free before more is read: a tenth, so that reading is worth its while."""
@@ -33,7 +33,7 @@ REFILL = 10
 log = structlog.stdlib.get_logger(__name__)
 
 
-class _Returned(NamedTuple):
+class _FetchedJob(NamedTuple):
     job: Job
     entry: bytes
     """Its id in the stream."""
@@ -57,28 +57,28 @@ class OverflowStream:
         self._epoch = 0
         self._clock = clock
         self._signal = signal
-        self._list = WaitingList(dispatcher.settings.schedule_size)
-        self._put: deque[Job] = deque()
+        self._index = OverflowIndex(dispatcher.settings.schedule_size)
+        self._unwritten: deque[Job] = deque()
         # As of the last answer of Redis: it is asked at each announce.
         self._stored = 0
-        self._read: deque[_Returned] = deque()
-        self._done: list[bytes] = []
+        self._fetched: deque[_FetchedJob] = deque()
+        self._unacknowledged: list[bytes] = []
 
     @property
     def is_open(self) -> bool:
         """Whether it takes jobs now."""
-        room = len(self._put) < MOST_PUT
-        return self.enabled and self.usable and room and self._spill.available and not self._spill.full
+        has_space = len(self._unwritten) < MAX_UNWRITTEN
+        return self.enabled and self.usable and has_space and self._spill.available and not self._spill.full
 
     @property
     def is_empty(self) -> bool:
         """Whether none waits."""
-        return not (self._put or self._stored or self._read)
+        return not (self._unwritten or self._stored or self._fetched)
 
     @property
-    def unsettled(self) -> bool:
+    def has_unsynced(self) -> bool:
         """Whether a restart would lose jobs, or bring back once more what was brought back already."""
-        return bool(self._done or self._put)
+        return bool(self._unacknowledged or self._unwritten)
 
     @property
     def tenure(self) -> Tenure:
@@ -87,32 +87,32 @@ class OverflowStream:
 
     def __len__(self) -> int:
         """Jobs that wait, and that Redis has confirmed: those just put may yet be lost."""
-        return self._stored + len(self._read)
+        return self._stored + len(self._fetched)
 
     def put(self, job: Job) -> None:
         """Let a job wait, unless the same is known to wait here already."""
-        if self._list.add(job):
-            self._put.append(job)
+        if self._index.add(job):
+            self._unwritten.append(job)
             self._signal()
 
     def stopped(self, info_hash: bytes, peer_id: bytes, now: float) -> None:
         """A client has stopped: what it has waiting here is not to be sent."""
-        self._list.stop(info_hash, peer_id, now)
+        self._index.stop(info_hash, peer_id, now)
 
     async def load(self) -> None:
         """Take the stream over. Raises `SpillError`, as all that follows."""
         await self._spool.load()
         if self._spool.epoch != self._epoch:
             self._epoch = self._spool.epoch
-            self._list.forget_jobs()
+            self._index.forget_jobs()
         # What had been read is read again, since the checkpoint has not passed it.
-        self._read.clear()
-        self._done.clear()
+        self._fetched.clear()
+        self._unacknowledged.clear()
         self._count()
 
-    async def round(self) -> None:
+    async def exchange(self) -> None:
         """Bring back what finds room, and write what was put. What was brought back before is safe by now."""
-        self._list.most = self._dispatcher.settings.schedule_size
+        self._index.capacity = self._dispatcher.settings.schedule_size
         await self._acknowledge()
         self._count()
         self._requeue()
@@ -120,50 +120,50 @@ class OverflowStream:
             await self._fetch()
             self._requeue()
         if self.is_empty:
-            self._list.clear()
-        for _ in range(0, len(self._put), BATCH):
+            self._index.clear()
+        for _ in range(0, len(self._unwritten), BATCH):
             await self._store()
 
     async def flush(self) -> None:
         """Write what was put, and how far the stream is settled, before the end."""
-        while self._put:
+        while self._unwritten:
             await self._store()
         await self._acknowledge()
         await self._spool.release()
 
     async def _acknowledge(self) -> None:
-        if self._done:
-            done, self._done = self._done, []
+        if self._unacknowledged:
+            done, self._unacknowledged = self._unacknowledged, []
             self._spool.ack(done)
             await self._spool.checkpoint()
 
     def _requeue(self) -> None:
         """Queue what was read, and, when nothing is stored before it, what was put."""
         now, woken = self._clock.monotonic(), False
-        while self._read and self._bring_back(self._read[0].job, now):
-            self._done.append(self._read.popleft().entry)
+        while self._fetched and self._requeue_job(self._fetched[0].job, now):
+            self._unacknowledged.append(self._fetched.popleft().entry)
             woken = True
-        while not self._read and not self._stored and self._put and self._bring_back(self._put[0], now):
-            self._put.popleft()
+        while not self._fetched and not self._stored and self._unwritten and self._requeue_job(self._unwritten[0], now):
+            self._unwritten.popleft()
             woken = True
         if woken:
             self._dispatcher.wake()
 
-    def _bring_back(self, job: Job, now: float) -> bool:
-        if not self._dispatcher.jobs.queue.room:
+    def _requeue_job(self, job: Job, now: float) -> bool:
+        if not self._dispatcher.jobs.queue.free_slots:
             return False
-        if self._list.remove(job):
-            return self._dispatcher.bring_back(job, now)
+        if self._index.remove(job):
+            return self._dispatcher.requeue_overflow(job, now)
         self._dispatcher.jobs.counters.cancelled += 1
         return True
 
     def _wants_more(self) -> bool:
         queue = self._dispatcher.jobs.queue
-        return self._stored > 0 and not self._read and queue.room * REFILL >= queue.capacity
+        return self._stored > 0 and not self._fetched and queue.free_slots * REFILL >= queue.capacity
 
     async def _fetch(self) -> None:
         """Read on in the stream."""
-        count = min(BATCH, self._dispatcher.jobs.queue.room)
+        count = min(BATCH, self._dispatcher.jobs.queue.free_slots)
         entries = await self._spool.read(count)
         if not entries and (await self._spool.promote(0)).done:
             entries = await self._spool.read(count)
@@ -178,40 +178,40 @@ class OverflowStream:
         except ValueError as error:
             log.warning("a job in Redis is damaged, and dropped", owner=OWNER, problem=str(error))
             self._dispatcher.jobs.counters.discarded += 1
-            self._done.append(entry.id)
+            self._unacknowledged.append(entry.id)
         else:
-            self._read.append(_Returned(job, entry.id))
+            self._fetched.append(_FetchedJob(job, entry.id))
 
     async def _store(self) -> None:
         """Write some of those that were put."""
-        batch = list(islice(self._put, BATCH))
+        batch = list(islice(self._unwritten, BATCH))
         times = Times(self._clock.monotonic(), self._clock.wall())
         try:
             await self._spool.append(Kind.BACKLOG, [self._encode(job, times) for job in batch])
         except SpillFullError as error:
-            self._forget(error.appended)
+            self._mark_stored(error.appended)
             raise
-        self._forget(len(batch))
+        self._mark_stored(len(batch))
 
     def _encode(self, job: Job, times: Times) -> bytes:
         forwarder = self._dispatcher.forwarders.get(job.forwarder)
-        return encode(job, digest_of(forwarder.spec) if forwarder else NO_DIGEST, times)
+        return encode(job, spec_digest(forwarder.spec) if forwarder else NO_DIGEST, times)
 
-    def _forget(self, number: int) -> None:
+    def _mark_stored(self, number: int) -> None:
         """So many of those that were put are stored now."""
         self._count()
         for _ in range(number):
-            self._put.popleft()
+            self._unwritten.popleft()
 
     def _count(self) -> None:
         self._stored = max(0, self._spool.unread)
 
 
-class WaitingList:
-    """The newest `most` jobs and stops; one that is forgotten costs a repeat that is found out when it comes back."""
+class OverflowIndex:
+    """The newest `capacity` jobs and stops; one that is forgotten costs a repeat that is found out when it comes back."""
 
-    def __init__(self, most: int) -> None:
-        self.most = most
+    def __init__(self, capacity: int) -> None:
+        self.capacity = capacity
         self._jobs: OrderedDict[PendingKey, Job] = OrderedDict()
         self._stops: OrderedDict[tuple[bytes, bytes], float] = OrderedDict()
 
@@ -221,14 +221,14 @@ class WaitingList:
         if before is not None and before.announce.event is job.announce.event:
             return False
         self._jobs[job.pending_key] = job
-        if len(self._jobs) > self.most:
+        if len(self._jobs) > self.capacity:
             self._jobs.popitem(last=False)
         return True
 
     def stop(self, info_hash: bytes, peer_id: bytes, now: float) -> None:
         """A client has stopped."""
         self._stops[info_hash, peer_id] = now
-        if len(self._stops) > self.most:
+        if len(self._stops) > self.capacity:
             self._stops.popitem(last=False)
 
     def remove(self, job: Job) -> bool:
@@ -236,7 +236,7 @@ class WaitingList:
         self._jobs.pop(job.pending_key, None)
         announce = job.announce
         stopped = self._stops.get((announce.info_hash, announce.peer_id))
-        return stopped is None or announce.event is Event.STOPPED or job.made > stopped
+        return stopped is None or announce.event is Event.STOPPED or job.created > stopped
 
     def forget_jobs(self) -> None:
         """Redis may have lost jobs, so a client's next announce must not count as a duplicate."""

@@ -11,11 +11,11 @@ from forebay.announcer.swarms.snapshot import HEAD, MAGIC, pack_block, read_head
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from forebay.announcer.swarms.record import Record
+    from forebay.announcer.swarms.record import SwarmRecord
     from forebay.msgstore.disk import Disk, File
 
 NAME = "swarms"
-FRESH = f"{NAME}.new"
+TEMPORARY = f"{NAME}.new"
 DAMAGED = f"{NAME}.damaged"
 WINDOW = 1 << 20
 """Octets that are looked through at once for the next block."""
@@ -29,9 +29,9 @@ class SnapshotWriter:
     def __init__(self, disk: Disk) -> None:
         """Raises `OSError`, as all that follows."""
         self._disk = disk
-        if disk.exists(FRESH):
-            disk.unlink(FRESH)
-        self._file = disk.create(FRESH)
+        if disk.exists(TEMPORARY):
+            disk.unlink(TEMPORARY)
+        self._file = disk.create(TEMPORARY)
 
     def write(self, block: bytes) -> None:
         """Write one more block."""
@@ -42,7 +42,7 @@ class SnapshotWriter:
         self._file.append([pack_block(b"", 0.0)])
         self._file.datasync()
         self._file.close()
-        self._disk.rename(FRESH, NAME)
+        self._disk.rename(TEMPORARY, NAME)
         self._disk.sync_folder()
 
     def abandon(self) -> None:
@@ -61,7 +61,7 @@ class SnapshotReader:
         self.damage = ""
         """What was found wrong, once all is read."""
 
-    def swarms(self) -> Iterator[tuple[bytes, Record]]:
+    def swarms(self) -> Iterator[tuple[bytes, SwarmRecord]]:
         """All swarms, as far as they can be read. Raises `OSError`."""
         if not self._disk.exists(NAME):
             return
@@ -74,17 +74,17 @@ class SnapshotReader:
             self._disk.rename(NAME, DAMAGED)
             self._disk.sync_folder()
 
-    def _swarms(self, file: File) -> Iterator[tuple[bytes, Record]]:
+    def _swarms(self, file: File) -> Iterator[tuple[bytes, SwarmRecord]]:
         at, size, complete = 0, file.size(), False
         while at < size:
             block = read_head(file.pread(HEAD.size, at))
-            body = file.pread(min(block.octets, size), at + HEAD.size) if block else b""
+            body = file.pread(min(block.size, size), at + HEAD.size) if block else b""
             swarms = unpack_block(block, body, self._now, self._wall) if block else None
             if block is None or swarms is None:
                 self._note(f"a block near octet {at} cannot be read")
                 at = _next_block(file, at + 1)
                 continue
-            at += HEAD.size + block.octets
+            at += HEAD.size + block.size
             complete = True
             try:
                 for swarm in swarms:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 SLICE = 0.001
 """Seconds of packing after which clients have their turn."""
-REST = 4
+IDLE_FACTOR = 4
 """Times as long clients have the machine then."""
 BLOCK = 1 << 18
 """Octets that are written at once, about."""
@@ -28,17 +28,17 @@ BLOCK = 1 << 18
 log = structlog.stdlib.get_logger(__name__)
 
 
-class SwarmKeeper:
+class SwarmStore:
     """One for a table of swarms. Peers that other trackers told of are not kept: those are asked again."""
 
-    def __init__(self, table: SwarmTable, folder: Path, interval: float, clock: Clock) -> None:
+    def __init__(self, table: SwarmTable, directory: Path, interval: float, clock: Clock) -> None:
         self.interval = interval
         """Seconds from one snapshot to the next; may be changed at any time."""
         self.problem = ""
         """Why the last snapshot could not be written; empty when it was."""
         self._table = table
-        self._disk = RealDisk(folder)
-        self._path = folder / NAME
+        self._disk = RealDisk(directory)
+        self._path = directory / NAME
         self._clock = clock
         self._lock = asyncio.Lock()
 
@@ -64,7 +64,7 @@ class SwarmKeeper:
         """Write a snapshot each interval, a little at a time."""
         while True:
             await self._clock.sleep(self.interval)
-            await self._save(REST)
+            await self._save(IDLE_FACTOR)
 
     async def save(self) -> None:
         """Write a snapshot now, as fast as it goes; clients have a turn now and then all the same."""
@@ -74,10 +74,10 @@ class SwarmKeeper:
     def _offset(self) -> float:
         return self._clock.wall() - self._clock.monotonic()
 
-    async def _save(self, rest: float) -> None:
+    async def _save(self, idle_factor: float) -> None:
         async with self._lock:
             try:
-                await self._write(rest)
+                await self._write(idle_factor)
             except OSError as error:
                 if not self.problem:
                     log.error("no snapshot of swarms could be written", path=str(self._path), problem=str(error))
@@ -85,13 +85,13 @@ class SwarmKeeper:
             else:
                 self.problem = ""
 
-    async def _write(self, rest: float) -> None:
+    async def _write(self, idle_factor: float) -> None:
         writer = await asyncio.to_thread(SnapshotWriter, self._disk)
         try:
             for block in self._blocks():
                 if block:
                     await asyncio.to_thread(writer.write, block)
-                await self._clock.sleep(SLICE * rest)
+                await self._clock.sleep(SLICE * idle_factor)
             await asyncio.to_thread(writer.finish)
         except BaseException:
             writer.abandon()

@@ -11,9 +11,9 @@ from array import array
 from itertools import islice
 from typing import TYPE_CHECKING
 
-from forebay.announcer.swarms.record import Lineup
+from forebay.announcer.swarms.record import PeerRecords
 from forebay.announcer.swarms.sampling import draw
-from forebay.announcer.swarms.swarm_stats import Candidate
+from forebay.announcer.swarms.swarm_stats import PeerInfo
 
 if TYPE_CHECKING:
     from forebay.announcer.swarms.sampling import Random
@@ -24,7 +24,7 @@ PORT = 2
 """Octets of a port, which stand behind those of the address."""
 
 
-class Census:
+class PeerCounter:
     """How many peers there are in all lists that share it."""
 
     __slots__ = ("peers",)
@@ -36,18 +36,28 @@ class Census:
 class PeerList:
     """Endpoints are 6 or 18 octets; a client is its peer id with its key behind it. Times are monotonic seconds."""
 
-    __slots__ = ("_census", "_clients", "_homes", "_octets", "_paused", "_places", "_seen", "_width", "seeders")
+    __slots__ = (
+        "_client_endpoints",
+        "_clients",
+        "_counter",
+        "_endpoints",
+        "_indexes",
+        "_paused",
+        "_seen",
+        "_width",
+        "seeders",
+    )
 
-    def __init__(self, width: int, census: Census) -> None:
-        """`width`: the octets of an endpoint; `census`: counts the peers of many lists."""
+    def __init__(self, width: int, counter: PeerCounter) -> None:
+        """`width`: the octets of an endpoint; `counter`: counts the peers of many lists."""
         self.seeders = 0
-        self._census = census
+        self._counter = counter
         self._width = width
-        self._octets = bytearray()
+        self._endpoints = bytearray()
         self._clients: list[bytes] = []
         self._seen = array("d")
-        self._places: dict[bytes, int] = {}
-        self._homes: dict[bytes, bytes] = {}
+        self._indexes: dict[bytes, int] = {}
+        self._client_endpoints: dict[bytes, bytes] = {}
         self._paused: set[bytes] | None = None
 
     def __len__(self) -> int:
@@ -59,7 +69,7 @@ class PeerList:
         return len(self._paused) if self._paused else 0
 
     def __contains__(self, endpoint: bytes) -> bool:
-        return endpoint in self._places
+        return endpoint in self._indexes
 
     def find(self, endpoint: bytes, client: bytes) -> int:
         """The place of a client's peer, under this endpoint or the one that it had before; -1 when there is none.
@@ -67,126 +77,126 @@ class PeerList:
         An old one is taken for its own only when the address is the same, or the client shows the key that it had:
         peer ids are no secret.
         """
-        place = self._places.get(endpoint, -1)
-        if place >= 0 or (home := self._homes.get(client)) is None:
-            return place
-        its_own = len(client) > PEER_ID or home[:-PORT] == endpoint[:-PORT]
-        return self._places[home] if its_own else -1
+        index = self._indexes.get(endpoint, -1)
+        if index >= 0 or (previous := self._client_endpoints.get(client)) is None:
+            return index
+        same_client = len(client) > PEER_ID or previous[:-PORT] == endpoint[:-PORT]
+        return self._indexes[previous] if same_client else -1
 
-    def is_seeder(self, place: int) -> bool:
+    def is_seeder(self, index: int) -> bool:
         """Whether the peer at this place has it all."""
-        return place < self.seeders
+        return index < self.seeders
 
-    def is_client(self, place: int, peer_id: bytes) -> bool:
+    def is_client(self, index: int, peer_id: bytes) -> bool:
         """Whether the peer at this place has this peer id."""
-        return self._clients[place].startswith(peer_id)
+        return self._clients[index].startswith(peer_id)
 
     def put(self, endpoint: bytes, client: bytes, seeder: bool, paused: bool, now: float) -> int:
         """A peer is there, or still there; its place, which holds until the next change. `paused`: a partial seed."""
-        place = self._places.get(endpoint, -1)
-        if place < 0:
-            place = self._enter(endpoint, client)
-        elif self._clients[place] != client:
-            self._rename(place, endpoint, client)
-        self._seen[place] = now
+        index = self._indexes.get(endpoint, -1)
+        if index < 0:
+            index = self._insert(endpoint, client)
+        elif self._clients[index] != client:
+            self._replace_client(index, endpoint, client)
+        self._seen[index] = now
         if paused or self._paused:
             self._pause(endpoint, paused)
-        return place if (place < self.seeders) == seeder else self._turn(place)
+        return index if (index < self.seeders) == seeder else self._toggle_seeder(index)
 
-    def remove(self, place: int) -> None:
+    def remove(self, index: int) -> None:
         """A peer is gone; the last takes its place."""
-        if place < self.seeders:
-            place = self._turn(place)
+        if index < self.seeders:
+            index = self._toggle_seeder(index)
         last = len(self._clients) - 1
-        self._swap(place, last)
+        self._swap(index, last)
         endpoint, client = self._endpoint(last), self._clients.pop()
         self._seen.pop()
-        del self._octets[-self._width :]
-        del self._places[endpoint]
-        self._census.peers -= 1
-        self._leave_home(client, endpoint)
+        del self._endpoints[-self._width :]
+        del self._indexes[endpoint]
+        self._counter.peers -= 1
+        self._forget_client(client, endpoint)
         self._pause(endpoint, False)
 
-    def expire(self, before: float, most: int) -> bool:
+    def expire(self, before: float, limit: int) -> bool:
         """Remove at most so many that were last seen before a time; whether none is left of them."""
         if not self._seen or min(self._seen) >= before:
             return True
-        old = (self._endpoint(place) for place, seen in enumerate(self._seen) if seen < before)
-        gone = list(islice(old, most))
-        for endpoint in gone:
-            self.remove(self._places[endpoint])
-        return len(gone) < most
+        old = (self._endpoint(index) for index, seen in enumerate(self._seen) if seen < before)
+        expired = list(islice(old, limit))
+        for endpoint in expired:
+            self.remove(self._indexes[endpoint])
+        return len(expired) < limit
 
-    def compact(self, count: int, place: int, seeder: bool, random: Random) -> bytes:
+    def compact(self, count: int, index: int, seeder: bool, random: Random) -> bytes:
         """So many endpoints for the peer at this place, -1 for one that is none of them; no seeders for a seeder."""
-        spans = draw(self.seeders if seeder else 0, len(self._clients), place, count, random)
-        octets, width = self._octets, self._width
+        spans = draw(self.seeders if seeder else 0, len(self._clients), index, count, random)
+        packed, width = self._endpoints, self._width
         if len(spans) == 1:
             start, stop = spans[0]
-            return bytes(octets[start * width : stop * width])
-        return b"".join([octets[start * width : stop * width] for start, stop in spans])
+            return bytes(packed[start * width : stop * width])
+        return b"".join([packed[start * width : stop * width] for start, stop in spans])
 
-    def candidates(self, count: int, place: int, seeder: bool, random: Random) -> list[Candidate]:
+    def peer_infos(self, count: int, index: int, seeder: bool, random: Random) -> list[PeerInfo]:
         """The same with the peers' ids."""
-        spans = draw(self.seeders if seeder else 0, len(self._clients), place, count, random)
+        spans = draw(self.seeders if seeder else 0, len(self._clients), index, count, random)
         return [
-            Candidate(self._endpoint(place), self._clients[place][:PEER_ID])
+            PeerInfo(self._endpoint(index), self._clients[index][:PEER_ID])
             for start, stop in spans
-            for place in range(start, stop)
+            for index in range(start, stop)
         ]
 
-    def lineup(self) -> Lineup:
+    def peer_records(self) -> PeerRecords:
         """All of them, copied."""
         paused = frozenset(self._paused or ())
-        return Lineup(bytes(self._octets), self._clients.copy(), self._seen[:], self.seeders, paused)
+        return PeerRecords(bytes(self._endpoints), self._clients.copy(), self._seen[:], self.seeders, paused)
 
-    def fill(self, lineup: Lineup) -> None:
+    def fill(self, peer_records: PeerRecords) -> None:
         """Take all of these, nobody having been here."""
-        octets, clients, width = lineup.octets, lineup.clients, self._width
-        endpoints = [octets[at : at + width] for at in range(0, len(octets), width)]
-        self._octets, self._clients, self._seen = bytearray(octets), clients, lineup.seen
-        self._places = {endpoint: place for place, endpoint in enumerate(endpoints)}
-        self._homes = dict(zip(clients, endpoints, strict=True))
-        self._paused = set(lineup.paused & self._places.keys()) or None
-        self.seeders = lineup.seeders
-        self._census.peers += len(clients)
+        packed, clients, width = peer_records.packed, peer_records.clients, self._width
+        endpoints = [packed[at : at + width] for at in range(0, len(packed), width)]
+        self._endpoints, self._clients, self._seen = bytearray(packed), clients, peer_records.seen
+        self._indexes = {endpoint: index for index, endpoint in enumerate(endpoints)}
+        self._client_endpoints = dict(zip(clients, endpoints, strict=True))
+        self._paused = set(peer_records.paused & self._indexes.keys()) or None
+        self.seeders = peer_records.seeders
+        self._counter.peers += len(clients)
 
-    def _endpoint(self, place: int) -> bytes:
-        start = place * self._width
-        return bytes(self._octets[start : start + self._width])
+    def _endpoint(self, index: int) -> bytes:
+        start = index * self._width
+        return bytes(self._endpoints[start : start + self._width])
 
-    def _enter(self, endpoint: bytes, client: bytes) -> int:
-        place = self.find(endpoint, client)
-        if place >= 0:
-            self._move(place, endpoint, client)
-            return place
-        self._octets += endpoint
+    def _insert(self, endpoint: bytes, client: bytes) -> int:
+        index = self.find(endpoint, client)
+        if index >= 0:
+            self._move(index, endpoint, client)
+            return index
+        self._endpoints += endpoint
         self._clients.append(client)
         self._seen.append(0.0)
-        self._places[endpoint] = place = len(self._clients) - 1
-        self._homes[client] = endpoint
-        self._census.peers += 1
-        return place
+        self._indexes[endpoint] = index = len(self._clients) - 1
+        self._client_endpoints[client] = endpoint
+        self._counter.peers += 1
+        return index
 
-    def _move(self, place: int, endpoint: bytes, client: bytes) -> None:
+    def _move(self, index: int, endpoint: bytes, client: bytes) -> None:
         """A client has another endpoint than before."""
-        old = self._homes[client]
+        old = self._client_endpoints[client]
         self._pause(old, False)
-        del self._places[old]
-        self._places[endpoint] = place
-        self._homes[client] = endpoint
-        self._octets[place * self._width : (place + 1) * self._width] = endpoint
+        del self._indexes[old]
+        self._indexes[endpoint] = index
+        self._client_endpoints[client] = endpoint
+        self._endpoints[index * self._width : (index + 1) * self._width] = endpoint
 
-    def _rename(self, place: int, endpoint: bytes, client: bytes) -> None:
+    def _replace_client(self, index: int, endpoint: bytes, client: bytes) -> None:
         """Another client has this endpoint now: the same one started anew, as a rule."""
-        self._leave_home(self._clients[place], endpoint)
-        self._clients[place] = client
-        self._homes[client] = endpoint
+        self._forget_client(self._clients[index], endpoint)
+        self._clients[index] = client
+        self._client_endpoints[client] = endpoint
 
-    def _leave_home(self, client: bytes, endpoint: bytes) -> None:
+    def _forget_client(self, client: bytes, endpoint: bytes) -> None:
         # It may have been seen elsewhere since, without having moved.
-        if self._homes.get(client) == endpoint:
-            del self._homes[client]
+        if self._client_endpoints.get(client) == endpoint:
+            del self._client_endpoints[client]
 
     def _pause(self, endpoint: bytes, paused: bool) -> None:
         if paused:
@@ -195,23 +205,23 @@ class PeerList:
         elif self._paused:
             self._paused.discard(endpoint)
 
-    def _turn(self, place: int) -> int:
+    def _toggle_seeder(self, index: int) -> int:
         """A seeder is one no more, or another has become one: it crosses the border; its new place."""
-        if place < self.seeders:
+        if index < self.seeders:
             self.seeders -= 1
-            border = self.seeders
+            boundary = self.seeders
         else:
-            border = self.seeders
+            boundary = self.seeders
             self.seeders += 1
-        self._swap(place, border)
-        return border
+        self._swap(index, boundary)
+        return boundary
 
     def _swap(self, one: int, other: int) -> None:
         if one == other:
             return
         first, second = self._endpoint(one), self._endpoint(other)
-        width, octets, clients, seen = self._width, self._octets, self._clients, self._seen
-        octets[one * width : (one + 1) * width], octets[other * width : (other + 1) * width] = second, first
+        width, packed, clients, seen = self._width, self._endpoints, self._clients, self._seen
+        packed[one * width : (one + 1) * width], packed[other * width : (other + 1) * width] = second, first
         clients[one], clients[other] = clients[other], clients[one]
         seen[one], seen[other] = seen[other], seen[one]
-        self._places[first], self._places[second] = other, one
+        self._indexes[first], self._indexes[second] = other, one

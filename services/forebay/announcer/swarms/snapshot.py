@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from google_crc32c import extend, value
 
-from forebay.announcer.swarms.record import EMPTY, Lineup, Record
+from forebay.announcer.swarms.record import EMPTY, PeerRecords, SwarmRecord
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -29,36 +29,36 @@ MAGIC = b"FBsw"
 HEAD = Struct("<4sHHII")
 _CLOCK = Struct("<d")
 _SWARM = Struct("<20sIII")
-_LINEUP = Struct("<II")
+_PEERS = Struct("<II")
 _WIDTHS = (6, 18)
-_MOST = 0xFFFF_FFFF
+_MAX_COUNT = 0xFFFF_FFFF
 
 
-class Block(NamedTuple):
+class BlockHeader(NamedTuple):
     """The head of a block."""
 
-    octets: int
+    size: int
     """What follows it."""
     checksum: int
 
 
-class _Shift(NamedTuple):
+class _ClockShift(NamedTuple):
     """From the monotonic clock of one process to that of another."""
 
     now: float
     seconds: float
 
-    def of(self, times: array[float]) -> array[float]:
+    def apply(self, times: array[float]) -> array[float]:
         """The times by the new clock. What lies in the future, the wall clock having been set back, is now."""
         now, seconds = self
         return array("d", [min(time + seconds, now) for time in times])
 
 
-def pack_swarm(info_hash: bytes, record: Record) -> bytes:
+def pack_swarm(info_hash: bytes, record: SwarmRecord) -> bytes:
     """The octets of a swarm."""
-    v4, v6 = record.lineups
-    head = _SWARM.pack(info_hash, min(record.downloaded, _MOST), len(v4.seen), len(v6.seen))
-    return b"".join([head, *_lineup(v4), *_lineup(v6)])
+    v4, v6 = record.families
+    head = _SWARM.pack(info_hash, min(record.downloaded, _MAX_COUNT), len(v4.seen), len(v6.seen))
+    return b"".join([head, *_pack_peers(v4), *_pack_peers(v6)])
 
 
 def pack_block(swarms: bytes, clock: float) -> bytes:
@@ -68,66 +68,68 @@ def pack_block(swarms: bytes, clock: float) -> bytes:
     return HEAD.pack(MAGIC, VERSION, 0, len(swarms), extend(value(head), body)) + body
 
 
-def read_head(octets: bytes) -> Block | None:
+def read_head(packed: bytes) -> BlockHeader | None:
     """The head of a block; None when it is none that this release reads."""
-    if len(octets) < HEAD.size:
+    if len(packed) < HEAD.size:
         return None
-    magic, version, _, size, checksum = HEAD.unpack_from(octets)
-    return Block(_CLOCK.size + size, checksum) if magic == MAGIC and version == VERSION else None
+    magic, version, _, size, checksum = HEAD.unpack_from(packed)
+    return BlockHeader(_CLOCK.size + size, checksum) if magic == MAGIC and version == VERSION else None
 
 
-def unpack_block(block: Block, body: bytes, now: float, wall: float) -> Iterator[tuple[bytes, Record]] | None:
+def unpack_block(
+    block: BlockHeader, body: bytes, now: float, wall: float
+) -> Iterator[tuple[bytes, SwarmRecord]] | None:
     """Info hashes and swarms of a block, as seen at `now`, by the monotonic clock of this process; None: it is damaged.
 
     The iterator raises `ValueError` for a block that is sound and makes no sense.
     """
-    head = HEAD.pack(MAGIC, VERSION, 0, block.octets - _CLOCK.size, 0)
-    if len(body) != block.octets or extend(value(head), body) != block.checksum:
+    head = HEAD.pack(MAGIC, VERSION, 0, block.size - _CLOCK.size, 0)
+    if len(body) != block.size or extend(value(head), body) != block.checksum:
         return None
     return _swarms(body, now, wall)
 
 
-def _swarms(body: bytes, now: float, wall: float) -> Iterator[tuple[bytes, Record]]:
+def _swarms(body: bytes, now: float, wall: float) -> Iterator[tuple[bytes, SwarmRecord]]:
     (clock,) = _CLOCK.unpack_from(body)
     at = _CLOCK.size
     try:
         while at < len(body):
             info_hash, downloaded, *counts = _SWARM.unpack_from(body, at)
             at += _SWARM.size
-            lineups = []
+            families = []
             for width, count in zip(_WIDTHS, counts, strict=True):
-                lineup, at = _read_lineup(body, at, width, count, _Shift(now, clock + now - wall))
-                lineups.append(lineup)
+                peer_records, at = _read_peers(body, at, width, count, _ClockShift(now, clock + now - wall))
+                families.append(peer_records)
             if at > len(body):
                 raise ValueError("a swarm ends too early")
-            yield info_hash, Record(downloaded, (lineups[0], lineups[1]))
+            yield info_hash, SwarmRecord(downloaded, (families[0], families[1]))
     except error as problem:
         raise ValueError(f"a swarm ends too early: {problem}") from problem
 
 
-def _lineup(lineup: Lineup) -> list[bytes]:
-    if not lineup.clients:
+def _pack_peers(peer_records: PeerRecords) -> list[bytes]:
+    if not peer_records.clients:
         return []
     return [
-        _LINEUP.pack(lineup.seeders, len(lineup.paused)),
-        lineup.octets,
-        _little(lineup.seen).tobytes(),
-        bytes(map(len, lineup.clients)),
-        *lineup.clients,
-        *lineup.paused,
+        _PEERS.pack(peer_records.seeders, len(peer_records.paused)),
+        peer_records.packed,
+        _little(peer_records.seen).tobytes(),
+        bytes(map(len, peer_records.clients)),
+        *peer_records.clients,
+        *peer_records.paused,
     ]
 
 
-def _read_lineup(body: bytes, at: int, width: int, count: int, shift: _Shift) -> tuple[Lineup, int]:
+def _read_peers(body: bytes, at: int, width: int, count: int, shift: _ClockShift) -> tuple[PeerRecords, int]:
     """A lineup, and where it ends."""
     if not count:
         return EMPTY, at
-    seeders, paused = _LINEUP.unpack_from(body, at)
-    at += _LINEUP.size
+    seeders, paused = _PEERS.unpack_from(body, at)
+    at += _PEERS.size
     if at + count * (width + 8 + 1) + paused * width > len(body):
         # Known before it is read: numbers of no sense cost nothing.
         raise ValueError(f"a swarm of {count} peers, {paused} of them paused, ends too early")
-    octets, at = body[at : at + width * count], at + width * count
+    packed, at = body[at : at + width * count], at + width * count
     seen = array("d")
     seen.frombytes(body[at : at + 8 * count])
     at += 8 * count
@@ -136,8 +138,8 @@ def _read_lineup(body: bytes, at: int, width: int, count: int, shift: _Shift) ->
     for size in sizes:
         clients.append(body[at : at + size])
         at += size
-    rest = [body[place : place + width] for place in range(at, at + width * paused, width)]
-    return Lineup(octets, clients, shift.of(_little(seen)), seeders, frozenset(rest)), at + width * paused
+    rest = [body[index : index + width] for index in range(at, at + width * paused, width)]
+    return PeerRecords(packed, clients, shift.apply(_little(seen)), seeders, frozenset(rest)), at + width * paused
 
 
 def _little(times: array[float]) -> array[float]:

@@ -3,7 +3,7 @@
 from typing import NamedTuple
 
 
-class Figures(NamedTuple):
+class SwarmStats(NamedTuple):
     """The sizes of a swarm."""
 
     complete: int
@@ -16,7 +16,7 @@ class Figures(NamedTuple):
     """Those of them that want it still: partial seeds are left out (BEP 21)."""
 
 
-class Candidate(NamedTuple):
+class PeerInfo(NamedTuple):
     """A peer that is told by more than its octets."""
 
     endpoint: bytes
@@ -25,5 +25,5 @@ class Candidate(NamedTuple):
     """20 octets; empty: unknown, since another tracker told of the peer."""
 
 
-NOBODY = Figures(0, 0, 0, 0)
+EMPTY_STATS = SwarmStats(0, 0, 0, 0)
 """Of a torrent that nobody has announced."""

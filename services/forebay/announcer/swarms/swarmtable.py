@@ -8,21 +8,21 @@ from typing import TYPE_CHECKING
 
 from forebay.announcer.announce import STOPPED
 from forebay.announcer.errors import TableFullError
-from forebay.announcer.swarms.peerlist import Census
+from forebay.announcer.swarms.peerlist import PeerCounter
 from forebay.announcer.swarms.swarm import Swarm
-from forebay.announcer.swarms.swarm_stats import NOBODY, Figures
+from forebay.announcer.swarms.swarm_stats import EMPTY_STATS, SwarmStats
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from forebay.announcer.announce import Announce
-    from forebay.announcer.swarms.record import Record
+    from forebay.announcer.swarms.record import SwarmRecord
     from forebay.announcer.swarms.sampling import Random
-    from forebay.announcer.swarms.upstream_peer_cache import News
+    from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
 
-ROUND = 60
+CALLS_PER_SCAN = 60
 """Calls of `expire` in which every swarm is looked at once, unless very many peers are to go."""
-AT_ONCE = 2000
+EXPIRY_BATCH = 2000
 """Peers that a call removes, about: it takes some 15 ms, and clients wait so long."""
 
 
@@ -32,9 +32,9 @@ class SwarmLimits:
 
     peer_age: float = 10_800.0
     """Seconds after which a client that has not announced again is forgotten."""
-    most_peers: int = 1_000_000
+    max_peers: int = 1_000_000
     """Peers of all swarms; some 300 octets each."""
-    most_swarms: int = 250_000
+    max_swarms: int = 250_000
     """Swarms; some 1500 octets each, besides their peers."""
 
 
@@ -44,10 +44,10 @@ class SwarmTable:
     def __init__(self, limits: SwarmLimits, random: Random) -> None:
         self.limits = limits
         self.random = random
-        self._census = Census()
+        self._counter = PeerCounter()
         self._swarms: dict[bytes, Swarm] = {}
-        self._due: list[bytes] = []
-        self._share = 0
+        self._unscanned: list[bytes] = []
+        self._batch_size = 0
 
     def __len__(self) -> int:
         return len(self._swarms)
@@ -55,7 +55,7 @@ class SwarmTable:
     @property
     def peers(self) -> int:
         """Peers of all swarms."""
-        return self._census.peers
+        return self._counter.peers
 
     def __iter__(self) -> Iterator[tuple[bytes, Swarm]]:
         return iter(self._swarms.items())
@@ -68,21 +68,21 @@ class SwarmTable:
         """The swarm of a torrent; None when it is not known."""
         return self._swarms.get(info_hash)
 
-    def record(self, info_hash: bytes) -> Record | None:
+    def record(self, info_hash: bytes) -> SwarmRecord | None:
         """All peers of a swarm, copied; None when it is not known."""
         swarm = self._swarms.get(info_hash)
         return None if swarm is None else swarm.record()
 
-    def restore(self, info_hash: bytes, record: Record, now: float) -> int:
+    def restore(self, info_hash: bytes, record: SwarmRecord, now: float) -> int:
         """Bring a swarm back without the peers that are too old; how many are there.
 
         One that is known, or finds no room, is left out.
         """
         record = record.since(now - self.limits.peer_age)
-        too_many = self.peers + record.peers > self.limits.most_peers or len(self) >= self.limits.most_swarms
+        too_many = self.peers + record.peers > self.limits.max_peers or len(self) >= self.limits.max_swarms
         if not record.peers or too_many or info_hash in self._swarms:
             return 0
-        self._found(info_hash).fill(record)
+        self._create(info_hash).fill(record)
         return record.peers
 
     def knows(self, announce: Announce) -> bool:
@@ -98,40 +98,40 @@ class SwarmTable:
         swarm = self._swarms.get(announce.info_hash)
         if announce.event is STOPPED:
             return self._stop(swarm, announce), -1
-        if self._census.peers >= self.limits.most_peers:
-            self._check_room(swarm, announce)
+        if self._counter.peers >= self.limits.max_peers:
+            self._check_capacity(swarm, announce)
         if swarm is None:
-            swarm = self._found(announce.info_hash)
+            swarm = self._create(announce.info_hash)
         return swarm, swarm.put(announce, now)
 
-    def figures(self, info_hash: bytes) -> Figures:
+    def stats(self, info_hash: bytes) -> SwarmStats:
         """The sizes of a swarm; zeros for one that is not known."""
         swarm = self._swarms.get(info_hash)
-        return swarm.figures() if swarm is not None else NOBODY
+        return swarm.stats() if swarm is not None else EMPTY_STATS
 
-    def hear(self, info_hash: bytes, news: News, now: float) -> None:
+    def add_upstream_peers(self, info_hash: bytes, generation: CacheGeneration, now: float) -> None:
         """Another tracker told of a swarm; it is of use while somebody announces it here."""
         swarm = self._swarms.get(info_hash)
         if swarm is not None:
-            swarm.hear(news, now)
+            swarm.add_upstream_peers(generation, now)
 
     def expire(self, now: float) -> None:
         """Look at a part of the swarms: remove peers of old, and swarms without any.
 
         Whoever calls it once a second gives every swarm its turn within a minute or so.
         """
-        if not self._due:
-            self._due = list(self._swarms)
-            self._share = math.ceil(len(self._due) / ROUND)
-        end, enough = len(self._due) - self._share, self.peers - AT_ONCE
-        while self._due and len(self._due) > end and self.peers > enough:
-            if self._sweep(self._due[-1], now):
-                self._due.pop()
+        if not self._unscanned:
+            self._unscanned = list(self._swarms)
+            self._batch_size = math.ceil(len(self._unscanned) / CALLS_PER_SCAN)
+        end, enough = len(self._unscanned) - self._batch_size, self.peers - EXPIRY_BATCH
+        while self._unscanned and len(self._unscanned) > end and self.peers > enough:
+            if self._sweep(self._unscanned[-1], now):
+                self._unscanned.pop()
 
     def _sweep(self, info_hash: bytes, now: float) -> bool:
         """Look at a swarm; whether it need not be looked at again."""
         swarm = self._swarms[info_hash]
-        done = swarm.expire(now - self.limits.peer_age, AT_ONCE, now)
+        done = swarm.expire(now - self.limits.peer_age, EXPIRY_BATCH, now)
         if len(swarm):
             return done
         del self._swarms[info_hash]
@@ -139,16 +139,16 @@ class SwarmTable:
 
     def _stop(self, swarm: Swarm | None, announce: Announce) -> Swarm:
         if swarm is None:
-            return Swarm(self._census)
+            return Swarm(self._counter)
         swarm.remove(announce)
         return swarm
 
-    def _check_room(self, swarm: Swarm | None, announce: Announce) -> None:
+    def _check_capacity(self, swarm: Swarm | None, announce: Announce) -> None:
         if swarm is None or not swarm.knows(announce):
             raise TableFullError("the tracker is full", self.limits.peer_age / 10)
 
-    def _found(self, info_hash: bytes) -> Swarm:
-        if len(self._swarms) >= self.limits.most_swarms:
+    def _create(self, info_hash: bytes) -> Swarm:
+        if len(self._swarms) >= self.limits.max_swarms:
             raise TableFullError("the tracker is full", self.limits.peer_age / 10)
-        swarm = self._swarms[info_hash] = Swarm(self._census)
+        swarm = self._swarms[info_hash] = Swarm(self._counter)
         return swarm

@@ -17,11 +17,11 @@ if TYPE_CHECKING:
 
 LIFETIME = 3600.0
 """Seconds; few trackers let a client wait longer from one announce to the next."""
-MOST = 100
+MAX_PEERS = 100
 """Peers of a generation and family; with more, the answers of upstream trackers would fill the memory."""
 
 
-class News(NamedTuple):
+class CacheGeneration(NamedTuple):
     """What was told within some time."""
 
     peers: bytes = b""
@@ -34,79 +34,83 @@ class News(NamedTuple):
     """Leechers."""
 
 
-NONE = News()
+EMPTY_GENERATION = CacheGeneration()
 
 
-class Outside:
+class UpstreamPeerCache:
     """No endpoint is in it twice. Times are monotonic seconds."""
 
-    __slots__ = ("_born", "_old", "_young")
+    __slots__ = ("_current", "_previous", "_rotated_at")
 
     def __init__(self, now: float) -> None:
-        self._old = self._young = NONE
-        self._born = now
+        self._previous = self._current = EMPTY_GENERATION
+        self._rotated_at = now
 
     def __len__(self) -> int:
         """How many peers there are."""
-        return sum(len(each.peers) // 6 + len(each.peers6) // 18 for each in (self._old, self._young))
+        return sum(len(each.peers) // 6 + len(each.peers6) // 18 for each in (self._previous, self._current))
 
     @property
     def complete(self) -> int:
         """Seeders."""
-        return max(self._old.complete, self._young.complete)
+        return max(self._previous.complete, self._current.complete)
 
     @property
     def incomplete(self) -> int:
         """Leechers."""
-        return max(self._old.incomplete, self._young.incomplete)
+        return max(self._previous.incomplete, self._current.incomplete)
 
-    def hear(self, news: News, is_insider: Callable[[bytes], bool], now: float) -> None:
+    def add_upstream_peers(self, generation: CacheGeneration, is_local: Callable[[bytes], bool], now: float) -> None:
         """Another tracker told of these peers; those that announce here themselves are left out."""
-        self.is_over(now)
-        told, told6 = _others(news.peers, 6, is_insider), _others(news.peers6, 18, is_insider)
-        old, young = self._old, self._young
+        self.expire(now)
+        remote, remote6 = _remote_only(generation.peers, 6, is_local), _remote_only(generation.peers6, 18, is_local)
+        previous, current = self._previous, self._current
         # The latest come first: those that find no room are the ones of long ago.
-        peers = (told | _split(young.peers, 6)).keys()
-        peers6 = (told6 | _split(young.peers6, 18)).keys()
-        self._young = News(
-            b"".join(peers)[: MOST * 6],
-            b"".join(peers6)[: MOST * 18],
-            max(news.complete, young.complete),
-            max(news.incomplete, young.incomplete),
+        peers = (remote | _split(current.peers, 6)).keys()
+        peers6 = (remote6 | _split(current.peers6, 18)).keys()
+        self._current = CacheGeneration(
+            b"".join(peers)[: MAX_PEERS * 6],
+            b"".join(peers6)[: MAX_PEERS * 18],
+            max(generation.complete, current.complete),
+            max(generation.incomplete, current.incomplete),
         )
-        self._old = old._replace(peers=_without(old.peers, 6, peers), peers6=_without(old.peers6, 18, peers6))
+        self._previous = previous._replace(
+            peers=_without(previous.peers, 6, peers), peers6=_without(previous.peers6, 18, peers6)
+        )
 
-    def is_over(self, now: float) -> bool:
+    def expire(self, now: float) -> bool:
         """Forget what is too old; whether nothing is left."""
-        if self._born + LIFETIME <= now:
-            self._old = self._young if now < self._born + 2 * LIFETIME else NONE
-            self._young, self._born = NONE, now
-        return self._young == self._old == NONE
+        if self._rotated_at + LIFETIME <= now:
+            self._previous = self._current if now < self._rotated_at + 2 * LIFETIME else EMPTY_GENERATION
+            self._current, self._rotated_at = EMPTY_GENERATION, now
+        return self._current == self._previous == EMPTY_GENERATION
 
     def discard(self, endpoint: bytes) -> None:
         """This one announces here itself now."""
-        self._old, self._young = _discard(self._old, endpoint), _discard(self._young, endpoint)
+        self._previous, self._current = _discard(self._previous, endpoint), _discard(self._current, endpoint)
 
     def draw(self, width: int, count: int, random: Random) -> bytes:
         """So many of those whose endpoints have this width, or all."""
-        row = self._young.peers + self._old.peers if width == 6 else self._young.peers6 + self._old.peers6
-        spans = draw(0, len(row) // width, -1, count, random)
-        return b"".join([row[start * width : stop * width] for start, stop in spans])
+        packed = (
+            self._current.peers + self._previous.peers if width == 6 else self._current.peers6 + self._previous.peers6
+        )
+        spans = draw(0, len(packed) // width, -1, count, random)
+        return b"".join([packed[start * width : stop * width] for start, stop in spans])
 
 
-def _split(row: bytes, width: int) -> dict[bytes, None]:
-    return {row[at : at + width]: None for at in range(0, len(row), width)}
+def _split(packed: bytes, width: int) -> dict[bytes, None]:
+    return {packed[at : at + width]: None for at in range(0, len(packed), width)}
 
 
-def _others(row: bytes, width: int, is_insider: Callable[[bytes], bool]) -> dict[bytes, None]:
-    return {endpoint: None for endpoint in _split(row, width) if not is_insider(endpoint)}
+def _remote_only(packed: bytes, width: int, is_local: Callable[[bytes], bool]) -> dict[bytes, None]:
+    return {endpoint: None for endpoint in _split(packed, width) if not is_local(endpoint)}
 
 
-def _without(row: bytes, width: int, gone: Container[bytes]) -> bytes:
-    return b"".join([endpoint for endpoint in _split(row, width) if endpoint not in gone])
+def _without(packed: bytes, width: int, excluded: Container[bytes]) -> bytes:
+    return b"".join([endpoint for endpoint in _split(packed, width) if endpoint not in excluded])
 
 
-def _discard(news: News, endpoint: bytes) -> News:
+def _discard(generation: CacheGeneration, endpoint: bytes) -> CacheGeneration:
     if len(endpoint) == 6:
-        return news._replace(peers=_without(news.peers, 6, (endpoint,)))
-    return news._replace(peers6=_without(news.peers6, 18, (endpoint,)))
+        return generation._replace(peers=_without(generation.peers, 6, (endpoint,)))
+    return generation._replace(peers6=_without(generation.peers6, 18, (endpoint,)))

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-MOST_PEERS = 1000
+MAX_PEERS = 1000
 """Peers of one answer that are looked at; nobody sends so many to one client."""
 
 _PORT = 2
@@ -19,40 +19,40 @@ _MAPPED = bytes(10) + b"\xff\xff"
 _PORT_ONE = b"\x00\x01"
 _ALL_USABLE = re.compile(rb"(?:(?!\0\0\0\0).{4}(?!\0[\0\1]).{2})*", re.DOTALL).fullmatch
 """Compact IPv4 peers none of which is to be left out, as is nearly always so."""
-_NOWHERE = frozenset({bytes(_V4), bytes(_V6)})
+_UNSPECIFIED = frozenset({bytes(_V4), bytes(_V6)})
 
 
-class PeerOctets(NamedTuple):
+class CompactPeers(NamedTuple):
     """Peers by family: 6 octets each, and 18 octets each."""
 
     peers: bytes
     peers6: bytes
 
 
-def split(octets: bytes, address_size: int) -> list[bytes]:
+def split(packed: bytes, address_size: int) -> list[bytes]:
     """Compact peers one by one; a part of one at the end is left out."""
     size = address_size + _PORT
-    whole = min(len(octets) // size, MOST_PEERS) * size
-    return [octets[at : at + size] for at in range(0, whole, size)]
+    whole = min(len(packed) // size, MAX_PEERS) * size
+    return [packed[at : at + size] for at in range(0, whole, size)]
 
 
-def from_compact(peers: bytes, peers6: bytes = b"") -> PeerOctets:
+def from_compact(peers: bytes, peers6: bytes = b"") -> CompactPeers:
     """Peers of BEP 23 and of BEP 7."""
-    if not peers6 and len(peers) <= MOST_PEERS * (_V4 + _PORT) and _ALL_USABLE(peers):
-        return PeerOctets(peers, b"")
+    if not peers6 and len(peers) <= MAX_PEERS * (_V4 + _PORT) and _ALL_USABLE(peers):
+        return CompactPeers(peers, b"")
     return _gather([*split(peers, _V4), *split(peers6, _V6)])
 
 
-def from_dictionaries(peers: Iterable[object], peers6: bytes = b"") -> PeerOctets:
+def from_dictionaries(peers: Iterable[object], peers6: bytes = b"") -> CompactPeers:
     """Peers of BEP 3: dictionaries with `ip` as text and `port`. Names of hosts are left out."""
     return _gather([*_read_all(peers), *split(peers6, _V6)])
 
 
 def _read_all(peers: Iterable[object]) -> Iterator[bytes]:
-    for _, peer in zip(range(MOST_PEERS), peers, strict=False):
-        octets = _read(peer)
-        if octets is not None:
-            yield octets
+    for _, peer in zip(range(MAX_PEERS), peers, strict=False):
+        packed = _read(peer)
+        if packed is not None:
+            yield packed
 
 
 def _read(peer: object) -> bytes | None:
@@ -67,10 +67,10 @@ def _read(peer: object) -> bytes | None:
         return None
 
 
-def _gather(peers: list[bytes]) -> PeerOctets:
+def _gather(peers: list[bytes]) -> CompactPeers:
     # Ports 0 and 1 and addresses of zeros are what clients without a listener tell.
-    usable = [peer for peer in peers if peer[-_PORT:] > _PORT_ONE and peer[:-_PORT] not in _NOWHERE]
-    return PeerOctets(
+    usable = [peer for peer in peers if peer[-_PORT:] > _PORT_ONE and peer[:-_PORT] not in _UNSPECIFIED]
+    return CompactPeers(
         b"".join([peer[-(_V4 + _PORT) :] for peer in usable if len(peer) == _V4 + _PORT or peer.startswith(_MAPPED)]),
         b"".join([peer for peer in usable if len(peer) == _V6 + _PORT and not peer.startswith(_MAPPED)]),
     )

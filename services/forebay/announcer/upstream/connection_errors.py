@@ -5,7 +5,7 @@ from __future__ import annotations
 import errno
 import socket
 
-from forebay.announcer.forwarding.outcome import Cause, Failure
+from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure
 
 _CAUSES = {
     errno.ECONNREFUSED: Cause.CONNECTION_REFUSED,
@@ -17,12 +17,12 @@ _CAUSES = {
 }
 
 
-def connection_failure(error: OSError) -> Failure:
+def connection_failure(error: OSError) -> UpstreamFailure:
     """What an error of the operating system says about a tracker."""
     if isinstance(error, socket.gaierror):
         # No name server that answers is our trouble, not the tracker's: it says nothing about it.
         away = error.errno == socket.EAI_AGAIN
         cause = Cause.NAME_SERVER_AWAY if away else Cause.NAME_UNKNOWN
-        return Failure(cause, f"its name cannot be resolved: {error.strerror or error}")
+        return UpstreamFailure(cause, f"its name cannot be resolved: {error.strerror or error}")
     cause = _CAUSES.get(error.errno or 0, Cause.CONNECTION_LOST)
-    return Failure(cause, f"no connection: {error.strerror or error}")
+    return UpstreamFailure(cause, f"no connection: {error.strerror or error}")

@@ -12,16 +12,16 @@ if TYPE_CHECKING:
     from forebay.announcer.announce import Announce
     from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
 
-UNTOLD_LEFT = 2**63 - 1
+UNKNOWN_LEFT = 2**63 - 1
 """What is sent where a client did not tell how much it lacks: trackers want a number, and 0 would be a seeder."""
 
 _PORTS = {"http": 80, "https": 443}
-_AS_IT_IS = "".join(chr(code) for code in range(0x21, 0x7F))
+_SAFE_CHARACTERS = "".join(chr(code) for code in range(0x21, 0x7F))
 """What needs no quotation, as the address was given quoted."""
 _HEADERS = "User-Agent: Forebay\r\nAccept: */*\r\nAccept-Encoding: gzip\r\n"
 
 
-class Address(NamedTuple):
+class HttpUrl(NamedTuple):
     """An address over HTTP, cut into what is needed to ask there."""
 
     scheme: str
@@ -39,12 +39,12 @@ class Address(NamedTuple):
         """The address as it is written."""
         return f"{self.scheme}://{self.netloc}{self.target}"
 
-    def with_query(self, query: str) -> Address:
+    def with_query(self, query: str) -> HttpUrl:
         """The same with this behind its query."""
         return self._replace(target=f"{self.target}{'&' if '?' in self.target else '?'}{query}")
 
 
-def address_of(url: str) -> Address:
+def parse_url(url: str) -> HttpUrl:
     """Cut an address up. Raises `ValueError` when it is none over HTTP."""
     parts = urlsplit(url)
     netloc = parts.netloc.rpartition("@")[2]
@@ -53,17 +53,17 @@ def address_of(url: str) -> Address:
         raise ValueError(f"{parts.scheme}://{netloc} is no HTTP address")
     target = f"{parts.path or '/'}?{parts.query}" if parts.query else parts.path or "/"
     netloc = netloc if netloc.isascii() else netloc.encode("idna").decode()
-    return Address(parts.scheme, host, parts.port or _PORTS[parts.scheme], netloc, quote(target, safe=_AS_IT_IS))
+    return HttpUrl(parts.scheme, host, parts.port or _PORTS[parts.scheme], netloc, quote(target, safe=_SAFE_CHARACTERS))
 
 
-def get_request(address: Address, host: str = "") -> bytes:
+def get_request(address: HttpUrl, host: str = "") -> bytes:
     """The octets of a request; `host` is the Host header where it is not what the address says."""
     return f"GET {address.target} HTTP/1.1\r\nHost: {host or address.netloc}\r\n{_HEADERS}\r\n".encode()
 
 
 def announce_query(spec: ForwarderSpec, announce: Announce, tracker_id: bytes = b"") -> str:
     """An announce as the query of an address, ready to be sent as it is."""
-    left = UNTOLD_LEFT if announce.left is None else announce.left
+    left = UNKNOWN_LEFT if announce.left is None else announce.left
     query = (
         f"info_hash={_quoted(announce.info_hash)}&peer_id={_quoted(announce.peer_id)}&port={announce.port}"
         f"&uploaded={announce.uploaded}&downloaded={announce.downloaded}&left={left}&compact=1"

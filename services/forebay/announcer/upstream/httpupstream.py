@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING
 from urllib.parse import urljoin
 
 from forebay.announcer.errors import HttpError
-from forebay.announcer.forwarding.outcome import Cause, Failure
+from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure
 from forebay.announcer.upstream.connection_errors import connection_failure
 from forebay.announcer.upstream.httppool import HttpPool, Origin
-from forebay.announcer.upstream.httpreply import LONGEST_ANSWER, HttpReply, unpack
-from forebay.announcer.upstream.httprequest import Address, address_of, announce_query, get_request
-from forebay.announcer.upstream.response_parser import plain, read_answer
+from forebay.announcer.upstream.httpreply import MAX_BODY_BYTES, HttpReply, decompress
+from forebay.announcer.upstream.httprequest import HttpUrl, announce_query, get_request, parse_url
+from forebay.announcer.upstream.response_parser import parse_response, printable
 
 if TYPE_CHECKING:
     from forebay.announcer.announce import Announce
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.outcome import Outcome
     from forebay.runtime.clock import Clock
 
-MOST_REDIRECTS = 5
-MOST_ADDRESSES = 4096
+MAX_REDIRECTS = 5
+URL_CACHE_SIZE = 4096
 """Trackers whose addresses are kept cut up."""
 _REDIRECTS = frozenset({301, 302, 303, 307, 308})
 _REJECTIONS = frozenset({400, 403, 404})
@@ -53,56 +53,56 @@ class HttpUpstream:
         try:
             return await self._announce(spec, announce)
         except HttpError as error:
-            return Failure(Cause.CONNECTION_LOST, plain(error))
+            return UpstreamFailure(Cause.CONNECTION_LOST, printable(error))
         except OSError as error:
             return connection_failure(error)
         except ValueError as error:
-            return Failure(Cause.BAD_ANSWER, plain(error))
+            return UpstreamFailure(Cause.BAD_ANSWER, printable(error))
 
     async def _announce(self, spec: ForwarderSpec, announce: Announce) -> Outcome:
         query = announce_query(spec, announce, self._tracker_ids.get(spec.url, announce.info_hash))
         address, host = _tracker_address(spec.url).with_query(query), spec.host
-        for _ in range(MOST_REDIRECTS + 1):
+        for _ in range(MAX_REDIRECTS + 1):
             origin = Origin(address.scheme == "https", address.host, address.port)
-            reply = await self._pool.ask(origin, get_request(address, host))
+            reply = await self._pool.request(origin, get_request(address, host))
             target = reply.headers.get("location")
             if reply.status not in _REDIRECTS or target is None:
                 return self._outcome(spec, announce, reply)
-            moved = _moved(address, target)
+            moved = _redirect_target(address, target)
             if moved.netloc != address.netloc:
                 # The Host header was meant for the address of the first one.
                 host = ""
             address = moved
-        return Failure(Cause.BAD_ANSWER, f"it redirects more than {MOST_REDIRECTS} times")
+        return UpstreamFailure(Cause.BAD_ANSWER, f"it redirects more than {MAX_REDIRECTS} times")
 
     def _outcome(self, spec: ForwarderSpec, announce: Announce, reply: HttpReply) -> Outcome:
         if reply.status != HTTPStatus.OK:
-            return self._refused(reply)
-        body = unpack(reply.body, reply.headers.get("content-encoding", ""), LONGEST_ANSWER)
-        outcome, tracker_id = read_answer(body)
-        self._tracker_ids.keep(spec.url, announce.info_hash, tracker_id)
+            return self._http_failure(reply)
+        body = decompress(reply.body, reply.headers.get("content-encoding", ""), MAX_BODY_BYTES)
+        outcome, tracker_id = parse_response(body)
+        self._tracker_ids.put(spec.url, announce.info_hash, tracker_id)
         return outcome
 
-    def _refused(self, reply: HttpReply) -> Failure:
-        reason = plain(f"HTTP {reply.status} {reply.reason}".strip())
+    def _http_failure(self, reply: HttpReply) -> UpstreamFailure:
+        reason = printable(f"HTTP {reply.status} {reply.reason}".strip())
         if reply.status in _REJECTIONS:
-            return Failure(Cause.REJECTED, reason)
+            return UpstreamFailure(Cause.REJECTED, reason)
         if reply.status == _TOO_MANY_REQUESTS:
             wait = retry_after(reply.headers.get("retry-after", ""), self._clock.wall())
-            return Failure(Cause.TOO_MANY_REQUESTS, reason, wait)
-        return Failure(Cause.SERVER_ERROR, reason)
+            return UpstreamFailure(Cause.TOO_MANY_REQUESTS, reason, wait)
+        return UpstreamFailure(Cause.SERVER_ERROR, reason)
 
 
-@lru_cache(maxsize=MOST_ADDRESSES)
-def _tracker_address(url: str) -> Address:
+@lru_cache(maxsize=URL_CACHE_SIZE)
+def _tracker_address(url: str) -> HttpUrl:
     """Where announces go; those that a tracker redirects to are new each time, and not kept."""
-    return address_of(url)
+    return parse_url(url)
 
 
-def _moved(address: Address, target: str) -> Address:
+def _redirect_target(address: HttpUrl, target: str) -> HttpUrl:
     """Where a redirect leads. Raises `ValueError`."""
     try:
-        return address_of(urljoin(address.url, target))
+        return parse_url(urljoin(address.url, target))
     except ValueError as error:
         raise ValueError("it redirects to what is no HTTP address") from error
 
@@ -133,7 +133,7 @@ class TrackerIds:
         self._ids.move_to_end(key)
         return self._ids[key]
 
-    def keep(self, url: str, info_hash: bytes, tracker_id: bytes | None) -> None:
+    def put(self, url: str, info_hash: bytes, tracker_id: bytes | None) -> None:
         """Remember what the tracker said; when it said nothing, the one before stays."""
         if not tracker_id:
             return

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from forebay.runtime.clock import Clock
 
-CONNECTION_LIFE = 60.0
+CONNECTION_ID_TTL = 60.0
 """Seconds that a connection id may be used after it came (BEP 15)."""
 
 
@@ -53,58 +53,58 @@ class UdpChannel(asyncio.DatagramProtocol):
         if len(data) < HEAD:
             return
         action, transaction = int.from_bytes(data[:4]), int.from_bytes(data[4:HEAD])
-        expected, answer = self._transactions.get(transaction, (None, None))
-        if answer is None or answer.done():
+        expected, response = self._transactions.get(transaction, (None, None))
+        if response is None or response.done():
             return
         if action == ERROR:
-            answer.set_exception(TrackerError(data))
+            response.set_exception(TrackerError(data))
         elif action == expected:
-            answer.set_result(data)
+            response.set_result(data)
 
     def error_received(self, exc: Exception) -> None:
         """Nobody listens there, or no way leads there."""
-        for _, answer in self._transactions.values():
-            if not answer.done():
-                answer.set_exception(exc)
+        for _, response in self._transactions.values():
+            if not response.done():
+                response.set_exception(exc)
 
     def connection_lost(self, exc: Exception | None) -> None:
         """The socket is closed."""
         self.error_received(exc or ConnectionResetError("the socket was closed"))
 
-    async def connection(self, patience: float) -> int | None:
-        """A connection id that may be used now; none when the tracker does not give one within `patience` seconds.
+    async def connection(self, seconds: float) -> int | None:
+        """A connection id that may be used now; none when the tracker does not give one within `seconds` seconds.
 
         Raises `TrackerError` and `OSError`.
         """
         async with self._connecting:
             if self._connection is None or self._clock.monotonic() >= self._connection[1]:
-                await self._connect(patience)
+                await self._connect(seconds)
             return self._connection[0] if self._connection is not None else None
 
-    async def _connect(self, patience: float) -> None:
+    async def _connect(self, seconds: float) -> None:
         self._connection = None
-        answer = await self.ask(CONNECT, connect_request, patience)
-        number = None if answer is None else connection_id(answer)
+        response = await self.request(CONNECT, connect_request, seconds)
+        number = None if response is None else connection_id(response)
         if number is not None:
-            self._connection = number, self._clock.monotonic() + CONNECTION_LIFE
+            self._connection = number, self._clock.monotonic() + CONNECTION_ID_TTL
 
     def disconnect(self, connection: int) -> None:
         """The tracker does not accept this connection id any more."""
         if self._connection is not None and self._connection[0] == connection:
             self._connection = None
 
-    async def ask(self, action: int, request: Callable[[int], bytes], patience: float) -> bytes | None:
-        """Send `request(transaction)` once; the answer, or none when there is none within `patience` seconds.
+    async def request(self, action: int, request: Callable[[int], bytes], seconds: float) -> bytes | None:
+        """Send `request(transaction)` once; the answer, or none when there is none within `seconds` seconds.
 
         Raises `TrackerError` when the tracker answers with an error, `OSError` when the socket tells of one.
         """
         transaction = self._new_transaction()
-        answer: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
-        self._transactions[transaction] = action, answer
+        response: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
+        self._transactions[transaction] = action, response
         try:
             self._socket().sendto(request(transaction))
-            async with asyncio.timeout(patience):
-                return await answer
+            async with asyncio.timeout(seconds):
+                return await response
         except TimeoutError:
             return None
         finally:

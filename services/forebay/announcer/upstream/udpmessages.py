@@ -10,10 +10,10 @@ from urllib.parse import urlsplit
 
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.interval import announce_interval
-from forebay.announcer.forwarding.outcome import Answer, Cause, Failure
+from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure, UpstreamResponse
 from forebay.announcer.upstream.compact_peers import from_compact
-from forebay.announcer.upstream.httprequest import UNTOLD_LEFT
-from forebay.announcer.upstream.response_parser import plain
+from forebay.announcer.upstream.httprequest import UNKNOWN_LEFT
+from forebay.announcer.upstream.response_parser import printable
 
 if TYPE_CHECKING:
     from forebay.announcer.announce import Announce
@@ -29,12 +29,12 @@ _MAGIC = 0x41727101980
 _CONNECT = struct.Struct(">QII")
 _ANNOUNCE = struct.Struct(">QII20s20sQQQI4s4siH")
 _ANNOUNCED = struct.Struct(">iII")
-_LARGEST = 2**64 - 1
+_MAX_UINT64 = 2**64 - 1
 # BEP 15 has no number for paused; a tracker may refuse one that it does not know.
 _EVENTS = {Event.NONE: 0, Event.COMPLETED: 1, Event.STARTED: 2, Event.STOPPED: 3, Event.PAUSED: 0}
 _URL_DATA = 2
-_LONGEST_OPTION = 255
-_LONGEST_URL = 1024
+_MAX_OPTION_BYTES = 255
+_MAX_URL_BYTES = 1024
 
 
 def connect_request(transaction: int) -> bytes:
@@ -42,27 +42,27 @@ def connect_request(transaction: int) -> bytes:
     return _CONNECT.pack(_MAGIC, CONNECT, transaction)
 
 
-def connection_id(answer: bytes) -> int | None:
+def connection_id(response: bytes) -> int | None:
     """The connection id of an answer; none when it is too short to hold one."""
-    return int.from_bytes(answer[HEAD : HEAD + 8]) if len(answer) >= HEAD + 8 else None
+    return int.from_bytes(response[HEAD : HEAD + 8]) if len(response) >= HEAD + 8 else None
 
 
 def announce_request(connection: int, transaction: int, spec: ForwarderSpec, announce: Announce) -> bytes:
     """An announce, with path and query of the tracker's URL behind it."""
-    left = UNTOLD_LEFT if announce.left is None else announce.left
+    left = UNKNOWN_LEFT if announce.left is None else announce.left
     return _ANNOUNCE.pack(
         connection,
         ANNOUNCE,
         transaction,
         announce.info_hash,
         announce.peer_id,
-        min(announce.downloaded, _LARGEST),
-        min(left, _LARGEST),
-        min(announce.uploaded, _LARGEST),
+        min(announce.downloaded, _MAX_UINT64),
+        min(left, _MAX_UINT64),
+        min(announce.uploaded, _MAX_UINT64),
         _EVENTS[announce.event],
         _address(spec.ip),
         _key(announce.key),
-        _wanted(announce),
+        _numwant(announce),
         announce.port,
     ) + _url_data(spec.url)
 
@@ -83,7 +83,7 @@ def _key(key: bytes) -> bytes:
         return zlib.crc32(key).to_bytes(4)
 
 
-def _wanted(announce: Announce) -> int:
+def _numwant(announce: Announce) -> int:
     """How many peers are wanted; -1 leaves it to the tracker."""
     if announce.event is Event.STOPPED:
         return 0
@@ -92,22 +92,24 @@ def _wanted(announce: Announce) -> int:
 
 def _url_data(url: str) -> bytes:
     parts = urlsplit(url)
-    data = (parts.path + ("?" + parts.query if parts.query else "")).encode()[:_LONGEST_URL]
-    pieces = [data[at : at + _LONGEST_OPTION] for at in range(0, len(data), _LONGEST_OPTION)]
+    data = (parts.path + ("?" + parts.query if parts.query else "")).encode()[:_MAX_URL_BYTES]
+    pieces = [data[at : at + _MAX_OPTION_BYTES] for at in range(0, len(data), _MAX_OPTION_BYTES)]
     return b"".join(bytes((_URL_DATA, len(piece))) + piece for piece in pieces)
 
 
-def read_announced(answer: bytes, *, ipv6: bool) -> Outcome:
+def read_announce_response(response: bytes, *, ipv6: bool) -> Outcome:
     """What the answer to an announce says; peers are of the family of the packet."""
-    body = answer[HEAD:]
+    body = response[HEAD:]
     if len(body) < _ANNOUNCED.size:
-        return Failure(Cause.BAD_ANSWER, f"its answer has {len(answer)} octets")
+        return UpstreamFailure(Cause.BAD_ANSWER, f"its answer has {len(response)} octets")
     interval, leechers, seeders = _ANNOUNCED.unpack_from(body)
     rest = body[_ANNOUNCED.size :]
     peers, peers6 = from_compact(b"", rest) if ipv6 else from_compact(rest)
-    return Answer(announce_interval(interval), peers, peers6, complete=seeders, incomplete=leechers)
+    return UpstreamResponse(announce_interval(interval), peers, peers6, complete=seeders, incomplete=leechers)
 
 
-def read_error(answer: bytes) -> Failure:
+def read_error(response: bytes) -> UpstreamFailure:
     """What an error packet says."""
-    return Failure(Cause.FAILURE_REASON, plain(answer[HEAD:].rstrip(b"\0")) or "an error without a message")
+    return UpstreamFailure(
+        Cause.FAILURE_REASON, printable(response[HEAD:].rstrip(b"\0")) or "an error without a message"
+    )

@@ -8,10 +8,10 @@ from functools import partial
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
-from forebay.announcer.forwarding.outcome import Cause, Failure
+from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure
 from forebay.announcer.upstream.connection_errors import connection_failure
-from forebay.announcer.upstream.udpchannel import CONNECTION_LIFE, TrackerError, UdpChannel
-from forebay.announcer.upstream.udpmessages import ANNOUNCE, announce_request, read_announced, read_error
+from forebay.announcer.upstream.udpchannel import CONNECTION_ID_TTL, TrackerError, UdpChannel
+from forebay.announcer.upstream.udpmessages import ANNOUNCE, announce_request, read_announce_response, read_error
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -21,45 +21,45 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.outcome import Outcome
     from forebay.runtime.clock import Clock
 
-PATIENCE = 15.0
+RETRANSMIT_TIMEOUT = 15.0
 """Seconds until a packet is sent again; the n-th repetition waits 2 ** n times as long."""
-MOST_REPETITIONS = 8
-CHANNEL_LIFE = 300.0
+MAX_RETRANSMISSIONS = 8
+CHANNEL_TTL = 300.0
 """Seconds after which a name is resolved anew."""
 
 _Address = tuple[str, int]
 
 
-class _Line:
+class _PooledChannel:
     """A channel, how many use it, and since when nobody does."""
 
     def __init__(self, channel: UdpChannel, now: float) -> None:
         self.channel = channel
-        self.expires = now + CHANNEL_LIFE
+        self.expires = now + CHANNEL_TTL
         self.users = 0
-        self.left = now
+        self.released_at = now
         """When the last user left."""
 
 
 class UdpUpstream:
     """A client of all UDP trackers, with one socket for each. Those not used for long are closed as others are used."""
 
-    def __init__(self, clock: Clock, patience: float = PATIENCE) -> None:
+    def __init__(self, clock: Clock, timeout: float = RETRANSMIT_TIMEOUT) -> None:
         self._clock = clock
-        self._patience = patience
-        self._lines: dict[_Address, _Line] = {}
+        self._timeout = timeout
+        self._channels: dict[_Address, _PooledChannel] = {}
 
     async def close(self) -> None:
         """Close all sockets; who still waits for an answer is told that the connection is lost."""
-        for address, line in list(self._lines.items()):
-            self._end(address, line)
+        for address, pooled in list(self._channels.items()):
+            self._close_channel(address, pooled)
 
     async def announce(self, spec: ForwarderSpec, announce: Announce) -> Outcome:
         """Send an announce; what came of it. The repetitions take longer than any sensible timeout of the caller."""
         parts = urlsplit(spec.url)
         address = parts.hostname or "", parts.port or 0
         try:
-            async with self._line(address) as channel:
+            async with self._acquire(address) as channel:
                 return await self._exchange(channel, spec, announce)
         except TrackerError as error:
             return read_error(error.args[0])
@@ -69,65 +69,65 @@ class UdpUpstream:
     async def _exchange(self, channel: UdpChannel, spec: ForwarderSpec, announce: Announce) -> Outcome:
         """Ask until there is an answer. An error may mean that the connection id has expired: once, it is renewed."""
         renewed = False
-        for repetition in range(MOST_REPETITIONS + 1):
-            patience = self._patience * 2**repetition
-            connection = await channel.connection(patience)
+        for attempt in range(MAX_RETRANSMISSIONS + 1):
+            timeout = self._timeout * 2**attempt
+            connection = await channel.connection(timeout)
             if connection is None:
                 continue
             try:
-                answer = await channel.ask(ANNOUNCE, _request(connection, spec, announce), patience)
+                response = await channel.request(ANNOUNCE, _request(connection, spec, announce), timeout)
             except TrackerError:
                 if renewed:
                     raise
                 renewed = True
                 channel.disconnect(connection)
                 continue
-            if answer is not None:
-                return read_announced(answer, ipv6=channel.ipv6)
-        return Failure(Cause.TIMEOUT, f"no answer to {MOST_REPETITIONS + 1} packets")
+            if response is not None:
+                return read_announce_response(response, ipv6=channel.ipv6)
+        return UpstreamFailure(Cause.TIMEOUT, f"no answer to {MAX_RETRANSMISSIONS + 1} packets")
 
     @asynccontextmanager
-    async def _line(self, address: _Address) -> AsyncIterator[UdpChannel]:
+    async def _acquire(self, address: _Address) -> AsyncIterator[UdpChannel]:
         self._sweep(self._clock.monotonic())
-        line = self._lines.get(address)
-        if line is None or line.expires <= self._clock.monotonic():
-            line = await self._open(address)
-        line.users += 1
+        pooled = self._channels.get(address)
+        if pooled is None or pooled.expires <= self._clock.monotonic():
+            pooled = await self._open(address)
+        pooled.users += 1
         try:
-            yield line.channel
+            yield pooled.channel
         finally:
-            self._leave(address, line)
+            self._release(address, pooled)
 
-    async def _open(self, address: _Address) -> _Line:
+    async def _open(self, address: _Address) -> _PooledChannel:
         _, channel = await asyncio.get_running_loop().create_datagram_endpoint(
             partial(UdpChannel, self._clock), remote_addr=address
         )
         now = self._clock.monotonic()
-        current = self._lines.get(address)
+        current = self._channels.get(address)
         if current is not None and current.expires > now:
             # Someone else was faster.
             channel.close()
             return current
         if current is not None and not current.users:
-            self._end(address, current)
-        line = self._lines[address] = _Line(channel, now)
-        return line
+            self._close_channel(address, current)
+        pooled = self._channels[address] = _PooledChannel(channel, now)
+        return pooled
 
-    def _leave(self, address: _Address, line: _Line) -> None:
-        line.users -= 1
-        line.left = self._clock.monotonic()
-        if not line.users and self._lines.get(address) is not line:
-            line.channel.close()
+    def _release(self, address: _Address, pooled: _PooledChannel) -> None:
+        pooled.users -= 1
+        pooled.released_at = self._clock.monotonic()
+        if not pooled.users and self._channels.get(address) is not pooled:
+            pooled.channel.close()
 
     def _sweep(self, now: float) -> None:
         """Close what was not used while a connection id lives: there is nothing of it to be kept."""
-        for address, line in list(self._lines.items()):
-            if not line.users and now - line.left > CONNECTION_LIFE:
-                self._end(address, line)
+        for address, pooled in list(self._channels.items()):
+            if not pooled.users and now - pooled.released_at > CONNECTION_ID_TTL:
+                self._close_channel(address, pooled)
 
-    def _end(self, address: _Address, line: _Line) -> None:
-        del self._lines[address]
-        line.channel.close()
+    def _close_channel(self, address: _Address, pooled: _PooledChannel) -> None:
+        del self._channels[address]
+        pooled.channel.close()
 
 
 def _request(connection: int, spec: ForwarderSpec, announce: Announce) -> Callable[[int], bytes]:

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 from urllib.parse import parse_qsl, unquote, urlsplit
 
-from forebay.announcer.forwarding.outcome import Failure
+from forebay.announcer.forwarding.outcome import UpstreamFailure
 from forebay.announcer.upstream.httpupstream import HttpUpstream
 from forebay.announcer.upstream.udpupstream import UdpUpstream
 
@@ -21,12 +21,12 @@ if TYPE_CHECKING:
     from forebay.runtime.clock import Clock
 
 HIDDEN = "…"
-SHORTEST = 6
+MIN_KEY_LENGTH = 6
 """Characters of a key; shorter ones would be found within other words."""
 _URL = re.compile(r"(\b[a-z]+://(?:[^\s/?#'\"@]*@)?)([^\s/?#'\"]+)[^\s'\"]*")
 
 
-class Upstreams:
+class UpstreamClient:
     """Clients of HTTP, HTTPS and UDP trackers. They are made within a running event loop, and closed.
 
     `tls` tells which authorities are trusted; none: those that the machine trusts.
@@ -40,8 +40,8 @@ class Upstreams:
         """Send an announce; what came of it. The caller bounds how long it takes."""
         client = self._udp if spec.url.lower().startswith("udp:") else self._http
         outcome = await client.announce(spec, announce)
-        if isinstance(outcome, Failure):
-            return replace(outcome, reason=without_keys(outcome.reason, spec.url))
+        if isinstance(outcome, UpstreamFailure):
+            return replace(outcome, reason=redact_keys(outcome.reason, spec.url))
         return outcome
 
     async def close(self) -> None:
@@ -50,7 +50,7 @@ class Upstreams:
         await self._udp.close()
 
 
-def without_keys(text: str, url: str) -> str:
+def redact_keys(text: str, url: str) -> str:
     """A text with all URLs cut behind their hosts, and without the parts of this one that may be keys."""
     text = _URL.sub(lambda found: f"{found[1].partition('://')[0]}://{found[2]}", text)
     for key in sorted(_keys(url), key=len, reverse=True):
@@ -63,5 +63,5 @@ def _keys(url: str) -> Iterator[str]:
     values = [value for _, value in parse_qsl(parts.query)]
     for part in (*parts.path.split("/"), *values, parts.password or ""):
         for key in {part, unquote(part)}:
-            if len(key) >= SHORTEST and not key.startswith(("announce", "scrape")):
+            if len(key) >= MIN_KEY_LENGTH and not key.startswith(("announce", "scrape")):
                 yield key

@@ -10,12 +10,12 @@ def packed(host: str) -> bytes:
     try:
         if ":" not in host:
             return inet_pton(AF_INET, host)
-        octets = inet_pton(AF_INET6, host.partition("%")[0])
+        address = inet_pton(AF_INET6, host.partition("%")[0])
     except OSError:
         raise ValueError(f"{host!r} is no address") from None
-    return unmapped(octets)
+    return unmapped(address)
 
 
-def unmapped(octets: bytes) -> bytes:
+def unmapped(address: bytes) -> bytes:
     """The IPv4 address that an IPv6 one stands for, or the address itself."""
-    return octets[len(_MAPPED) :] if octets.startswith(_MAPPED) and len(octets) == 16 else octets
+    return address[len(_MAPPED) :] if address.startswith(_MAPPED) and len(address) == 16 else address

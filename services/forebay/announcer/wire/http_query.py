@@ -6,11 +6,11 @@ from functools import lru_cache
 from forebay.announcer.announce import Announce, Event
 from forebay.announcer.errors import RequestError
 
-MOST_SCRAPED = 74
+MAX_SCRAPE_HASHES = 74
 """Torrents of one scrape that are answered; BEP 15 names it, and BEP 48 leaves it to the tracker."""
-LONGEST_KEY = 32
+MAX_KEY_BYTES = 32
 """Octets of a key that count."""
-UNTOLD = 2**64 - 1
+UNKNOWN_LEFT = 2**64 - 1
 """What clients tell to be left that do not know it."""
 _EVENTS = {event.value.encode(): event for event in Event}
 
@@ -24,7 +24,7 @@ def parameters(query: bytes) -> dict[bytes, bytes]:
         return {name: value for name, _, value in [part.partition(b"=") for part in parts]}
 
 
-def every(query: bytes, name: bytes) -> list[bytes]:
+def all_values(query: bytes, name: bytes) -> list[bytes]:
     """All values of a name, in their order."""
     begin = name + b"="
     return [part[len(begin) :] for part in query.split(b"&") if part.startswith(begin)]
@@ -35,11 +35,11 @@ def whole_number(value: bytes | None) -> int | None:
     return int(value) if value and len(value) <= 20 and value.isdigit() else None
 
 
-def twenty_octets(name: str, octets: bytes) -> bytes:
+def check_id_length(name: str, value: bytes) -> bytes:
     """What is said to be a hash or a peer id, when it is of that length. Raises `RequestError`."""
-    if len(octets) == 20:
-        return octets
-    raise RequestError(f"{name} has {len(octets)} octets, not 20" if octets else f"{name} is missing")
+    if len(value) == 20:
+        return value
+    raise RequestError(f"{name} has {len(value)} octets, not 20" if value else f"{name} is missing")
 
 
 def percent_decode(value: bytes) -> bytes:
@@ -75,14 +75,14 @@ def read_announce(query: bytes, address: bytes) -> Announce:
         raise RequestError("invalid event")
     return Announce(
         info_hash=_info_hash(query, fields),
-        peer_id=twenty_octets("peer_id", percent_decode(field(b"peer_id", b""))),
+        peer_id=check_id_length("peer_id", percent_decode(field(b"peer_id", b""))),
         port=_port(field(b"port"), event),
         uploaded=whole_number(field(b"uploaded")) or 0,
         downloaded=whole_number(field(b"downloaded")) or 0,
-        left=left_of(whole_number(field(b"left"))),
+        left=known_left(whole_number(field(b"left"))),
         event=event,
         numwant=whole_number(field(b"numwant")),
-        key=percent_decode(field(b"key", b""))[:LONGEST_KEY],
+        key=percent_decode(field(b"key", b""))[:MAX_KEY_BYTES],
         address=address,
         compact=field(b"compact") != b"0",
         no_peer_id=field(b"no_peer_id") == b"1",
@@ -90,7 +90,7 @@ def read_announce(query: bytes, address: bytes) -> Announce:
 
 
 def _info_hash(query: bytes, fields: dict[bytes, bytes]) -> bytes:
-    if len(fields) <= query.count(b"&") and len(every(query, b"info_hash")) > 1:
+    if len(fields) <= query.count(b"&") and len(all_values(query, b"info_hash")) > 1:
         raise RequestError("more than one info_hash")
     return _decoded_hash(fields.get(b"info_hash", b""))
 
@@ -98,7 +98,7 @@ def _info_hash(query: bytes, fields: dict[bytes, bytes]) -> bytes:
 @lru_cache(4096)
 def _decoded_hash(value: bytes) -> bytes:
     """The same few torrents are asked for time and again."""
-    return twenty_octets("info_hash", percent_decode(value))
+    return check_id_length("info_hash", percent_decode(value))
 
 
 def _port(value: bytes | None, event: Event) -> int:
@@ -113,9 +113,9 @@ def port_is_valid(port: int, event: Event) -> bool:
     return 0 < port < 65536 or (port == 0 and event is Event.STOPPED)
 
 
-def left_of(told: int | None) -> int | None:
+def known_left(left: int | None) -> int | None:
     """What is left, None where the client does not know."""
-    return None if told is None or told >= UNTOLD else told
+    return None if left is None or left >= UNKNOWN_LEFT else left
 
 
 def read_scrape(query: bytes) -> list[bytes]:
@@ -123,7 +123,7 @@ def read_scrape(query: bytes) -> list[bytes]:
 
     Raises `RequestError`, also for a scrape of all torrents: its answer would have no bounds.
     """
-    values = every(query, b"info_hash")[:MOST_SCRAPED]
+    values = all_values(query, b"info_hash")[:MAX_SCRAPE_HASHES]
     if not values:
         raise RequestError("info_hash is missing: name the torrents")
-    return sorted({twenty_octets("info_hash", percent_decode(value)) for value in values})
+    return sorted({check_id_length("info_hash", percent_decode(value)) for value in values})

@@ -11,19 +11,19 @@ from forebay.announcer.wire.bencode import encode
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from forebay.announcer.swarms.swarm_stats import Candidate, Figures
+    from forebay.announcer.swarms.swarm_stats import PeerInfo, SwarmStats
     from forebay.announcer.wire.bencode import Encodable
 
     Sizes = tuple[int, int, int]
     """Of a swarm: complete, downloaded and incomplete."""
 
 
-class AnnounceAnswers:
+class AnnounceEncoder:
     """Answers to announces, all with the same intervals and tracker id."""
 
     def __init__(self, interval: int, min_interval: int, tracker_id: bytes) -> None:
         """Intervals in seconds. An empty tracker id is not told."""
-        self._pace = b"8:intervali%de12:min intervali%de" % (interval, min_interval)
+        self._intervals = b"8:intervali%de12:min intervali%de" % (interval, min_interval)
         self._end = b"10:tracker id%be" % encode(tracker_id) if tracker_id else b"e"
 
     def compact(self, sizes: Sizes, address: bytes, peers: bytes, peers6: bytes) -> bytes:
@@ -31,9 +31,9 @@ class AnnounceAnswers:
         more = b"6:peers6%d:%b" % (len(peers6), peers6) if peers6 else b""
         return b"%b5:peers%d:%b%b%b" % (self._begin(sizes, address), len(peers), peers, more, self._end)
 
-    def dictionaries(self, sizes: Sizes, address: bytes, candidates: Iterable[Candidate], *, peer_ids: bool) -> bytes:
+    def dictionaries(self, sizes: Sizes, address: bytes, peer_infos: Iterable[PeerInfo], *, peer_ids: bool) -> bytes:
         """The original format, both families in one list."""
-        peers = encode([_dictionary(candidate, peer_ids) for candidate in candidates])
+        peers = encode([_dictionary(peer_info, peer_ids) for peer_info in peer_infos])
         return b"%b5:peers%b%b" % (self._begin(sizes, address), peers, self._end)
 
     def _begin(self, sizes: Sizes, address: bytes) -> bytes:
@@ -44,20 +44,20 @@ class AnnounceAnswers:
             len(address),
             address,
             incomplete,
-            self._pace,
+            self._intervals,
         )
 
 
-def _dictionary(candidate: Candidate, peer_ids: bool) -> dict[bytes, Encodable]:
-    address, port = candidate.endpoint[:-2], candidate.endpoint[-2:]
+def _dictionary(peer_info: PeerInfo, peer_ids: bool) -> dict[bytes, Encodable]:
+    address, port = peer_info.endpoint[:-2], peer_info.endpoint[-2:]
     ip = inet_ntop(AF_INET if len(address) == 4 else AF_INET6, address)
     peer: dict[bytes, Encodable] = {b"ip": ip.encode(), b"port": int.from_bytes(port)}
-    if peer_ids and candidate.peer_id:
-        peer[b"peer id"] = candidate.peer_id
+    if peer_ids and peer_info.peer_id:
+        peer[b"peer id"] = peer_info.peer_id
     return peer
 
 
-def scrape_answer(figures: dict[bytes, Figures]) -> bytes:
+def scrape_response(stats: dict[bytes, SwarmStats]) -> bytes:
     """The figures of swarms by their info hashes."""
     files = {
         info_hash: {
@@ -66,12 +66,12 @@ def scrape_answer(figures: dict[bytes, Figures]) -> bytes:
             b"downloaders": each.downloaders,
             b"incomplete": each.incomplete,
         }
-        for info_hash, each in figures.items()
+        for info_hash, each in stats.items()
     }
     return encode({b"files": files})
 
 
-def failure_answer(reason: str, retry_after: float | None = None) -> bytes:
+def failure_response(reason: str, retry_after: float | None = None) -> bytes:
     """Why a request is not carried out, and in how many seconds it may be tried again.
 
     The interval is for clients that do not know of `retry in`, which is in minutes.

@@ -44,9 +44,9 @@ def announce(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Announce one client, and show the answer with its peers. Exit status 1 when it is refused."""
-    from forebay.cli.announcer.views import Client, announce_client
+    from forebay.cli.announcer.views import AnnounceOptions, announce_client
 
-    client = Client(info_hash, port, ip, peer_id, event, left, numwant)
+    client = AnnounceOptions(info_hash, port, ip, peer_id, event, left, numwant)
     _run(announce_client(client, address, tls, output))
 
 

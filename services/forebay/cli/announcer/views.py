@@ -16,16 +16,16 @@ from forebay.cli.plainmessage import plain, short_name
 from forebay.client import AnnouncerClient
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 
-ID = 20
+ID_BYTES = 20
 """Octets of an info hash and of a peer id."""
-PREFIX = b"-FB0001-"
+PEER_ID_PREFIX = b"-FB0001-"
 """Of peer ids that are drawn."""
 SWARM_COLUMNS = ("info hash", ">seeders", ">leechers", ">downloaders", ">completed")
 _CONDITION = pb.Forwarder.DESCRIPTOR.fields_by_name["condition"]
 
 
 @dataclass(frozen=True)
-class Client:
+class AnnounceOptions:
     """The client that is announced."""
 
     info_hash: str
@@ -39,10 +39,10 @@ class Client:
     def message(self) -> pb.ClientAnnounce:
         """The announce. Raises `InputError`."""
         event = "UNSPECIFIED" if self.event is ClientEvent.NONE else self.event.upper()
-        drawn = PREFIX + secrets.token_bytes(ID - len(PREFIX))
+        random_id = PEER_ID_PREFIX + secrets.token_bytes(ID_BYTES - len(PEER_ID_PREFIX))
         return pb.ClientAnnounce(
-            info_hash=octets("INFO_HASH", self.info_hash),
-            peer_id=octets("--peer-id", self.peer_id) if self.peer_id else drawn,
+            info_hash=parse_id("INFO_HASH", self.info_hash),
+            peer_id=parse_id("--peer-id", self.peer_id) if self.peer_id else random_id,
             port=self.port,
             ip=self.ip,
             event=f"EVENT_{event}",
@@ -51,18 +51,18 @@ class Client:
         )
 
 
-def octets(where: str, text: str) -> bytes:
+def parse_id(where: str, text: str) -> bytes:
     """The 20 octets of 40 hexadecimal digits. Raises `InputError`."""
     try:
         value = bytes.fromhex(text)
     except ValueError:
         value = b""
-    if len(value) != ID:
+    if len(value) != ID_BYTES:
         raise InputError(f"{where} {text!r} is no 40 hexadecimal digits", "Give them as the torrent's tools show them.")
     return value
 
 
-async def announce_client(client: Client, address: str, tls: Path | None, output: Output) -> None:
+async def announce_client(client: AnnounceOptions, address: str, tls: Path | None, output: Output) -> None:
     """Announce, and print the answer. Raises `UndoneError` when it is refused."""
     message = client.message()
     async with AnnouncerClient.connect(address, tls) as announcer:
@@ -98,7 +98,7 @@ def answer_rows(answer: pb.AnnounceAnswer) -> list[tuple[str, object]]:
 
 async def scrape_swarms(info_hashes: Sequence[str], address: str, tls: Path | None, output: Output) -> None:
     """Print the sizes of swarms."""
-    wanted = [octets("INFO_HASH", text) for text in info_hashes]
+    wanted = [parse_id("INFO_HASH", text) for text in info_hashes]
     async with AnnouncerClient.connect(address, tls) as announcer:
         print_swarms(await announcer.scrape(*wanted), output)
 

@@ -6,11 +6,11 @@ from ipaddress import ip_network
 import pytest
 import uvloop
 
-from forebay.announcer.frontends.http_handler import HttpSite
-from forebay.announcer.frontends.http_server import HttpFront, HttpLimits
+from forebay.announcer.frontends.http_handler import HttpHandler
+from forebay.announcer.frontends.http_server import HttpLimits, HttpServer
 from forebay.announcer.frontends.proxies import TrustedProxies
-from forebay.announcer.frontends.udp_handler import UdpDesk
-from forebay.announcer.frontends.udp_server import UdpFront
+from forebay.announcer.frontends.udp_handler import UdpHandler
+from forebay.announcer.frontends.udp_server import UdpServer
 from forebay.announcer.wire.connectionid import ConnectionIds
 from forebay.runtime import Address
 from support.announcer.swarms import desk
@@ -35,7 +35,7 @@ def front_desk():
 async def http(front_desk, clock):
     """A front over HTTP; `port` is where it listens, on all addresses."""
     proxies = TrustedProxies([ip_network("127.0.0.2/32")])
-    front = HttpFront(HttpSite(front_desk, {}), proxies, HttpLimits(most_connections=10, idle=60.0), clock)
+    front = HttpServer(HttpHandler(front_desk, {}), proxies, HttpLimits(max_connections=10, idle=60.0), clock)
     front.port = await front.start(Address("::", 0))
     yield front
     await front.stop()
@@ -48,7 +48,7 @@ async def http(front_desk, clock):
 @pytest.fixture
 async def udp(front_desk, clock):
     """A front over UDP; `port` is where it listens, on all addresses."""
-    front = UdpFront(UdpDesk(front_desk, ConnectionIds(bytes(32))), clock)
+    front = UdpServer(UdpHandler(front_desk, ConnectionIds(bytes(32))), clock)
     front.port = await front.start(Address("::", 0))
     yield front
     front.stop()

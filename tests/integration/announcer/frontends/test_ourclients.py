@@ -4,7 +4,7 @@ import pytest
 
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
-from forebay.announcer.forwarding.outcome import Answer, Failure
+from forebay.announcer.forwarding.outcome import UpstreamFailure, UpstreamResponse
 from forebay.announcer.upstream.httpupstream import HttpUpstream
 from forebay.announcer.upstream.udpupstream import UdpUpstream
 from support.announcer.swarms import announce
@@ -26,7 +26,7 @@ async def tell(request, http, udp, clock):
 
 async def test_they_understand_each_other(tell):
     first = await tell(host=1, port=1001, left=0, key=b"1A2B3C4D", event=Event.STARTED)
-    assert isinstance(first, Answer)
+    assert isinstance(first, UpstreamResponse)
     assert (first.interval, first.peers, first.complete, first.incomplete) == (1800, b"", 1, 0)
     second = await tell(host=2, port=1002, left=None)
     assert (second.peers, second.complete, second.incomplete) == (bytes([127, 0, 0, 1]) + (1001).to_bytes(2), 1, 1)
@@ -41,5 +41,5 @@ async def test_a_refusal_comes_over_with_its_reason(tell, front_desk):
 
     front_desk._forward = lambda announce, knows, now: Refusal
     outcome = await tell(host=1, port=1001)
-    assert isinstance(outcome, Failure)
+    assert isinstance(outcome, UpstreamFailure)
     assert outcome.reason.startswith("the tracker is busy")

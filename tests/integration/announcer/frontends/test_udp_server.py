@@ -3,7 +3,7 @@ from struct import pack, unpack
 
 import pytest
 
-from forebay.announcer.frontends.udp_server import UdpFront
+from forebay.announcer.frontends.udp_server import UdpServer
 from forebay.runtime import Address, AddressError
 from support.announcer.swarms import octets, split
 from support.common.eventually import eventually
@@ -28,13 +28,13 @@ class Client(asyncio.DatagramProtocol):
         return await asyncio.wait_for(self.packets.get(), 30)
 
     async def connect(self):
-        answer = await self.ask(pack(">QI4s", 0x41727101980, 0, b"tran"))
+        answer = await self.request(pack(">QI4s", 0x41727101980, 0, b"tran"))
         assert answer[:8] == b"\0\0\0\0tran"
         return answer[8:]
 
     async def announce(self, connection_id, port, torrent="torrent"):
         head = connection_id + pack(">I4s", 1, b"tran") + octets(torrent) + octets(f"peer-{port}")
-        return await self.ask(head + pack(">QQQIIIiH", 0, 5, 0, 2, 0, 0, -1, port))
+        return await self.request(head + pack(">QQQIIIiH", 0, 5, 0, 2, 0, 0, -1, port))
 
 
 @pytest.fixture
@@ -102,10 +102,10 @@ async def test_a_fault_of_ours_does_not_end_the_front(udp, client, front_desk, c
 
 async def test_packets_that_the_system_does_not_take_are_lost(udp, client):
     it = await client("127.0.0.1")
-    answer, udp.desk.answer = udp.desk.answer, lambda packet, address, now: bytes(70_000)
+    answer, udp.handler.answer = udp.handler.answer, lambda packet, address, now: bytes(70_000)
     it.transport.sendto(pack(">QI4s", 0x41727101980, 0, b"lost"))
-    await eventually(lambda: udp.desk.tally.ignored)
-    udp.desk.answer = answer
+    await eventually(lambda: udp.handler.counters.ignored)
+    udp.handler.answer = answer
     assert len(await it.connect()) == 8
     assert it.packets.empty()
 
@@ -120,4 +120,4 @@ async def test_many_packets_at_once_are_all_answered(client):
 
 async def test_a_port_that_is_taken_is_an_error(udp, clock):
     with pytest.raises(AddressError, match="announces over UDP"):
-        await UdpFront(udp.desk, clock).start(Address("::", udp.port))
+        await UdpServer(udp.handler, clock).start(Address("::", udp.port))

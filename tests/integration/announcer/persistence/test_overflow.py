@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from forebay.announcer.announce import Event
-from forebay.announcer.forwarding.load_control import Refusal, Why
+from forebay.announcer.forwarding.load_control import Refusal, RefusalReason
 from forebay.announcer.lasting.overflowstream import OverflowStream
 from support.announcer.forwardings import ANSWER, failure, spec
 from support.announcer.keptjobs import life, loaded, name
@@ -19,7 +19,7 @@ async def full(alive, extra=5):
     await eventually(loaded(alive))
     torrents = [f"t{number:05}" for number in range(alive.settings.queue_size + extra)]
     for torrent in torrents:
-        assert alive.announced(torrent, initial=True) is None
+        assert alive.handle_announce(torrent, initial=True) is None
         alive.clock.advance(0.001)
     await stored(alive, extra)
     return torrents
@@ -28,7 +28,7 @@ async def full(alive, extra=5):
 async def stored(alive, jobs):
     """Until so many wait, and all is written."""
     await eventually(lambda: alive.keeper.spilled == jobs)
-    await alive.keeper.settle()
+    await alive.keeper.sync()
 
 
 async def work(alive, jobs, outcome=ANSWER):
@@ -36,7 +36,7 @@ async def work(alive, jobs, outcome=ANSWER):
     done = []
     while len(done) < jobs:
         job = await eventually(alive.take)
-        alive.core.done(job, outcome, alive.now)
+        alive.core.finish_job(job, outcome, alive.now)
         done.append(name(job))
     return done
 
@@ -46,7 +46,7 @@ async def test_only_what_redis_has_confirmed_is_counted(valkey, clock):
     async with life(valkey.url, clock, overflow=True, clean=False, queue_size=1, **QUICK) as first:
         await eventually(loaded(first))
         for number in range(50):
-            first.announced(f"t{number:05}", initial=True)
+            first.handle_announce(f"t{number:05}", initial=True)
         assert first.keeper.spilled == 0
         counted = await eventually(lambda: first.keeper.spilled)
         streams = await valkey.command("KEYS", f"{STREAM}B:*")
@@ -76,8 +76,8 @@ async def test_later_jobs_wait_behind_those_that_wait(valkey, clock):
     async with life(valkey.url, clock, overflow=True, queue_size=20, **QUICK) as alive:
         torrents = await full(alive, extra=2)
         # There is room, but too little to read on.
-        alive.core.done(alive.take(), ANSWER, alive.now)
-        alive.announced("last")
+        alive.core.finish_job(alive.take(), ANSWER, alive.now)
+        alive.handle_announce("last")
         assert alive.core.jobs.queue.depth == 19
         assert await work(alive, 22) == [*torrents[1:], "last"]
 
@@ -87,7 +87,7 @@ async def test_what_waits_is_there_after_a_restart_behind_what_was_queued(valkey
     async with life(valkey.url, clock, overflow=True, clean=clean, queue_size=20, **QUICK) as first:
         torrents = await full(first, extra=30)
         assert await work(first, 7) == torrents[:7]
-        await first.keeper.settle()
+        await first.keeper.sync()
     async with life(valkey.url, clock, overflow=True, queue_size=20, **QUICK) as second:
         assert await work(second, 43) == torrents[7:]
         assert second.take() is None
@@ -97,7 +97,7 @@ async def test_at_most_what_is_in_flight_comes_back_twice(valkey, clock):
     async with life(valkey.url, clock, overflow=True, clean=False, queue_size=20, **QUICK) as first:
         torrents = await full(first, extra=60)
         assert await work(first, 45) == torrents[:45]
-        await first.keeper.settle()
+        await first.keeper.sync()
         assert name(await eventually(first.take)) == torrents[45]
     async with life(valkey.url, clock, overflow=True, queue_size=20, **QUICK) as second:
         assert await work(second, 35) == torrents[45:]
@@ -108,7 +108,7 @@ async def test_it_drains_when_it_is_switched_off(valkey, clock):
     async with life(valkey.url, clock, overflow=True, queue_size=20, **QUICK) as alive:
         torrents = await full(alive)
         alive.keeper.overflow = False
-        assert alive.announced("new", initial=True) == Refusal(Why.QUEUE_FULL, 300)
+        assert alive.handle_announce("new", initial=True) == Refusal(RefusalReason.QUEUE_FULL, 300)
         assert await work(alive, 25) == torrents
 
 
@@ -123,9 +123,9 @@ async def test_without_overflow_the_drop_rules_hold(valkey, clock):
     async with life(valkey.url, clock, queue_size=20, **QUICK) as alive:
         await eventually(loaded(alive))
         for number in range(20):
-            alive.announced(f"t{number}")
-        assert alive.announced("first", initial=True) == Refusal(Why.QUEUE_FULL, 300)
-        assert alive.announced("again") is None
+            alive.handle_announce(f"t{number}")
+        assert alive.handle_announce("first", initial=True) == Refusal(RefusalReason.QUEUE_FULL, 300)
+        assert alive.handle_announce("again") is None
         assert alive.core.jobs.counters.dropped_full == 1
         assert alive.keeper.spilled == 0
 
@@ -133,7 +133,7 @@ async def test_without_overflow_the_drop_rules_hold(valkey, clock):
 async def test_a_client_that_stops_meanwhile_is_not_announced(valkey, clock):
     async with life(valkey.url, clock, overflow=True, queue_size=20, **QUICK) as alive:
         torrents = await full(alive, extra=3)
-        alive.announced(torrents[21], event=Event.STOPPED)
+        alive.handle_announce(torrents[21], event=Event.STOPPED)
         assert await work(alive, 22) == torrents[:21] + torrents[22:]
         assert alive.core.jobs.counters.cancelled == 1
 
@@ -141,10 +141,10 @@ async def test_a_client_that_stops_meanwhile_is_not_announced(valkey, clock):
 async def test_a_client_that_comes_again_after_it_stopped_is_announced(valkey, clock):
     async with life(valkey.url, clock, overflow=True, queue_size=20, **QUICK) as alive:
         torrents = await full(alive, extra=1)
-        alive.announced(torrents[20], event=Event.STOPPED)
+        alive.handle_announce(torrents[20], event=Event.STOPPED)
         clock.advance(1)
-        alive.announced(torrents[20], event=Event.STARTED)
-        alive.announced(torrents[20])
+        alive.handle_announce(torrents[20], event=Event.STARTED)
+        alive.handle_announce(torrents[20])
         assert await work(alive, 21) == torrents
         assert alive.take() is None
 
@@ -152,8 +152,8 @@ async def test_a_client_that_comes_again_after_it_stopped_is_announced(valkey, c
 async def test_the_same_announce_waits_once(valkey, clock):
     async with life(valkey.url, clock, overflow=True, queue_size=20, **QUICK) as alive:
         torrents = await full(alive, extra=1)
-        alive.announced(torrents[20])
-        await alive.keeper.settle()
+        alive.handle_announce(torrents[20])
+        await alive.keeper.sync()
         assert alive.keeper.spilled == 1
 
 
@@ -161,7 +161,9 @@ async def test_what_was_told_by_another_client_meanwhile_is_not_told_again(valke
     async with life(valkey.url, clock, overflow=True, queue_size=20, **QUICK) as alive:
         torrents = await full(alive, extra=1)
         forwarder = alive.core.forwarders.get("f0")
-        alive.core.eligibility.told(b"t00020".ljust(20, b"."), b"other", forwarder, alive.now + 1800, alive.now)
+        alive.core.eligibility.record_announce(
+            b"t00020".ljust(20, b"."), b"other", forwarder, alive.now + 1800, alive.now
+        )
         assert await work(alive, 20) == torrents[:20]
         await eventually(lambda: alive.keeper.spilled == 0)
         assert alive.take() is None
@@ -190,7 +192,7 @@ async def test_a_waiter_is_released_though_nothing_is_left_to_write(valkey, cloc
         await eventually(loaded(alive))
         with monkeypatch.context() as patch:  # as during a round that writes the last entries
             patch.setattr(OverflowStream, "unsettled", True)
-            waiter = asyncio.create_task(alive.keeper.settle())
+            waiter = asyncio.create_task(alive.keeper.sync())
             await asyncio.sleep(0)
         assert await eventually(waiter.done)
 
@@ -201,15 +203,15 @@ async def test_lost_overflow_jobs_are_counted_and_can_be_announced_again(valkey,
         await valkey.command("XTRIM", f"{STREAM}B:1", "MAXLEN", 1)
         await alive.spill.verify()
         await eventually(lambda: alive.keeper.losses.entries == 4 and not alive.keeper.problem)
-        alive.announced(torrents[20])
+        alive.handle_announce(torrents[20])
         await stored(alive, 2)
 
 
 async def test_retries_are_put_off_by_ten_seconds_as_ever(valkey, clock):
     async with life(valkey.url, clock, overflow=True, queue_size=20, **QUICK) as alive:
         await eventually(loaded(alive))
-        alive.announced("retried")
-        alive.core.done(alive.take(), failure(wait=60.0), alive.now)
+        alive.handle_announce("retried")
+        alive.core.finish_job(alive.take(), failure(wait=60.0), alive.now)
         await full(alive, extra=1)
         clock.advance(60)
         alive.core.tick(alive.now)
@@ -221,7 +223,7 @@ async def test_redis_away_means_the_drop_rules_and_what_waits_stays(valkey, cloc
         torrents = await full(alive)
         await valkey.stop()
         await eventually(lambda: not alive.core.overflow.is_open)
-        assert alive.announced("first", initial=True) == Refusal(Why.QUEUE_FULL, 300)
+        assert alive.handle_announce("first", initial=True) == Refusal(RefusalReason.QUEUE_FULL, 300)
         await valkey.start()
         await eventually(loaded(alive))
         assert await work(alive, 25) == torrents
@@ -231,9 +233,9 @@ async def test_redis_full_means_the_drop_rules(valkey, clock):
     async with life(valkey.url, clock, overflow=True, queue_size=20, **QUICK) as alive:
         torrents = await full(alive)
         await valkey.command("CONFIG", "SET", "maxmemory", "1")
-        alive.announced("none")
+        alive.handle_announce("none")
         await eventually(lambda: not alive.core.overflow.is_open)
-        assert alive.announced("first", initial=True) == Refusal(Why.QUEUE_FULL, 300)
+        assert alive.handle_announce("first", initial=True) == Refusal(RefusalReason.QUEUE_FULL, 300)
         await valkey.command("CONFIG", "SET", "maxmemory", "0")
         await eventually(loaded(alive))
         assert await work(alive, 26) == [*torrents, "none"]

@@ -34,32 +34,32 @@ async def renewed(valkey, at):
 
 async def test_the_start_does_not_wait_for_redis(clock):
     async with new_valkey() as valkey, life(valkey.url, clock) as alive:
-        alive.announced("early")
+        alive.handle_announce("early")
         assert "Redis" in alive.keeper.problem
         job = alive.take()
         assert job
         # Nobody waits for what cannot be written.
-        await asyncio.wait_for(alive.keeper.settle(), 60)
+        await asyncio.wait_for(alive.keeper.sync(), 60)
         await valkey.start()
         await eventually(loaded(alive))
-        await alive.keeper.settle()
+        await alive.keeper.sync()
         assert await rows(valkey) == 1
-        alive.core.done(job, ANSWER, alive.now)
-        await alive.keeper.settle()
+        alive.core.finish_job(job, ANSWER, alive.now)
+        await alive.keeper.sync()
         assert await rows(valkey) == 0
 
 
 async def test_jobs_of_before_come_in_when_redis_comes(valkey, clock):
     async with life(valkey.url, clock) as first:
         await eventually(loaded(first))
-        first.announced("old")
+        first.handle_announce("old")
     await valkey.stop()
     async with life(valkey.url, clock) as second:
-        second.announced("new")
+        second.handle_announce("new")
         await valkey.start()
         await eventually(loaded(second))
         assert sorted(second.queued()) == ["new", "old"]
-        await second.keeper.settle()
+        await second.keeper.sync()
         assert await rows(valkey) == 2
 
 
@@ -68,19 +68,19 @@ async def test_redis_goes_and_comes_back(valkey, clock, empty):
     async with life(valkey.url, clock) as alive:
         await eventually(loaded(alive))
         for torrent in ("queued", "done", "retried"):
-            alive.announced(torrent)
-        await alive.keeper.settle()
+            alive.handle_announce(torrent)
+        await alive.keeper.sync()
         await valkey.stop()
         if empty:
             valkey.remove_log()
         await eventually(lambda: alive.keeper.problem)
         assert alive.take()
-        alive.core.done(alive.take(), ANSWER, alive.now)
-        alive.core.done(alive.take(), failure(wait=60.0), alive.now)
-        alive.announced("new")
+        alive.core.finish_job(alive.take(), ANSWER, alive.now)
+        alive.core.finish_job(alive.take(), failure(wait=60.0), alive.now)
+        alive.handle_announce("new")
         await valkey.start()
         await eventually(loaded(alive))
-        await alive.keeper.settle()
+        await alive.keeper.sync()
         assert await rows(valkey) == 3
     async with life(valkey.url, clock) as second:
         await eventually(loaded(second))
@@ -91,8 +91,8 @@ async def test_redis_goes_and_comes_back(valkey, clock, empty):
 async def test_it_is_noticed_that_redis_was_emptied_though_there_is_nothing_to_write(valkey, clock):
     async with life(valkey.url, clock) as alive:
         await eventually(loaded(alive))
-        alive.announced()
-        await alive.keeper.settle()
+        alive.handle_announce()
+        await alive.keeper.sync()
         await valkey.kill()
         valkey.remove_log()
         await valkey.start()
@@ -103,21 +103,21 @@ async def test_nobody_waits_for_a_redis_that_went_while_there_was_nothing_to_wri
     async with life(valkey.url, clock) as alive:
         await eventually(loaded(alive))
         await valkey.stop()
-        alive.announced()
-        await asyncio.wait_for(alive.keeper.settle(), 60)
+        alive.handle_announce()
+        await asyncio.wait_for(alive.keeper.sync(), 60)
         await eventually(lambda: alive.keeper.problem)
-        alive.announced("other")
-        await asyncio.wait_for(alive.keeper.settle(), 60)
+        alive.handle_announce("other")
+        await asyncio.wait_for(alive.keeper.sync(), 60)
 
 
 async def test_a_process_that_stops_before_it_has_loaded_leaves_its_jobs_beside_the_old_ones(valkey, clock):
     async with life(valkey.url, clock) as first:
         await eventually(loaded(first))
-        first.announced("old")
+        first.handle_announce("old")
     async with connected(valkey.url, holder="ab") as spill:
         second = Life(spill, clock, overflow=False, forwarders=1)
         await spill.ready()
-        second.announced("new")
+        second.handle_announce("new")
         await second.keeper.close()
     async with life(valkey.url, clock) as third:
         await eventually(loaded(third))
@@ -125,9 +125,9 @@ async def test_a_process_that_stops_before_it_has_loaded_leaves_its_jobs_beside_
 
 
 async def test_a_process_that_stops_without_redis_stops(clock, monkeypatch):
-    monkeypatch.setattr(job_store, "PATIENCE", 3600.0)
+    monkeypatch.setattr(job_store, "SHUTDOWN_TIMEOUT", 3600.0)
     async with new_valkey() as valkey, life(valkey.url, clock) as alive:
-        alive.announced()
+        alive.handle_announce()
         await asyncio.wait_for(alive.keeper.close(), 60)
 
 
@@ -142,9 +142,9 @@ async def test_settling_waits_for_a_write_in_progress(valkey, clock, monkeypatch
             await write(batch)
 
         monkeypatch.setattr(alive.keeper, "_write_batch", held)
-        alive.announced()
+        alive.handle_announce()
         await started.wait()
-        settling = asyncio.create_task(alive.keeper.settle())
+        settling = asyncio.create_task(alive.keeper.sync())
         await asyncio.sleep(0)
         early = settling.done()
         resumed.set()
@@ -156,29 +156,29 @@ async def test_a_frozen_redis_stops_nobody(valkey, clock):
     async with life(valkey.url, clock) as alive:
         await eventually(loaded(alive))
         valkey.freeze()
-        alive.announced()
-        waiting = asyncio.create_task(alive.keeper.settle())
+        alive.handle_announce()
+        waiting = asyncio.create_task(alive.keeper.sync())
         await eventually(waiting.done)
         await eventually(lambda: "answer" in alive.keeper.problem)
         valkey.thaw()
         await eventually(loaded(alive))
-        await alive.keeper.settle()
+        await alive.keeper.sync()
         assert await rows(valkey) == 1
 
 
 async def test_a_full_redis_takes_what_is_done_out_and_the_rest_later(valkey, clock):
     async with life(valkey.url, clock) as alive:
         await eventually(loaded(alive))
-        alive.announced("first")
-        await alive.keeper.settle()
+        alive.handle_announce("first")
+        await alive.keeper.sync()
         await valkey.command("CONFIG", "SET", "maxmemory", "1")
-        alive.announced("second")
+        alive.handle_announce("second")
         await eventually(lambda: alive.keeper.problem)
-        alive.core.done(alive.take(), ANSWER, alive.now)
+        alive.core.finish_job(alive.take(), ANSWER, alive.now)
         await eventually(lambda: none(valkey))
         await valkey.command("CONFIG", "SET", "maxmemory", "0")
         await eventually(loaded(alive))
-        await alive.keeper.settle()
+        await alive.keeper.sync()
         assert await rows(valkey) == 1
 
 
@@ -192,10 +192,10 @@ async def test_a_second_process_waits_and_takes_over(valkey, clock, monkeypatch)
     monkeypatch.setattr(client, "Renewer", lambda *arguments: renewer(*arguments[:-1], 0.3))
     async with life(valkey.url, clock, holder="aa", clean=False) as first:
         await eventually(loaded(first))
-        first.announced("of the first")
-        await first.keeper.settle()
+        first.handle_announce("of the first")
+        await first.keeper.sync()
         async with life(valkey.url, clock, holder="bb") as second:
-            second.announced("of the second")
+            second.handle_announce("of the second")
             end = int(await valkey.command("HGET", f"{JOBS}meta", "expires"))
             await eventually(lambda: renewed(valkey, end + 1500))
             assert "lease" in second.keeper.problem
@@ -211,12 +211,12 @@ async def test_who_has_lost_the_lease_writes_nothing_until_it_has_it_again(valke
     async with life(valkey.url, clock, holder="aa") as first:
         await eventually(loaded(first))
         await give_away(valkey)
-        first.announced()
-        await first.keeper.settle()
+        first.handle_announce()
+        await first.keeper.sync()
         assert await rows(valkey) == 0
         await expire_leases(valkey, 0.5)
         await eventually(loaded(first))
-        await first.keeper.settle()
+        await first.keeper.sync()
         assert await rows(valkey) == 1
 
 

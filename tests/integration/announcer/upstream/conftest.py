@@ -48,6 +48,6 @@ async def udp():
 @pytest.fixture
 async def hasty():
     """A client that repeats its packets after a fraction of a second."""
-    client = UdpUpstream(SystemClock(), patience=0.05)
+    client = UdpUpstream(SystemClock(), timeout=0.05)
     yield client
     await client.close()

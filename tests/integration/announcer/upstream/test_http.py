@@ -10,7 +10,7 @@ import pytest
 from cryptography.x509 import IPAddress
 
 from forebay.announcer.announce import Event
-from forebay.announcer.forwarding.outcome import Answer, Cause, Failure
+from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure, UpstreamResponse
 from forebay.announcer.upstream.httpupstream import HttpUpstream
 from forebay.runtime import SystemClock
 from support.announcer.forwardings import announce, octets, spec
@@ -19,7 +19,7 @@ from support.common.authority import Authority
 from support.common.eventually import eventually
 from support.common.ports import free_port, loopbacks
 
-GOOD = Answer(900.0, V4, b"", 3, 4)
+GOOD = UpstreamResponse(900.0, V4, b"", 3, 4)
 
 
 @pytest.mark.parametrize(
@@ -30,34 +30,34 @@ GOOD = Answer(900.0, V4, b"", 3, 4)
         ("/gzip-unsaid", GOOD),
         ("/trailing", GOOD),
         ("/close-ends-it", GOOD),
-        ("/dictionaries", Answer(900.0, V4)),
-        ("/peers6", Answer(900.0, V4, V6)),
-        ("/partial-peer", Answer(900.0, V4)),
-        ("/negative-interval", Answer(300.0, V4)),
-        ("/huge-interval", Answer(10_800.0, V4)),
-        ("/retry-in-number", Failure(Cause.FAILURE_REASON, "overloaded", 300.0)),
-        ("/retry-in-text", Failure(Cause.FAILURE_REASON, "overloaded", 300.0)),
-        ("/retry-in-ten", Failure(Cause.FAILURE_REASON, "overloaded", 600.0)),
-        ("/retry-in-zero", Failure(Cause.FAILURE_REASON, "overloaded")),
-        ("/retry-in-negative", Failure(Cause.FAILURE_REASON, "overloaded")),
-        ("/retry-in-words", Failure(Cause.FAILURE_REASON, "overloaded")),
-        ("/retry-in-interval", Failure(Cause.FAILURE_REASON, "overloaded", 7200.0)),
-        ("/never", Failure(Cause.RETRY_NEVER, "overloaded", math.inf)),
-        ("/failure", Failure(Cause.FAILURE_REASON, "overloaded")),
-        ("/400", Failure(Cause.REJECTED, "HTTP 400 Bad Request")),
-        ("/403", Failure(Cause.REJECTED, "HTTP 403 Forbidden")),
-        ("/404", Failure(Cause.REJECTED, "HTTP 404 Not Found")),
-        ("/401", Failure(Cause.SERVER_ERROR, "HTTP 401 Unauthorized")),
-        ("/429", Failure(Cause.TOO_MANY_REQUESTS, "HTTP 429 Too Many Requests")),
-        ("/429-after", Failure(Cause.TOO_MANY_REQUESTS, "HTTP 429 Too Many Requests", 42.0)),
-        ("/500", Failure(Cause.SERVER_ERROR, "HTTP 500 Internal Server Error")),
-        ("/503", Failure(Cause.SERVER_ERROR, "HTTP 503 Service Unavailable")),
-        ("/loop", Failure(Cause.BAD_ANSWER, "it redirects more than 5 times")),
-        ("/to-udp", Failure(Cause.BAD_ANSWER, "it redirects to what is no HTTP address")),
-        ("/to-nowhere", Failure(Cause.SERVER_ERROR, "HTTP 302 Found")),
-        ("/long", Failure(Cause.BAD_ANSWER, "the answer has more than 1048576 octets")),
-        ("/bomb", Failure(Cause.BAD_ANSWER, "the answer has more than 1048576 octets")),
-        ("/endless", Failure(Cause.BAD_ANSWER, "the answer has more than 1048576 octets")),
+        ("/dictionaries", UpstreamResponse(900.0, V4)),
+        ("/peers6", UpstreamResponse(900.0, V4, V6)),
+        ("/partial-peer", UpstreamResponse(900.0, V4)),
+        ("/negative-interval", UpstreamResponse(300.0, V4)),
+        ("/huge-interval", UpstreamResponse(10_800.0, V4)),
+        ("/retry-in-number", UpstreamFailure(Cause.FAILURE_REASON, "overloaded", 300.0)),
+        ("/retry-in-text", UpstreamFailure(Cause.FAILURE_REASON, "overloaded", 300.0)),
+        ("/retry-in-ten", UpstreamFailure(Cause.FAILURE_REASON, "overloaded", 600.0)),
+        ("/retry-in-zero", UpstreamFailure(Cause.FAILURE_REASON, "overloaded")),
+        ("/retry-in-negative", UpstreamFailure(Cause.FAILURE_REASON, "overloaded")),
+        ("/retry-in-words", UpstreamFailure(Cause.FAILURE_REASON, "overloaded")),
+        ("/retry-in-interval", UpstreamFailure(Cause.FAILURE_REASON, "overloaded", 7200.0)),
+        ("/never", UpstreamFailure(Cause.RETRY_NEVER, "overloaded", math.inf)),
+        ("/failure", UpstreamFailure(Cause.FAILURE_REASON, "overloaded")),
+        ("/400", UpstreamFailure(Cause.REJECTED, "HTTP 400 Bad Request")),
+        ("/403", UpstreamFailure(Cause.REJECTED, "HTTP 403 Forbidden")),
+        ("/404", UpstreamFailure(Cause.REJECTED, "HTTP 404 Not Found")),
+        ("/401", UpstreamFailure(Cause.SERVER_ERROR, "HTTP 401 Unauthorized")),
+        ("/429", UpstreamFailure(Cause.TOO_MANY_REQUESTS, "HTTP 429 Too Many Requests")),
+        ("/429-after", UpstreamFailure(Cause.TOO_MANY_REQUESTS, "HTTP 429 Too Many Requests", 42.0)),
+        ("/500", UpstreamFailure(Cause.SERVER_ERROR, "HTTP 500 Internal Server Error")),
+        ("/503", UpstreamFailure(Cause.SERVER_ERROR, "HTTP 503 Service Unavailable")),
+        ("/loop", UpstreamFailure(Cause.BAD_ANSWER, "it redirects more than 5 times")),
+        ("/to-udp", UpstreamFailure(Cause.BAD_ANSWER, "it redirects to what is no HTTP address")),
+        ("/to-nowhere", UpstreamFailure(Cause.SERVER_ERROR, "HTTP 302 Found")),
+        ("/long", UpstreamFailure(Cause.BAD_ANSWER, "the answer has more than 1048576 octets")),
+        ("/bomb", UpstreamFailure(Cause.BAD_ANSWER, "the answer has more than 1048576 octets")),
+        ("/endless", UpstreamFailure(Cause.BAD_ANSWER, "the answer has more than 1048576 octets")),
     ],
 )
 async def test_each_answer(http, tracker, path, outcome):

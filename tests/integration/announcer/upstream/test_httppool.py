@@ -8,7 +8,7 @@ import pytest
 from forebay.announcer.errors import HttpError
 from forebay.announcer.upstream import httppool
 from forebay.announcer.upstream.httppool import HttpPool, Origin
-from forebay.announcer.upstream.httprequest import address_of, get_request
+from forebay.announcer.upstream.httprequest import get_request, parse_url
 from support.announcer.trackers import Reply, bencode
 from support.common.eventually import eventually
 
@@ -21,7 +21,7 @@ async def pool():
 
 
 def asked(pool, tracker, path="/announce"):
-    return pool.ask(Origin(False, "127.0.0.1", tracker.port), get_request(address_of(tracker.url(path))))
+    return pool.request(Origin(False, "127.0.0.1", tracker.port), get_request(parse_url(tracker.url(path))))
 
 
 def connections(tracker):
@@ -36,13 +36,13 @@ async def test_as_many_connections_as_requests_at_once(pool, tracker):
 
 
 async def test_only_so_many_are_kept(pool, tracker, monkeypatch):
-    monkeypatch.setattr(httppool, "MOST_KEPT", 2)
+    monkeypatch.setattr(httppool, "MAX_IDLE", 2)
     await asyncio.gather(*(asked(pool, tracker) for _ in range(5)))
     await eventually(lambda: tracker.open == 2)
 
 
 async def test_what_nobody_uses_is_closed(pool, tracker, monkeypatch):
-    monkeypatch.setattr(httppool, "KEPT_ALIVE", 0.05)
+    monkeypatch.setattr(httppool, "IDLE_TIMEOUT", 0.05)
     await asked(pool, tracker)
     await eventually(lambda: tracker.open == 0)
     await asked(pool, tracker)
@@ -62,9 +62,9 @@ async def test_an_answer_that_breaks_off_is_not_asked_for_again(pool):
 
     async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
         origin = Origin(False, "127.0.0.1", server.sockets[0].getsockname()[1])
-        assert (await pool.ask(origin, b"GET / HTTP/1.1\r\n\r\n")).body == b"hello"
+        assert (await pool.request(origin, b"GET / HTTP/1.1\r\n\r\n")).body == b"hello"
         with pytest.raises(HttpError, match="closed within"):
-            await pool.ask(origin, b"GET / HTTP/1.1\r\n\r\n")
+            await pool.request(origin, b"GET / HTTP/1.1\r\n\r\n")
     assert len(requests) == 2
 
 
@@ -81,7 +81,7 @@ async def test_a_server_that_says_more_than_it_was_asked_for_is_not_asked_again(
     async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
         origin = Origin(False, "127.0.0.1", server.sockets[0].getsockname()[1])
         for _ in range(2):
-            assert (await pool.ask(origin, b"GET / HTTP/1.1\r\n\r\n")).body == b"hello"
+            assert (await pool.request(origin, b"GET / HTTP/1.1\r\n\r\n")).body == b"hello"
         await pool.close()
     assert len(accepted) == 2
 

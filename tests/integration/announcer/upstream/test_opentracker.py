@@ -3,8 +3,8 @@
 import pytest
 
 from forebay.announcer.announce import Event
-from forebay.announcer.forwarding.outcome import Answer, Cause
-from forebay.announcer.upstream.upstreams import Upstreams
+from forebay.announcer.forwarding.outcome import Cause, UpstreamResponse
+from forebay.announcer.upstream.upstreams import UpstreamClient
 from forebay.runtime import SystemClock
 from support.announcer.forwardings import announce, octets, spec
 from support.common.prerequisites import missing
@@ -27,7 +27,7 @@ def opentracker():
 
 @pytest.fixture
 async def upstreams():
-    upstreams = Upstreams(SystemClock())
+    upstreams = UpstreamClient(SystemClock())
     yield upstreams
     await upstreams.close()
 
@@ -41,7 +41,7 @@ async def test_clients_find_each_other(upstreams, tracker):
     torrent = f"{tracker.name}-peers"
     for port in (7001, 7002):
         answer = await upstreams.announce(tracker, announce(torrent, f"peer{port}", Event.STARTED, port=port))
-    assert isinstance(answer, Answer)
+    assert isinstance(answer, UpstreamResponse)
     assert bytes([127, 0, 0, 1]) + (7001).to_bytes(2) in _peers(answer)
     assert 300 <= answer.interval <= 10_800
 

@@ -5,9 +5,9 @@ import struct
 
 import pytest
 
-from forebay.announcer.forwarding.outcome import Answer, Cause, Failure
-from forebay.announcer.upstream.udpchannel import CONNECTION_LIFE
-from forebay.announcer.upstream.udpupstream import CHANNEL_LIFE, UdpUpstream
+from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure, UpstreamResponse
+from forebay.announcer.upstream.udpchannel import CONNECTION_ID_TTL
+from forebay.announcer.upstream.udpupstream import CHANNEL_TTL, UdpUpstream
 from support.announcer.forwardings import announce, spec
 from support.announcer.trackers import V4, V6, UdpTracker
 from support.common.eventually import eventually
@@ -15,8 +15,8 @@ from support.common.fakeclock import FakeClock
 from support.common.openfiles import open_files
 from support.common.ports import free_port, loopbacks
 
-GOOD = Answer(900.0, V4, b"", 3, 4)
-NO_ID = Failure(Cause.FAILURE_REASON, "unknown connection id")
+GOOD = UpstreamResponse(900.0, V4, b"", 3, 4)
+NO_ID = UpstreamFailure(Cause.FAILURE_REASON, "unknown connection id")
 
 
 @pytest.fixture
@@ -64,10 +64,10 @@ async def test_a_lost_announce_is_repeated(hasty, udp_tracker):
 
 
 async def test_after_nine_packets_it_gives_up(udp_tracker):
-    client = UdpUpstream(FakeClock(), patience=0.001)
+    client = UdpUpstream(FakeClock(), timeout=0.001)
     udp_tracker.drop_connects = 100
     failed = await client.announce(spec(url=udp_tracker.url()), announce())
-    assert failed == Failure(Cause.TIMEOUT, "no answer to 9 packets")
+    assert failed == UpstreamFailure(Cause.TIMEOUT, "no answer to 9 packets")
     await eventually(lambda: len(udp_tracker.connects) >= 9)
     assert len(udp_tracker.connects) == 9
     await client.close()
@@ -81,7 +81,7 @@ async def test_packets_that_nobody_asked_for_are_ignored(udp, udp_tracker):
 
 async def test_a_connection_id_is_used_for_sixty_seconds(timed, clock, udp_tracker):
     await timed.announce(spec(url=udp_tracker.url()), announce())
-    clock.advance(CONNECTION_LIFE - 0.1)
+    clock.advance(CONNECTION_ID_TTL - 0.1)
     await timed.announce(spec(url=udp_tracker.url()), announce())
     assert len(udp_tracker.connects) == 1
     clock.advance(0.1)
@@ -91,7 +91,7 @@ async def test_a_connection_id_is_used_for_sixty_seconds(timed, clock, udp_track
 
 async def test_names_are_resolved_anew_after_a_time(timed, clock, udp_tracker):
     await timed.announce(spec(url=udp_tracker.url()), announce())
-    clock.advance(CHANNEL_LIFE)
+    clock.advance(CHANNEL_TTL)
     assert await timed.announce(spec(url=udp_tracker.url()), announce()) == GOOD
     assert len(udp_tracker.sources) == 2
 
@@ -102,7 +102,7 @@ async def test_a_socket_that_another_has_replaced_is_closed_when_its_last_user_l
     udp_tracker.drop_announces = 1
     held = asyncio.create_task(timed.announce(spec(url=udp_tracker.url()), announce()))
     await eventually(lambda: len(udp_tracker.announces) == 2)
-    clock.advance(CHANNEL_LIFE)
+    clock.advance(CHANNEL_TTL)
     assert await timed.announce(spec(url=udp_tracker.url()), announce()) == GOOD
     assert open_files() == files + 1
     held.cancel()
@@ -115,7 +115,7 @@ async def test_a_socket_that_is_not_used_is_closed_when_others_are(timed, clock,
     await other.start()
     await timed.announce(spec(url=udp_tracker.url()), announce())
     files = open_files()
-    clock.advance(CONNECTION_LIFE + 0.1)
+    clock.advance(CONNECTION_ID_TTL + 0.1)
     await timed.announce(spec(url=other.url()), announce())
     await eventually(lambda: open_files() == files)
     other.stop()
@@ -137,7 +137,7 @@ async def test_an_error_that_a_new_connection_id_does_not_mend_is_a_failure(udp,
 
 async def test_an_error_to_a_connect_is_a_failure(udp, udp_tracker):
     udp_tracker.refuse_connects = 1
-    assert await udp.announce(spec(url=udp_tracker.url()), announce()) == Failure(Cause.FAILURE_REASON, "full")
+    assert await udp.announce(spec(url=udp_tracker.url()), announce()) == UpstreamFailure(Cause.FAILURE_REASON, "full")
     assert await udp.announce(spec(url=udp_tracker.url()), announce()) == GOOD
 
 
@@ -182,5 +182,5 @@ async def test_peers_are_of_the_family_of_the_packet(udp):
     tracker = UdpTracker()
     tracker.answer = struct.pack(">III", 900, 4, 3) + V6
     await tracker.start("::1")
-    assert await udp.announce(spec(url=tracker.url()), announce()) == Answer(900.0, b"", V6, 3, 4)
+    assert await udp.announce(spec(url=tracker.url()), announce()) == UpstreamResponse(900.0, b"", V6, 3, 4)
     tracker.stop()

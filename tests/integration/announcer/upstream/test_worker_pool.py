@@ -5,12 +5,12 @@ from contextlib import asynccontextmanager
 from random import Random
 
 from forebay.announcer.forwarding.dispatcher import Dispatcher
-from forebay.announcer.forwarding.forwarders import Condition
+from forebay.announcer.forwarding.forwarders import ForwarderCondition
 from forebay.announcer.forwarding.outcome import Cause
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from forebay.announcer.forwarding.status import forwarder_statuses
-from forebay.announcer.forwarding.worker_pool import Relay
-from forebay.announcer.upstream.upstreams import Upstreams
+from forebay.announcer.forwarding.worker_pool import WorkerPool
+from forebay.announcer.upstream.upstreams import UpstreamClient
 from forebay.runtime import SystemClock
 from support.announcer.forwardings import announce, spec
 from support.announcer.trackers import HttpTracker, told
@@ -22,30 +22,30 @@ from support.common.ports import free_port
 class Site:
     def __init__(self, specs, settings):
         self.clock = SystemClock()
-        self.upstreams = Upstreams(self.clock)
+        self.upstreams = UpstreamClient(self.clock)
         self.dispatcher = Dispatcher(settings, Random(0), self.clock.monotonic())
         self.dispatcher.configure(settings, specs, self.clock.monotonic())
         self.heard = []
-        self.relay = Relay(self.dispatcher, self.upstreams.announce, self.hear, self.clock)
+        self.pool = WorkerPool(self.dispatcher, self.upstreams.announce, self.add_upstream_peers, self.clock)
 
-    def announced(self, torrent="torrent", initial=False):
-        self.dispatcher.announced(announce(torrent), lambda _: not initial, self.clock.monotonic())
+    def handle_announce(self, torrent="torrent", initial=False):
+        self.dispatcher.handle_announce(announce(torrent), lambda _: not initial, self.clock.monotonic())
 
-    def hear(self, announce, forwarder, answer):
+    def add_upstream_peers(self, announce, forwarder, answer):
         self.heard.append((forwarder, answer))
 
     def states(self):
         return {status.name: status for status in forwarder_statuses(self.dispatcher, self.clock.monotonic())}
 
     async def idle(self):
-        await eventually(lambda: self.relay.status().pending == 0)
+        await eventually(lambda: self.pool.status().pending == 0)
 
 
 @asynccontextmanager
 async def running(specs, **settings):
     tasks = asyncio.all_tasks()
     site = Site(specs, ForwardingSettings(**settings))
-    relay = asyncio.create_task(site.relay.run())
+    relay = asyncio.create_task(site.pool.run())
     try:
         yield site
     finally:
@@ -61,7 +61,7 @@ async def test_trackers_of_all_kinds_side_by_side(tracker, udp_tracker):
         spec(path, tracker.url(f"/{path}")) for path in ("announce", "gzip", "404", "429", "never", "retry-in-ten")
     ]
     async with running(specs) as site:
-        site.announced(initial=True)
+        site.handle_announce(initial=True)
         await site.idle()
         states = site.states()
     assert sorted(name for name, _ in site.heard) == ["announce", "gzip", "udp"]
@@ -71,15 +71,15 @@ async def test_trackers_of_all_kinds_side_by_side(tracker, udp_tracker):
         "429": Cause.TOO_MANY_REQUESTS,
         "never": Cause.RETRY_NEVER,
     }
-    assert states["429"].condition is Condition.SUSPENDED
-    assert states["retry-in-ten"].condition is Condition.ENABLED
+    assert states["429"].condition is ForwarderCondition.SUSPENDED
+    assert states["retry-in-ten"].condition is ForwarderCondition.ENABLED
 
 
 async def test_thousands_of_failures_leave_no_socket(tracker, scale):
     before = open_files()
     async with running([spec(url=tracker.url("/503"))], fail_threshold=0, attempts=1) as site:
         for number in range(1000 * scale):
-            site.announced(f"t{number}")
+            site.handle_announce(f"t{number}")
         await site.idle()
         assert len(tracker.requests) == 1000 * scale
         assert tracker.connections <= 20
@@ -90,7 +90,7 @@ async def test_thousands_of_failures_leave_no_socket(tracker, scale):
 async def test_a_tracker_that_never_answers_is_disabled_and_leaves_no_connection(tracker):
     async with running([spec(url=tracker.url("/silent"), timeout=0.05)], workers=3, attempts=1) as site:
         for number in range(30):
-            site.announced(f"t{number}")
+            site.handle_announce(f"t{number}")
         await site.idle()
         assert site.states()["one"].cause is Cause.TOO_MANY_FAILURES
     await eventually(lambda: tracker.open == 0)
@@ -101,7 +101,7 @@ async def test_slow_trackers_do_not_keep_the_relay_from_ending():
     await tracker.start()
     async with running([spec(url=tracker.url("/silent"))]) as site:
         for number in range(50):
-            site.announced(f"t{number}")
+            site.handle_announce(f"t{number}")
         await eventually(lambda: tracker.open == 10)
     await eventually(lambda: tracker.open == 0)
     await tracker.stop()
@@ -117,15 +117,15 @@ async def test_trackers_that_never_end_cost_no_more_than_the_workers(tracker, ud
     async with running(specs, workers=5, max_workers=10, attempts=1, fail_threshold=0) as site:
         before = len(asyncio.all_tasks())
         for number in range(20 * scale):
-            site.announced(f"t{number}")
-        while site.relay.status().pending:
+            site.handle_announce(f"t{number}")
+        while site.pool.status().pending:
             await asyncio.sleep(0.05)
-            assert site.relay.workers <= 10
+            assert site.pool.workers <= 10
             assert len(asyncio.all_tasks()) - before <= 3 * 10 + len(tracker.tasks)
         assert tracker.most_open <= 2 * 10, "one that was given up may still be closing"
         states = site.states()
     assert {name for name, state in states.items() if state.samples} == {"close-ends-it"}
-    assert {states["silent"].condition, states["udp"].condition} == {Condition.ENABLED}
+    assert {states["silent"].condition, states["udp"].condition} == {ForwarderCondition.ENABLED}
     await eventually(
         lambda: (tracker.open, open_files() <= files, len(asyncio.all_tasks()) <= tasks) == (0, True, True)
     )
@@ -135,6 +135,6 @@ async def test_a_reason_tells_no_key_of_the_url(tracker):
     reason = "k-12345678 of http://t.example/?k=1 is unknown"
     tracker.replies["/k-12345678/announce"] = told(failure_reason=reason, retry_in="never")
     async with running([spec("one", tracker.url("/k-12345678/announce"))]) as site:
-        site.announced(initial=True)
+        site.handle_announce(initial=True)
         await site.idle()
         assert site.states()["one"].reason == "… of http://t.example is unknown"

@@ -2,13 +2,13 @@
 
 import pytest
 
-from forebay.announcer.forwarding.forwarders import Condition, Forwarders, ForwarderState
+from forebay.announcer.forwarding.forwarders import ForwarderCondition, ForwarderRegistry, ForwarderState
 from forebay.announcer.forwarding.outcome import Cause
 from support.announcer.forwardings import spec
 
 
 def configured(*specs):
-    forwarders = Forwarders(lambda: None)
+    forwarders = ForwarderRegistry(lambda: None)
     forwarders.configure(specs)
     return forwarders
 
@@ -25,7 +25,7 @@ def test_a_changed_spec_begins_anew():
     old = forwarders.get("a")
     old.disable(Cause.REJECTED, "HTTP 404")
     assert forwarders.configure([spec("a", timeout=5)]) == [old]
-    assert forwarders.get("a").condition(0.0) is Condition.ENABLED
+    assert forwarders.get("a").condition(0.0) is ForwarderCondition.ENABLED
 
 
 def test_one_that_is_left_out_is_gone():
@@ -51,7 +51,7 @@ def test_a_paused_one_is_none_and_disabled_still_when_it_goes_on():
     assert (forwarders.get("a"), len(forwarders)) == (None, 1)
     forwarders.configure([spec("b")], [spec("a")])
     assert forwarders.configure([spec("a"), spec("b")]) == []
-    assert forwarders.get("a").condition(0.0) is Condition.DISABLED
+    assert forwarders.get("a").condition(0.0) is ForwarderCondition.DISABLED
     assert (forwarders.get("a").cause, forwarders.get("a").reason) == (Cause.REJECTED, "HTTP 404")
 
 
@@ -69,7 +69,7 @@ def test_a_change_of_its_spec_enables_a_paused_one(when):
     forwarders.get("a").disable(Cause.REJECTED, "HTTP 404")
     forwarders.configure([], [spec("a", timeout=5) if when == "before" else spec("a")])
     forwarders.configure([spec("a", timeout=5)])
-    assert forwarders.get("a").condition(0.0) is Condition.ENABLED
+    assert forwarders.get("a").condition(0.0) is ForwarderCondition.ENABLED
 
 
 def test_one_that_is_left_out_while_it_is_paused_is_forgotten():
@@ -78,20 +78,20 @@ def test_one_that_is_left_out_while_it_is_paused_is_forgotten():
     forwarders.configure([], [spec("a")])
     forwarders.configure([])
     forwarders.configure([spec("a")])
-    assert forwarders.get("a").condition(0.0) is Condition.ENABLED
+    assert forwarders.get("a").condition(0.0) is ForwarderCondition.ENABLED
 
 
 def test_a_suspension_ends_by_time():
     state = ForwarderState(spec(), 0, lambda: None)
     state.suspend(300.0, Cause.TOO_MANY_REQUESTS, "HTTP 429")
-    assert state.condition(299.9) is Condition.SUSPENDED
-    assert state.condition(300.0) is Condition.ENABLED
+    assert state.condition(299.9) is ForwarderCondition.SUSPENDED
+    assert state.condition(300.0) is ForwarderCondition.ENABLED
 
 
 def test_a_disabling_does_not():
     state = ForwarderState(spec(), 0, lambda: None)
     state.disable(Cause.REJECTED, "HTTP 404")
-    assert state.condition(1e15) is Condition.DISABLED
+    assert state.condition(1e15) is ForwarderCondition.DISABLED
 
 
 def test_a_suspension_does_not_shorten_a_disabling_or_a_longer_one():
@@ -116,7 +116,12 @@ def test_enabling_forgets_reason_and_failures():
     state.failures = 10
     state.disable(Cause.TOO_MANY_FAILURES, "10 requests failed")
     state.enable()
-    assert (state.condition(0.0), state.failures, state.cause, state.reason) == (Condition.ENABLED, 0, None, "")
+    assert (state.condition(0.0), state.failures, state.cause, state.reason) == (
+        ForwarderCondition.ENABLED,
+        0,
+        None,
+        "",
+    )
 
 
 def test_the_mean_of_response_times_moves_by_a_fiftieth():
@@ -130,7 +135,7 @@ def test_the_mean_of_response_times_moves_by_a_fiftieth():
 
 def test_each_change_is_told():
     changes = []
-    forwarders = Forwarders(lambda: changes.append(True))
+    forwarders = ForwarderRegistry(lambda: changes.append(True))
     forwarders.configure([spec("a")])
     state = forwarders.get("a")
     state.suspend(10.0, Cause.TOO_MANY_REQUESTS, "HTTP 429")

@@ -60,6 +60,6 @@ def test_a_job_is_taken_out():
 def test_jobs_beyond_a_smaller_capacity_stay():
     queue = filled(3)
     queue.capacity = 1
-    assert queue.room == 0
+    assert queue.free_slots == 0
     assert not queue.put(job("more"))
     assert queue.depth == 3

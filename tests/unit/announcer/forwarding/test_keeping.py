@@ -4,8 +4,8 @@ import pytest
 
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.job import Job
-from forebay.announcer.forwarding.load_control import Refusal, Why
-from forebay.announcer.forwarding.outcome import Answer, Cause
+from forebay.announcer.forwarding.load_control import Refusal, RefusalReason
+from forebay.announcer.forwarding.outcome import Cause, UpstreamResponse
 from support.announcer.forwardings import ANSWER, Driven, announce, failure, octets
 
 
@@ -15,13 +15,13 @@ class Record:
     def __init__(self):
         self.jobs = {}
 
-    def kept(self, job):
+    def job_updated(self, job):
         self.jobs[job.pending_key] = job
 
-    def gone(self, key):
+    def job_removed(self, key):
         self.jobs.pop(key, None)
 
-    async def settle(self):
+    async def sync(self):
         pass
 
 
@@ -51,20 +51,20 @@ def driven():
 
 def watched(**settings):
     driven = Driven(**settings)
-    driven.core.jobs.watcher = Record()
+    driven.core.jobs.observer = Record()
     return driven
 
 
 def kept(driven):
     """What is kept, which is always what there is."""
-    jobs = list(driven.core.jobs.watcher.jobs.values())
+    jobs = list(driven.core.jobs.observer.jobs.values())
     assert {job.pending_key for job in jobs} == {job.pending_key for job in driven.core.jobs}
     assert len(jobs) == driven.pending
     return jobs
 
 
 def test_a_job_is_kept_from_the_queue_to_its_answer(driven):
-    driven.announced()
+    driven.handle_announce()
     assert kept(driven) == [Job(announce(), "f0", driven.now)]
     job = driven.take()
     assert kept(driven) == [job]
@@ -73,7 +73,7 @@ def test_a_job_is_kept_from_the_queue_to_its_answer(driven):
 
 
 def test_a_retry_is_kept_with_its_time(driven):
-    driven.announced()
+    driven.handle_announce()
     driven.work(failure(wait=60.0))
     (job,) = kept(driven)
     assert job.scheduled == driven.now + 60.0
@@ -83,7 +83,7 @@ def test_a_retry_is_kept_with_its_time(driven):
 
 def test_a_job_that_is_put_off_is_kept_with_its_new_time():
     driven = watched(queue_size=10)
-    driven.announced("retried")
+    driven.handle_announce("retried")
     driven.work(failure(wait=60.0))
     driven.fill(10)
     driven.tick(60)
@@ -91,28 +91,28 @@ def test_a_job_that_is_put_off_is_kept_with_its_new_time():
 
 
 def test_a_request_that_took_another_s_place_is_kept(driven):
-    driven.announced(event=Event.STARTED)
-    driven.announced(event=Event.COMPLETED)
+    driven.handle_announce(event=Event.STARTED)
+    driven.handle_announce(event=Event.COMPLETED)
     assert [job.announce.event for job in kept(driven)] == [Event.COMPLETED]
     driven.work(failure(wait=60.0))
-    driven.announced(event=Event.PAUSED)
+    driven.handle_announce(event=Event.PAUSED)
     assert [job.announce.event for job in kept(driven)] == [Event.PAUSED]
 
 
 def test_an_event_that_follows_a_request_in_flight_is_kept_in_its_place(driven):
-    driven.announced(event=Event.STARTED)
+    driven.handle_announce(event=Event.STARTED)
     job = driven.take()
-    driven.announced(event=Event.STOPPED)
+    driven.handle_announce(event=Event.STOPPED)
     assert [job.announce.event for job in kept(driven)] == [Event.STOPPED]
     driven.done(job)
     assert [job.announce.event for job in kept(driven)] == [Event.STOPPED]
 
 
 def test_what_is_taken_back_or_dropped_is_not_kept(driven):
-    driven.announced("back", event=Event.STARTED)
-    driven.announced("back", event=Event.STOPPED)
+    driven.handle_announce("back", event=Event.STARTED)
+    driven.handle_announce("back", event=Event.STOPPED)
     assert kept(driven) == []
-    driven.announced("dropped")
+    driven.handle_announce("dropped")
     driven.core.forwarders.get("f0").suspend(driven.now + 10, Cause.TOO_MANY_REQUESTS, "")
     assert driven.take() is None
     assert kept(driven) == []
@@ -126,17 +126,17 @@ def remove_forwarders(driven):
 
 
 def test_a_forwarder_that_returns_gets_its_jobs_with_the_latest_event(driven):
-    driven.announced(event=Event.STARTED)
+    driven.handle_announce(event=Event.STARTED)
     specs = remove_forwarders(driven)
     assert driven.take() is None
-    driven.announced(event=Event.STOPPED)
+    driven.handle_announce(event=Event.STOPPED)
     driven.specs = specs
     driven.configure()
     assert [job.announce.event for job in kept(driven)] == [Event.STOPPED]
 
 
 def test_detached_jobs_expire_and_are_counted(driven):
-    driven.announced()
+    driven.handle_announce()
     remove_forwarders(driven)
     driven.core.tick(driven.now + 3 * 3600 + 1)
     assert (kept(driven), driven.core.jobs.counters.discarded) == ([], 1)
@@ -144,16 +144,16 @@ def test_detached_jobs_expire_and_are_counted(driven):
 
 def test_detached_jobs_over_the_limit_are_counted(driven):
     for torrent in "abc":
-        driven.announced(torrent)
+        driven.handle_announce(torrent)
     jobs = driven.core.jobs
     jobs.queue.capacity = jobs.schedule.capacity = 1
     remove_forwarders(driven)
-    assert (len(jobs.detached), len(jobs.watcher.jobs), jobs.counters.discarded) == (2, 2, 1)
+    assert (len(jobs.detached), len(jobs.observer.jobs), jobs.counters.discarded) == (2, 2, 1)
 
 
 def test_a_duplicate_retry_is_not_kept(driven):
-    driven.announced(peer="one")
-    driven.announced(peer="other")
+    driven.handle_announce(peer="one")
+    driven.handle_announce(peer="other")
     jobs = driven.take_all()
     for job in jobs:
         driven.done(job, failure(wait=60.0))
@@ -164,7 +164,7 @@ def test_a_duplicate_retry_is_not_kept(driven):
 
 
 def job(driven, torrent="torrent", event=Event.NONE, **fields):
-    return Job(announce(torrent, event=event), "f0", **{"made": driven.now - 10} | fields)
+    return Job(announce(torrent, event=event), "f0", **{"created": driven.now - 10} | fields)
 
 
 def test_a_queued_job_is_queued_again(driven):
@@ -175,26 +175,26 @@ def test_a_queued_job_is_queued_again(driven):
 def test_a_scheduled_job_waits_on_and_other_clients_with_it(driven):
     assert driven.core.restore(job(driven, scheduled=driven.now + 60), driven.now)
     assert [each.scheduled for each in driven.scheduled] == [driven.now + 60]
-    driven.announced(peer="other")
+    driven.handle_announce(peer="other")
     assert driven.queue.depth == 0
 
 
 def test_a_job_that_its_client_has_by_now_is_not_taken_back(driven):
-    driven.announced()
+    driven.handle_announce()
     assert not driven.core.restore(job(driven), driven.now)
     assert driven.pending == 1
 
 
 def test_a_second_retry_of_a_torrent_is_not_taken_back(driven):
-    driven.announced(peer="other")
+    driven.handle_announce(peer="other")
     driven.work(failure(wait=60.0))
     assert not driven.core.restore(job(driven, scheduled=driven.now + 5), driven.now)
     assert driven.pending == 1
 
 
 def test_what_was_told_meanwhile_is_not_taken_back_but_an_event_is(driven):
-    driven.announced(peer="other")
-    driven.work(Answer(1800.0))
+    driven.handle_announce(peer="other")
+    driven.work(UpstreamResponse(1800.0))
     assert not driven.core.restore(job(driven), driven.now)
     assert driven.core.restore(job(driven, event=Event.STOPPED), driven.now)
 
@@ -212,7 +212,7 @@ def test_what_finds_the_queue_full_is_put_off_and_what_finds_the_schedule_full_i
 
 @pytest.mark.parametrize(
     ("torrent", "fields"),
-    [("old", {"made": -20_000.0}), ("old", {"made": -20_000.0, "scheduled": 1001.0})],
+    [("old", {"created": -20_000.0}), ("old", {"created": -20_000.0, "scheduled": 1001.0})],
     ids=["queued", "scheduled"],
 )
 def test_requests_of_long_ago_are_not_taken_back(driven, torrent, fields):
@@ -243,7 +243,7 @@ def spilling(outside):
 
 @pytest.mark.parametrize("initial", [True, False], ids=["first", "later"])
 def test_a_job_without_room_goes_outside(spilling, outside, initial):
-    assert spilling.announced("new", initial=initial) is None
+    assert spilling.handle_announce("new", initial=initial) is None
     assert [each.announce.info_hash for each in outside.jobs] == [octets("new")]
     assert (spilling.counters.refused_full, spilling.counters.dropped_full) == (0, 0)
     assert spilling.pending == 10
@@ -253,7 +253,7 @@ def test_of_several_forwarders_those_that_fit_go_into_the_queue(outside):
     driven = watched(queue_size=10, forwarders=4, throttle_threshold=100)
     driven.core.overflow = outside
     for torrent in "abc":
-        driven.announced(torrent)
+        driven.handle_announce(torrent)
     assert (driven.queue.depth, len(outside.jobs)) == (10, 2)
     assert {job.forwarder for job in [*driven.queue, *outside.jobs] if job.announce.info_hash == octets("c")} == {
         "f0", "f1", "f2", "f3",
@@ -261,9 +261,9 @@ def test_of_several_forwarders_those_that_fit_go_into_the_queue(outside):
 
 
 def test_while_some_wait_outside_all_go_there(spilling, outside):
-    spilling.announced("first")
+    spilling.handle_announce("first")
     spilling.work()
-    spilling.announced("second")
+    spilling.handle_announce("second")
     assert spilling.queue.depth == 9
     assert len(outside.jobs) == 2
 
@@ -271,13 +271,13 @@ def test_while_some_wait_outside_all_go_there(spilling, outside):
 @pytest.mark.parametrize("waiting", [True, False])
 def test_when_it_is_closed_the_drop_rules_hold(spilling, outside, waiting):
     if waiting:
-        spilling.announced("waiting")
+        spilling.handle_announce("waiting")
     outside.is_open = False
-    assert spilling.announced("new", initial=True) == Refusal(Why.QUEUE_FULL, 300)
-    assert spilling.announced("new") is None
+    assert spilling.handle_announce("new", initial=True) == Refusal(RefusalReason.QUEUE_FULL, 300)
+    assert spilling.handle_announce("new") is None
     assert (spilling.counters.refused_full, spilling.counters.dropped_full) == (1, 1)
     spilling.work()
-    assert spilling.announced("new", initial=True) is None
+    assert spilling.handle_announce("new", initial=True) is None
     assert spilling.queue.depth == 10
 
 
@@ -285,13 +285,13 @@ def test_the_rate_limit_holds_as_ever(outside):
     driven = Driven(queue_size=10, rate_limit_burst=0)
     driven.core.overflow = outside
     driven.fill(10)
-    assert driven.announced("new", initial=True) == Refusal(Why.RATE_LIMITED, 300)
+    assert driven.handle_announce("new", initial=True) == Refusal(RefusalReason.RATE_LIMITED, 300)
 
 
 def test_retries_are_put_off_and_do_not_go_outside(outside):
     driven = Driven(queue_size=10)
     driven.core.overflow = outside
-    driven.announced("retried")
+    driven.handle_announce("retried")
     driven.work(failure(wait=60.0))
     driven.fill(10)
     driven.tick(60)
@@ -300,37 +300,37 @@ def test_retries_are_put_off_and_do_not_go_outside(outside):
 
 def test_an_event_that_follows_a_request_goes_outside_when_there_is_no_room(spilling, outside):
     job = spilling.take()
-    spilling.announced("fill0", event=Event.COMPLETED)
-    spilling.announced("last")
+    spilling.handle_announce("fill0", event=Event.COMPLETED)
+    spilling.handle_announce("last")
     spilling.done(job)
     assert [each.announce.event for each in outside.jobs] == [Event.COMPLETED]
 
 
 def test_a_stop_is_told_outside(spilling, outside):
-    spilling.announced("new")
-    spilling.announced("new", event=Event.STOPPED)
+    spilling.handle_announce("new")
+    spilling.handle_announce("new", event=Event.STOPPED)
     assert outside.stops == [(octets("new"), octets("peer"), spilling.now)]
 
 
 def test_what_comes_back_is_queued_when_there_is_room(spilling, outside):
-    spilling.announced("new")
+    spilling.handle_announce("new")
     (waiting,) = outside.jobs
-    assert not spilling.core.bring_back(waiting, spilling.now)
+    assert not spilling.core.requeue_overflow(waiting, spilling.now)
     spilling.work()
-    assert spilling.core.bring_back(waiting, spilling.now)
+    assert spilling.core.requeue_overflow(waiting, spilling.now)
     assert waiting in kept(spilling)
 
 
 def test_what_comes_back_and_is_known_by_now_is_dropped(driven):
-    driven.announced(peer="other")
-    driven.work(Answer(1800.0))
-    assert driven.core.bring_back(job(driven), driven.now)
+    driven.handle_announce(peer="other")
+    driven.work(UpstreamResponse(1800.0))
+    assert driven.core.requeue_overflow(job(driven), driven.now)
     assert driven.queue.depth == 0
 
 
 def test_an_event_that_comes_back_takes_the_place_of_what_its_client_has_waiting(driven):
-    driven.announced(event=Event.STARTED)
-    assert driven.core.bring_back(job(driven, event=Event.COMPLETED), driven.now)
+    driven.handle_announce(event=Event.STARTED)
+    assert driven.core.requeue_overflow(job(driven, event=Event.COMPLETED), driven.now)
     assert [each.announce.event for each in kept(driven)] == [Event.COMPLETED]
 
 
@@ -346,11 +346,11 @@ def test_what_comes_back_to_nobody_is_dropped(driven, block):
         driven.configure()
     else:
         driven.now += 3 * 3600
-    assert driven.core.bring_back(waiting, driven.now)
+    assert driven.core.requeue_overflow(waiting, driven.now)
     assert driven.pending == 0
 
 
 def test_what_comes_back_is_answered_as_ever(driven):
-    assert driven.core.bring_back(job(driven), driven.now)
+    assert driven.core.requeue_overflow(job(driven), driven.now)
     driven.work(ANSWER)
     assert driven.pending == 0

@@ -1,8 +1,8 @@
 """The overview."""
 
-from forebay.announcer.forwarding.forwarders import Condition
-from forebay.announcer.forwarding.jobs import Counters
-from forebay.announcer.forwarding.outcome import Answer, Cause
+from forebay.announcer.forwarding.forwarders import ForwarderCondition
+from forebay.announcer.forwarding.jobs import QueueCounters
+from forebay.announcer.forwarding.outcome import Cause, UpstreamResponse
 from forebay.announcer.forwarding.status import ScheduledJob
 from support.announcer.forwardings import Driven, failure, octets
 
@@ -12,7 +12,7 @@ def test_an_empty_queue():
     assert (status.depth, status.capacity, status.fill) == (0, 10_000, 0.0)
     assert (status.workers, status.max_workers) == (10, 20)
     assert (status.pending, status.scheduled, status.next_scheduled) == (0, 0, ())
-    assert status.counters == Counters()
+    assert status.counters == QueueCounters()
 
 
 def test_depth_fill_and_pending():
@@ -26,7 +26,7 @@ def test_depth_fill_and_pending():
 def test_the_next_ten_scheduled_with_their_time_to_execution():
     driven = Driven()
     for number in range(12):
-        driven.announced(f"t{number}")
+        driven.handle_announce(f"t{number}")
         driven.work(failure(wait=500.0 - number))
     driven.now += 100
     status = driven.status()
@@ -40,13 +40,17 @@ def test_counters_are_a_copy():
     driven = Driven(queue_size=1)
     before = driven.status().counters
     driven.fill(1)
-    driven.announced("more")
+    driven.handle_announce("more")
     assert (before.dropped_full, driven.status().counters.dropped_full) == (0, 1)
 
 
 def test_a_forwarder_that_was_never_asked():
     status = Driven().state()
-    assert (status.name, status.url, status.condition) == ("f0", "http://tracker.example/announce", Condition.ENABLED)
+    assert (status.name, status.url, status.condition) == (
+        "f0",
+        "http://tracker.example/announce",
+        ForwarderCondition.ENABLED,
+    )
     assert (status.samples, status.mean_response, status.last_interval, status.since_last_answer) == (
         0,
         None,
@@ -57,10 +61,10 @@ def test_a_forwarder_that_was_never_asked():
 
 def test_a_forwarder_that_answered():
     driven = Driven()
-    driven.announced()
+    driven.handle_announce()
     job = driven.take()
     driven.now += 0.25
-    driven.done(job, Answer(interval=900.0))
+    driven.done(job, UpstreamResponse(interval=900.0))
     driven.now += 7
     status = driven.state()
     assert (status.samples, status.mean_response, status.last_interval) == (1, 0.25, 900.0)
@@ -69,7 +73,7 @@ def test_a_forwarder_that_answered():
 
 def test_the_reason_of_a_suspension_is_told_while_it_lasts():
     driven = Driven()
-    driven.announced()
+    driven.handle_announce()
     driven.work(failure(Cause.TOO_MANY_REQUESTS, reason="HTTP 429"))
     assert (driven.state().cause, driven.state().reason) == (Cause.TOO_MANY_REQUESTS, "HTTP 429")
     driven.now += 300

@@ -1,10 +1,10 @@
 """Pending jobs."""
 
-from forebay.announcer.forwarding.jobs import Pending
+from forebay.announcer.forwarding.jobs import PendingIndex
 
 
 def test_each_part_of_the_key_counts():
-    pending = Pending()
+    pending = PendingIndex()
     pending.mark((b"hash", "one", b"peer"))
     assert (b"hash", "one", b"peer") in pending
     assert (b"hash", "one", b"other") not in pending
@@ -13,7 +13,7 @@ def test_each_part_of_the_key_counts():
 
 
 def test_all_forwarders_of_a_client():
-    pending = Pending()
+    pending = PendingIndex()
     pending.mark((b"hash", "one", b"peer"))
     pending.mark((b"hash", "two", b"peer"))
     assert pending.forwarders(b"hash", b"peer") == {"one", "two"}
@@ -21,7 +21,7 @@ def test_all_forwarders_of_a_client():
 
 
 def test_unmarked_ones_are_gone_and_counted_off():
-    pending = Pending()
+    pending = PendingIndex()
     pending.mark((b"hash", "one", b"peer"))
     pending.mark((b"hash", "two", b"peer"))
     assert pending.count == 2

@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.announcer.forwarding.interval import LONGEST_WAIT, NEVER, retry_wait
+from forebay.announcer.forwarding.interval import MAX_WAIT, NEVER, retry_wait
 
 
 @pytest.mark.parametrize(
@@ -25,9 +25,9 @@ from forebay.announcer.forwarding.interval import LONGEST_WAIT, NEVER, retry_wai
         (None, None),
         ([5], None),
         ({}, None),
-        (10**12, LONGEST_WAIT),
-        (10**400, LONGEST_WAIT),
-        (b"1000000000000", LONGEST_WAIT),
+        (10**12, MAX_WAIT),
+        (10**400, MAX_WAIT),
+        (b"1000000000000", MAX_WAIT),
     ],
     ids=lambda value: str(value)[:20],
 )

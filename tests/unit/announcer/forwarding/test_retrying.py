@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.announcer.announce import Event
-from forebay.announcer.forwarding.dispatcher import STALE
+from forebay.announcer.forwarding.dispatcher import MAX_JOB_AGE
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.outcome import Cause
 from support.announcer.forwardings import Driven, announce, failure, octets
@@ -16,7 +16,7 @@ def asks_again(minutes):
 def retried(minutes=1, **settings):
     """A dispatcher with one job that waits for its retry."""
     driven = Driven(**settings)
-    driven.announced()
+    driven.handle_announce()
     driven.work(asks_again(minutes))
     return driven
 
@@ -40,8 +40,8 @@ def test_ten_minutes_complete_the_job_and_put_the_torrent_off():
 
 def test_a_longer_time_that_was_set_before_stays():
     driven = Driven()
-    driven.announced(peer="first")
-    driven.announced(peer="second")
+    driven.handle_announce(peer="first")
+    driven.handle_announce(peer="second")
     driven.work(asks_again(30))
     driven.work(asks_again(10))
     assert next_announce(driven) == driven.now + 1800
@@ -49,9 +49,9 @@ def test_a_longer_time_that_was_set_before_stays():
 
 def test_the_retry_sends_the_same_request():
     driven = Driven()
-    driven.announced(uploaded=1)
+    driven.handle_announce(uploaded=1)
     first = driven.work(asks_again(1))
-    driven.announced(uploaded=2)
+    driven.handle_announce(uploaded=2)
     driven.tick(60)
     assert driven.take().announce is first.announce
 
@@ -60,8 +60,8 @@ def test_the_next_client_announces_do_not_go_before_the_retry():
     driven = retried(minutes=1)
     for seconds in (0, 30, 29.9):
         driven.now += seconds
-        assert driven.announced() is None
-        assert driven.announced(peer="other") is None
+        assert driven.handle_announce() is None
+        assert driven.handle_announce(peer="other") is None
         assert driven.take() is None
 
 
@@ -75,11 +75,11 @@ def test_it_runs_at_the_first_tick_at_or_after_its_time():
 
 def test_it_stays_pending_until_it_has_run():
     driven = retried()
-    driven.announced()
+    driven.handle_announce()
     assert driven.queue.depth == 0
     driven.tick(60)
     assert driven.queue.depth == 1
-    driven.announced()
+    driven.handle_announce()
     assert driven.queue.depth == 1
     job = driven.take()
     assert driven.pending == 1
@@ -98,7 +98,7 @@ def test_retry_in_may_repeat():
 
 def test_a_request_that_is_hours_old_is_not_sent_again():
     driven = retried(minutes=9)
-    driven.tick(STALE)
+    driven.tick(MAX_JOB_AGE)
     driven.work(asks_again(1))
     assert len(driven.scheduled) == 1
     driven.tick(60)
@@ -109,7 +109,7 @@ def test_a_request_that_is_hours_old_is_not_sent_again():
 
 def test_never_disables_the_forwarder():
     driven = Driven()
-    driven.announced()
+    driven.handle_announce()
     driven.work(failure(Cause.RETRY_NEVER, reason="go away"))
     assert driven.pending == 0
     assert driven.core.forwarders.get("f0").disabled
@@ -118,8 +118,8 @@ def test_never_disables_the_forwarder():
 
 def test_of_two_clients_of_a_torrent_one_retry_is_scheduled_and_the_other_unmarked():
     driven = Driven()
-    driven.announced(peer="first")
-    driven.announced(peer="second")
+    driven.handle_announce(peer="first")
+    driven.handle_announce(peer="second")
     driven.work(asks_again(1))
     driven.work(asks_again(2))
     assert [job.announce.peer_id for job in driven.scheduled] == [octets("first")]
@@ -137,8 +137,8 @@ def test_a_duplicate_whose_key_the_scheduled_job_owns_leaves_it_marked():
 
 def test_other_forwarders_and_torrents_have_retries_of_their_own():
     driven = Driven(forwarders=2)
-    driven.announced("one")
-    driven.announced("two")
+    driven.handle_announce("one")
+    driven.handle_announce("two")
     for job in driven.take_all():
         driven.done(job, asks_again(1))
     assert len(driven.scheduled) == 4
@@ -173,7 +173,7 @@ def test_it_is_parked_again_while_the_queue_stays_full():
 def test_the_queue_fills_up_exactly():
     driven = Driven(queue_size=3)
     for torrent in "abc":
-        driven.announced(torrent)
+        driven.handle_announce(torrent)
     for _ in range(3):
         driven.work(asks_again(1))
     driven.fill(1)
@@ -186,7 +186,7 @@ def test_a_job_that_is_taken_too_early_goes_back_to_the_schedule():
     driven = Driven()
     early = Job(announce(), "f0", driven.now, scheduled=driven.now + 3)
     assert driven.core.jobs.enqueue(early)
-    driven.announced("behind")
+    driven.handle_announce("behind")
     assert driven.take().announce.info_hash == octets("behind")
     assert driven.scheduled == [early]
     assert driven.pending == 2
@@ -213,7 +213,7 @@ def test_a_retry_of_a_disabled_forwarder_is_dropped():
 def test_the_schedule_is_bounded():
     driven = Driven(queue_size=1)
     for number in range(11):
-        driven.announced(f"t{number}")
+        driven.handle_announce(f"t{number}")
         driven.work(asks_again(1))
     assert len(driven.scheduled) == 10
     assert driven.pending == 10
@@ -223,7 +223,7 @@ def test_the_schedule_is_bounded():
 @pytest.mark.parametrize("event", [Event.NONE, Event.STARTED, Event.COMPLETED])
 def test_the_event_of_the_request_is_sent_again(event):
     driven = Driven()
-    driven.announced(event=event)
+    driven.handle_announce(event=event)
     driven.work(asks_again(1))
     driven.tick(60)
     assert driven.take().announce.event is event

@@ -4,7 +4,7 @@ import pytest
 
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.jobqueue import JobQueue
-from forebay.announcer.forwarding.load_control import Scaling
+from forebay.announcer.forwarding.load_control import WorkerScaler
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from support.announcer.forwardings import announce
 
@@ -17,7 +17,7 @@ def filled(jobs):
 
 
 def step(fill, workers, now=0.0, **settings):
-    return Scaling(ForwardingSettings(**settings)).step(filled(fill), workers, now)
+    return WorkerScaler(ForwardingSettings(**settings)).step(filled(fill), workers, now)
 
 
 @pytest.mark.parametrize(
@@ -48,7 +48,7 @@ def test_fewer_than_the_base_grow_to_it_whatever_the_fill(fill):
 
 
 def test_a_base_that_was_raised_is_reached_one_a_second():
-    scaling = Scaling(ForwardingSettings(workers=2))
+    scaling = WorkerScaler(ForwardingSettings(workers=2))
     scaling.settings = ForwardingSettings(workers=4)
     assert [scaling.step(filled(0), workers, now) for workers, now in ((2, 0.0), (3, 0.5), (3, 1.0), (4, 2.0))] == [
         1, 0, 1, 0,
@@ -56,17 +56,17 @@ def test_a_base_that_was_raised_is_reached_one_a_second():
 
 
 def test_a_maximum_below_the_base_is_the_base():
-    assert ForwardingSettings(workers=10, max_workers=3).most_workers == 10
+    assert ForwardingSettings(workers=10, max_workers=3).worker_limit == 10
 
 
 def test_at_most_one_a_second():
-    scaling = Scaling(ForwardingSettings())
+    scaling = WorkerScaler(ForwardingSettings())
     queue = filled(60)
     assert [scaling.step(queue, 10, now) for now in (0.0, 0.5, 0.99, 1.0, 1.5, 2.0)] == [1, 0, 0, 1, 0, 1]
 
 
 def test_a_second_in_which_nothing_changed_is_not_waited_for():
-    scaling = Scaling(ForwardingSettings())
+    scaling = WorkerScaler(ForwardingSettings())
     assert scaling.step(filled(50), 10, 0.0) == 0
     assert scaling.step(filled(60), 10, 0.5) == 1
 

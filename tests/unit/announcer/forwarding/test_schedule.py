@@ -3,7 +3,7 @@
 from random import Random
 
 from forebay.announcer.forwarding.job import Job
-from forebay.announcer.forwarding.schedule import Schedule
+from forebay.announcer.forwarding.schedule import RetrySchedule
 from support.announcer.forwardings import announce
 
 
@@ -12,7 +12,7 @@ def job(torrent="torrent", forwarder="one", at=10.0, peer="peer"):
 
 
 def test_due_at_its_time_and_not_before():
-    schedule = Schedule(10)
+    schedule = RetrySchedule(10)
     schedule.add(job(at=10.0))
     assert schedule.pop_due(9.999) == []
     assert schedule.pop_due(10.0) == [job(at=10.0)]
@@ -20,14 +20,14 @@ def test_due_at_its_time_and_not_before():
 
 
 def test_the_earliest_comes_first():
-    schedule = Schedule(10)
+    schedule = RetrySchedule(10)
     for at in (3.0, 1.0, 2.0):
         schedule.add(job(str(at), at=at))
     assert [due.scheduled for due in schedule.pop_due(10.0)] == [1.0, 2.0, 3.0]
 
 
 def test_another_client_of_the_same_torrent_and_forwarder_is_a_duplicate():
-    schedule = Schedule(10)
+    schedule = RetrySchedule(10)
     assert schedule.add(job(peer="first"))
     assert not schedule.add(job(peer="second"))
     assert schedule.add(job(peer="second", forwarder="two"))
@@ -35,7 +35,7 @@ def test_another_client_of_the_same_torrent_and_forwarder_is_a_duplicate():
 
 
 def test_a_removed_job_is_not_due_even_where_another_took_its_key():
-    schedule = Schedule(10)
+    schedule = RetrySchedule(10)
     schedule.add(job(at=10.0))
     schedule.remove(job().pending_key)
     schedule.add(job(at=20.0))
@@ -44,14 +44,14 @@ def test_a_removed_job_is_not_due_even_where_another_took_its_key():
 
 
 def test_only_the_clients_own_job_is_found():
-    schedule = Schedule(10)
+    schedule = RetrySchedule(10)
     schedule.add(job(peer="first"))
     assert schedule.get(job(peer="first").pending_key) == job(peer="first")
     assert schedule.get(job(peer="second").pending_key) is None
 
 
 def test_full():
-    schedule = Schedule(2)
+    schedule = RetrySchedule(2)
     schedule.add(job("a"))
     assert not schedule.full
     schedule.add(job("b"))
@@ -59,14 +59,14 @@ def test_full():
 
 
 def test_the_next_ones():
-    schedule = Schedule(20)
+    schedule = RetrySchedule(20)
     for number in range(12):
         schedule.add(job(str(number), at=100.0 - number))
     assert [upcoming.scheduled for upcoming in schedule.upcoming(10)] == [89.0 + number for number in range(10)]
 
 
 def test_the_next_ones_are_found_among_many_that_came_and_went():
-    random, schedule, jobs = Random(0), Schedule(2000), {}
+    random, schedule, jobs = Random(0), RetrySchedule(2000), {}
     for number in range(3000):
         one = job(str(random.randrange(1000)), at=float(random.randrange(500)))
         if schedule.add(one):
@@ -79,7 +79,7 @@ def test_the_next_ones_are_found_among_many_that_came_and_went():
 
 
 def test_a_job_that_came_again_for_the_same_time_is_one():
-    schedule = Schedule(10)
+    schedule = RetrySchedule(10)
     for _ in range(2):
         schedule.add(job(at=10.0))
         schedule.remove(job().pending_key)

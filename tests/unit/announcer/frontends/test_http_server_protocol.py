@@ -5,9 +5,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.announcer.announce import Event
-from forebay.announcer.frontends.http_handler import HttpSite
+from forebay.announcer.frontends.http_handler import HttpHandler
 from forebay.announcer.frontends.http_response import Page
-from forebay.announcer.frontends.http_server_protocol import LONGEST, Conversation
+from forebay.announcer.frontends.http_server_protocol import MAX_HEAD_BYTES, HttpServerProtocol
 from forebay.announcer.frontends.proxies import TrustedProxies
 from forebay.announcer.wire.addresses import packed
 from forebay.announcer.wire.bencode import decode
@@ -22,12 +22,12 @@ HEAD = "Host: tracker\r\nUser-Agent: x/1\r\n"
 
 @pytest.fixture
 def site():
-    return HttpSite(desk(), {b"/stats": lambda query: Page(b"stats of " + query, b"text/html")})
+    return HttpHandler(desk(), {b"/stats": lambda query: Page(b"stats of " + query, b"text/html")})
 
 
 @pytest.fixture
 def talk(site):
-    return Conversation(site, TrustedProxies([ip_network("10.0.0.0/8")]), HERE)
+    return HttpServerProtocol(site, TrustedProxies([ip_network("10.0.0.0/8")]), HERE)
 
 
 def get(target, head=HEAD, version="HTTP/1.1"):
@@ -54,21 +54,21 @@ def test_an_announce_is_answered_and_the_connection_stays(talk, site):
         b"complete": 0, b"downloaded": 0, b"external ip": HERE, b"incomplete": 1, b"interval": 1800,
         b"min interval": 900, b"peers": b"",
     }  # fmt: skip
-    assert not talk.is_over
-    assert site.tally.announces == 1
+    assert not talk.should_close
+    assert site.counters.announces == 1
 
 
 def test_peers_of_both_families_are_told(talk, site):
-    site._desk.enter(announce(1), NOW)
-    site._desk.enter(announce(2, family=V6), NOW)
+    site._handler.register(announce(1), NOW)
+    site._handler.register(announce(2, family=V6), NOW)
     answer = fields(ask(talk, ANNOUNCE))
     assert (split(answer[b"peers"]), split(answer[b"peers6"], V6)) == ([endpoint(1)], [endpoint(2, V6)])
 
 
 def test_both_families_together_are_no_more_than_are_wanted(talk, site):
     for host in range(10):
-        site._desk.enter(announce(host), NOW)
-        site._desk.enter(announce(host, family=V6), NOW)
+        site._handler.register(announce(host), NOW)
+        site._handler.register(announce(host, family=V6), NOW)
     answer = fields(ask(talk, get(f"/announce?{QUERY}&numwant=12")))
     assert len(split(answer[b"peers"])) == 10
     assert len(split(answer[b"peers6"], V6)) == 2
@@ -77,8 +77,8 @@ def test_both_families_together_are_no_more_than_are_wanted(talk, site):
 
 
 def test_the_original_format_is_for_those_that_ask_for_it(talk, site):
-    site._desk.enter(announce(1), NOW)
-    site._desk.enter(announce(2, family=V6), NOW)
+    site._handler.register(announce(1), NOW)
+    site._handler.register(announce(2, family=V6), NOW)
     peers = fields(ask(talk, get(f"/announce?{QUERY}&compact=0")))[b"peers"]
     assert peers == [
         {b"ip": b"10.0.0.1", b"peer id": octets("peer-1"), b"port": 6881},
@@ -89,7 +89,7 @@ def test_the_original_format_is_for_those_that_ask_for_it(talk, site):
 
 
 def test_who_stops_is_told_of_nobody(talk, site):
-    site._desk.enter(announce(1), NOW)
+    site._handler.register(announce(1), NOW)
     assert fields(ask(talk, get(f"/announce?{QUERY}&event=stopped")))[b"peers"] == b""
 
 
@@ -104,36 +104,38 @@ def test_who_stops_is_told_of_nobody(talk, site):
 )
 def test_a_failure_is_an_answer_like_another(talk, site, target, reason):
     assert fields(ask(talk, get(target))) == {b"failure reason": reason}
-    assert (talk.is_over, site.tally.failures) == (False, 1)
+    assert (talk.should_close, site.counters.failures) == (False, 1)
 
 
 def test_a_refusal_tells_when_to_try_again():
     class Refusal:
         retry_after = 300.0
 
-    talk = Conversation(HttpSite(desk(forward=lambda announce, knows, now: Refusal), {}), TrustedProxies(), HERE)
+    talk = HttpServerProtocol(
+        HttpHandler(desk(forward=lambda announce, knows, now: Refusal), {}), TrustedProxies(), HERE
+    )
     assert fields(ask(talk, ANNOUNCE)) == {b"failure reason": b"the tracker is busy", b"interval": 300, b"retry in": 5}
 
 
 def test_a_scrape_is_answered(talk, site):
-    site._desk.enter(announce(1, left=0, event=Event.COMPLETED), NOW)
+    site._handler.register(announce(1, left=0, event=Event.COMPLETED), NOW)
     unknown = "%00" * 20
     answer = fields(ask(talk, get(f"/scrape?info_hash=torrent.............&info_hash={unknown}")))
     nobody = {b"complete": 0, b"downloaded": 0, b"downloaders": 0, b"incomplete": 0}
     assert answer == {b"files": {bytes(20): nobody, octets("torrent"): nobody | {b"complete": 1, b"downloaded": 1}}}
-    assert site.tally.scrapes == 1
+    assert site.counters.scrapes == 1
 
 
 def test_other_pages_are_shown(talk):
     answer = ask(talk, get("/stats?format=json"))
     assert (answer.status, answer.headers["content-type"], answer.body) == (200, "text/html", b"stats of format=json")
     assert ask(talk, get("/nothing")).status == 404
-    assert not talk.is_over
+    assert not talk.should_close
 
 
 def test_settings_change_with_the_desk(talk, site):
     ask(talk, ANNOUNCE)
-    site._desk.settings = desk(interval=60, min_interval=30, tracker_id=b"me").settings
+    site._handler.settings = desk(interval=60, min_interval=30, tracker_id=b"me").settings
     answer = fields(ask(talk, ANNOUNCE))
     assert (answer[b"interval"], answer[b"min interval"], answer[b"tracker id"]) == (60, 30, b"me")
 
@@ -166,13 +168,13 @@ def test_a_request_that_is_not_whole_waits(talk):
 )
 def test_the_client_says_whether_the_connection_stays(talk, version, head, said, over):
     answer = ask(talk, get("/announce?" + QUERY, head, version))
-    assert (answer.headers.get("connection"), talk.is_over) == (said, over)
+    assert (answer.headers.get("connection"), talk.should_close) == (said, over)
 
 
 def test_the_lines_of_each_request_count(talk):
     ask(talk, ANNOUNCE)
     ask(talk, get("/announce?" + QUERY, "Connection: close\r\n"))
-    assert talk.is_over
+    assert talk.should_close
 
 
 def test_nothing_is_answered_behind_the_last_request(talk):
@@ -195,9 +197,9 @@ def test_nothing_is_answered_behind_the_last_request(talk):
         pytest.param(b"GET /a HTTP/1.1 HTTP/1.1\r\n\r\n", 400, id="two-versions"),
         pytest.param(get("/announce", "Content-Length: 5\r\n"), 400, id="body"),
         pytest.param(get("/announce", "Transfer-Encoding: chunked\r\n"), 400, id="chunked"),
-        pytest.param(get("/" + "a" * LONGEST), 431, id="long-target"),
-        pytest.param(get("/", "X: y\r\n" * LONGEST), 431, id="many-headers"),
-        pytest.param(b"a" * (LONGEST + 1), 431, id="endless"),
+        pytest.param(get("/" + "a" * MAX_HEAD_BYTES), 431, id="long-target"),
+        pytest.param(get("/", "X: y\r\n" * MAX_HEAD_BYTES), 431, id="many-headers"),
+        pytest.param(b"a" * (MAX_HEAD_BYTES + 1), 431, id="endless"),
     ],
 )
 @pytest.mark.parametrize("before", [b"", ANNOUNCE, get("/announce", "")], ids=["first", "later", "bare"])
@@ -206,7 +208,7 @@ def test_what_is_no_request_ends_the_connection(talk, request_, status, before):
     assert answers[-1].status == status
     assert answers[-1].headers["connection"] == "close"
     assert len(answers) == 1 + bool(before)
-    assert talk.is_over
+    assert talk.should_close
 
 
 def test_an_empty_body_is_none(talk):
@@ -222,7 +224,7 @@ def test_nobody_is_believed_who_is_no_proxy(talk):
 
 
 def test_a_trusted_proxy_tells_the_client_of_each_request(site):
-    talk = Conversation(site, TrustedProxies([ip_network("10.0.0.0/8")]), PROXY)
+    talk = HttpServerProtocol(site, TrustedProxies([ip_network("10.0.0.0/8")]), PROXY)
     assert external(talk, "198.51.100.1") == packed("198.51.100.1")
     assert external(talk, "198.51.100.2") == packed("198.51.100.2")
     assert external(talk, "198.51.100.3\r\nX-Forwarded-For: 2001:db8::1") == packed("2001:db8::1")
@@ -230,18 +232,18 @@ def test_a_trusted_proxy_tells_the_client_of_each_request(site):
 
 
 def test_a_proxy_that_tells_no_address_is_told_so(site):
-    talk = Conversation(site, TrustedProxies([ip_network("10.0.0.0/8")]), PROXY)
+    talk = HttpServerProtocol(site, TrustedProxies([ip_network("10.0.0.0/8")]), PROXY)
     head = "X-Forwarded-For: unknown\r\n"
     for _ in range(2):
-        talk.is_over = False
+        talk.should_close = False
         answer = ask(talk, get("/announce?" + QUERY, head))
         assert fields(answer) == {b"failure reason": b"the proxy's X-Forwarded-For has no address"}
 
 
 @given(st.lists(st.binary(max_size=40) | st.sampled_from([ANNOUNCE, b"\r\n\r\n", b"GET /announce?", b" HTTP/1.1\r\n"])))
 def test_any_octets_are_answered_or_waited_for(pieces):
-    talk = Conversation(HttpSite(desk(), {}), TrustedProxies(), HERE)
+    talk = HttpServerProtocol(HttpHandler(desk(), {}), TrustedProxies(), HERE)
     for piece in pieces:
         parse(talk.receive(piece, NOW))
-        if talk.is_over:
+        if talk.should_close:
             break

@@ -6,11 +6,11 @@ from http import HTTPStatus
 
 import pytest
 
-from forebay.announcer.forwarding.outcome import Answer, Cause
+from forebay.announcer.forwarding.outcome import Cause, UpstreamResponse
 from forebay.announcer.forwarding.status import forwarder_statuses
-from forebay.announcer.frontends.announce_handler import Tally
-from forebay.announcer.frontends.statspage import MOST_FORWARDERS, Moment, StatsPage, figures
-from forebay.announcer.swarms.upstream_peer_cache import News
+from forebay.announcer.frontends.announce_handler import RequestCounters
+from forebay.announcer.frontends.statspage import MAX_FORWARDERS, StatsPage, TrackerStatus, stats_json
+from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
 from forebay.api.v1alpha1 import AnnouncerSpec
 from forebay.runtime.statuspage import REFRESH_SECONDS
 from support.announcer.forwardings import Driven, failure, octets, spec
@@ -37,7 +37,7 @@ class Site:
 
     def look(self):
         self.looks += 1
-        return Moment(
+        return TrackerStatus(
             spec=self.spec,
             queue=self.driven.status(workers=10),
             spilled=3,
@@ -46,13 +46,13 @@ class Site:
             peers=self.table.peers,
             swarms=len(self.table),
             largest=list(self.table),
-            tallies={"http": Tally(announces=12_345, failures=1), "udp": Tally(ignored=7)},
+            request_counters={"http": RequestCounters(announces=12_345, failures=1), "udp": RequestCounters(ignored=7)},
             connections=4,
         )
 
     @property
-    def figures(self):
-        return figures(self.look())
+    def stats_json(self):
+        return stats_json(self.look())
 
 
 class Reader(HTMLParser):
@@ -103,19 +103,19 @@ def with_forwarders(*specs):
 
 
 def test_the_keys_that_other_programs_read():
-    assert Site().figures.keys() >= RETRACKERS_KEYS
+    assert Site().stats_json.keys() >= RETRACKERS_KEYS
 
 
 def test_nothing_is_told_that_json_cannot_hold():
-    json.dumps(Site().figures)
+    json.dumps(Site().stats_json)
 
 
 def test_a_disabled_forwarder_is_listed_with_its_reason():
     site = Site(Driven(forwarders=2))
-    site.driven.announced()
+    site.driven.handle_announce()
     job = site.driven.take()
     site.driven.done(job, failure(Cause.REJECTED, reason="HTTP 404 Not Found"))
-    told = site.figures
+    told = site.stats_json
     assert told["disabled_forwarders"] == [{"name": job.forwarder, "cause": "REJECTED", "reason": "HTTP 404 Not Found"}]
     assert told["active_forwarders"] == 1
     assert told["forwarders"][0]["condition"] == "DISABLED"
@@ -123,12 +123,12 @@ def test_a_disabled_forwarder_is_listed_with_its_reason():
 
 def test_a_forwarder_that_answered():
     site = Site()
-    site.driven.announced()
+    site.driven.handle_announce()
     job = site.driven.take()
     site.driven.now += 0.25
-    site.driven.done(job, Answer(interval=900.0))
+    site.driven.done(job, UpstreamResponse(interval=900.0))
     site.driven.now += 7
-    assert site.figures["forwarders"] == [
+    assert site.stats_json["forwarders"] == [
         {
             "name": "f0",
             "tracker": "http://tracker.example",
@@ -150,27 +150,27 @@ def test_a_forwarder_that_answered():
 def test_a_paused_forwarder_has_a_condition_of_its_own():
     site = with_forwarders()
     site.paused = [spec("off", f"udp://t.example:1/{KEY}")]
-    (told,) = site.figures["forwarders"]
+    (told,) = site.stats_json["forwarders"]
     assert (told["condition"], told["reason"], told["tracker"]) == ("PAUSED", "spec.pause is true", "udp://t.example:1")
-    assert (site.figures["paused_forwarders"], site.figures["disabled_forwarders"]) == (1, [])
+    assert (site.stats_json["paused_forwarders"], site.figures["disabled_forwarders"]) == (1, [])
 
 
 def test_no_more_forwarders_than_a_page_holds_and_the_disabled_ones_first():
-    site = with_forwarders(*(spec(f"f{number:04}") for number in range(MOST_FORWARDERS + 10)))
+    site = with_forwarders(*(spec(f"f{number:04}") for number in range(MAX_FORWARDERS + 10)))
     site.driven.core.forwarders.get("f0505").disable(Cause.REJECTED, "no")
     site.paused = [spec("off")]
-    told = site.figures
-    assert len(told["forwarders"]) == MOST_FORWARDERS
+    told = site.stats_json
+    assert len(told["forwarders"]) == MAX_FORWARDERS
     assert [each["name"] for each in told["forwarders"][:2]] == ["f0505", "f0000"]
-    assert told["active_forwarders"] == MOST_FORWARDERS + 9
+    assert told["active_forwarders"] == MAX_FORWARDERS + 9
 
 
 def test_the_next_ten_scheduled_with_their_time():
     site = Site()
     for number in range(12):
-        site.driven.announced(f"t{number}")
+        site.driven.handle_announce(f"t{number}")
         site.driven.work(failure(wait=500.0 - number))
-    told = site.figures["scheduled_announces"]
+    told = site.stats_json["scheduled_announces"]
     assert len(told) == 10
     assert told[0] == {"info_hash": octets("t11").hex(), "forwarder": "f0", "time_to_exec": 489.0}
 
@@ -179,8 +179,10 @@ def test_peers_of_a_swarm_here_and_elsewhere():
     site = Site()
     site.table.announce(announce(1, left=0), 1.0)
     site.table.announce(announce(2), 1.0)
-    site.table.hear(octets("torrent"), News(endpoint(7) + endpoint(8) + endpoint(9), complete=3), 1.0)
-    assert site.figures["hash_peer_stats"] == {
+    site.table.add_upstream_peers(
+        octets("torrent"), CacheGeneration(endpoint(7) + endpoint(8) + endpoint(9), complete=3), 1.0
+    )
+    assert site.stats_json["hash_peer_stats"] == {
         octets("torrent").hex(): {
             "local_unique": 2,
             "forwarder_unique": 3,
@@ -189,7 +191,7 @@ def test_peers_of_a_swarm_here_and_elsewhere():
             "downloaded": 0,
         }
     }
-    assert (site.figures["tracked_hashes"], site.figures["peers"]) == (1, 2)
+    assert (site.stats_json["tracked_hashes"], site.figures["peers"]) == (1, 2)
 
 
 # The page
@@ -199,7 +201,7 @@ def test_json_by_its_format():
     site = Site()
     page = StatsPage(site.look, FakeClock())(b"format=json")
     assert (page.status, page.content_type) == (HTTPStatus.OK, b"application/json")
-    assert json.loads(page.body) == site.figures
+    assert json.loads(page.body) == site.stats_json
 
 
 def test_an_unknown_format_is_refused_with_the_remedy():
@@ -231,12 +233,12 @@ def test_all_tables_are_there():
 
 def test_rows_of_forwarders_and_jobs():
     site = Site(Driven(forwarders=1))
-    site.driven.announced()
+    site.driven.handle_announce()
     site.driven.work(failure(Cause.TOO_MANY_REQUESTS, reason="HTTP 429"))
     forwarder = html(site).tables["Forwarders"][1]
     assert forwarder[:4] == ["f0", "http://tracker.example", "suspended", "HTTP 429, for 300 s more"]
     site = Site()
-    site.driven.announced()
+    site.driven.handle_announce()
     site.driven.work(failure(wait=90.0))
     assert html(site).tables["Scheduled next"][1] == [octets("torrent").hex(), "f0", "90"]
 
@@ -274,11 +276,11 @@ def test_many_who_look_within_a_second_cost_no_more_than_one():
 
 def test_which_torrents_a_list_allows_is_told_to_nobody():
     site = Site(Driven())
-    site.driven.announced("secret")
+    site.driven.handle_announce("secret")
     site.driven.work(failure(wait=120.0))
     site.table.announce(announce(torrent="secret"), 1000.0)
-    assert octets("secret").hex() in str(site.figures)
+    assert octets("secret").hex() in str(site.stats_json)
     site.spec = AnnouncerSpec.model_validate({"torrents": {"mode": "allow", "infoHashes": [octets("secret").hex()]}})
-    assert octets("secret").hex() not in str(site.figures)
-    assert site.figures["tracked_hashes"] == 1
-    assert len(site.figures["scheduled_announces"]) == 1
+    assert octets("secret").hex() not in str(site.stats_json)
+    assert site.stats_json["tracked_hashes"] == 1
+    assert len(site.stats_json["scheduled_announces"]) == 1

@@ -4,10 +4,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.announcer.access import AccessList, Mode
+from forebay.announcer.access import AccessList, AccessMode
 from forebay.announcer.announce import Event
-from forebay.announcer.frontends.udp_handler import UdpDesk
-from forebay.announcer.swarms.upstream_peer_cache import News
+from forebay.announcer.frontends.udp_handler import UdpHandler
+from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
 from forebay.announcer.wire.addresses import packed
 from forebay.announcer.wire.connectionid import ConnectionIds
 from support.announcer.swarms import NOW, V4, V6, address, announce, desk, endpoint, octets, split
@@ -19,7 +19,7 @@ TRANSACTION = b"tran"
 
 
 def udp(**fields):
-    return UdpDesk(desk(**fields), IDS)
+    return UdpHandler(desk(**fields), IDS)
 
 
 def request(action, body=b"", connection_id=PROVEN):
@@ -49,41 +49,43 @@ def error(answer):
 def test_a_connect_request_is_answered_with_an_id_that_is_good():
     it = udp()
     connect = pack(">QI", 0x41727101980, 0) + TRANSACTION
-    answer = it.answer(connect, HERE, NOW)
+    answer = it.handle(connect, HERE, NOW)
     assert answer[:8] == b"\0\0\0\0" + TRANSACTION
     assert len(answer) == len(connect) == 16
-    assert read(it.answer(announce_packet(answer[8:]), HERE, NOW))
+    assert read(it.handle(announce_packet(answer[8:]), HERE, NOW))
 
 
 def test_a_connect_request_without_the_magic_is_not_answered():
-    assert udp().answer(bytes(8) + pack(">I", 0) + TRANSACTION, HERE, NOW) is None
+    assert udp().handle(bytes(8) + pack(">I", 0) + TRANSACTION, HERE, NOW) is None
 
 
 def test_an_announce_is_answered():
     it = udp()
-    it._desk.enter(announce(1, left=0), NOW)
-    assert read(it.answer(announce_packet(), HERE, NOW)) == (1800, 1, 1, [endpoint(1)])
-    assert it.tally.announces == 1
+    it._handler.register(announce(1, left=0), NOW)
+    assert read(it.handle(announce_packet(), HERE, NOW)) == (1800, 1, 1, [endpoint(1)])
+    assert it.counters.announces == 1
 
 
 def test_families_are_not_mixed():
     it = udp()
-    it._desk.enter(announce(1), NOW)
-    it._desk.enter(announce(2, family=V6), NOW)
-    it._desk.table.hear(octets("torrent"), News(peers=endpoint(3), peers6=endpoint(4, V6)), NOW)
-    answer = it.answer(announce_packet(IDS.make(HERE6, NOW)), HERE6, NOW)
+    it._handler.register(announce(1), NOW)
+    it._handler.register(announce(2, family=V6), NOW)
+    it._handler.table.add_upstream_peers(
+        octets("torrent"), CacheGeneration(peers=endpoint(3), peers6=endpoint(4, V6)), NOW
+    )
+    answer = it.handle(announce_packet(IDS.make(HERE6, NOW)), HERE6, NOW)
     assert sorted(read(answer, V6)[3]) == [endpoint(2, V6), endpoint(4, V6)]
-    assert sorted(read(it.answer(announce_packet(), HERE, NOW))[3]) == [endpoint(1), endpoint(3)]
+    assert sorted(read(it.handle(announce_packet(), HERE, NOW))[3]) == [endpoint(1), endpoint(3)]
 
 
 @pytest.mark.parametrize(("family", "most"), [(V4, 230), (V6, 76)])
 def test_an_answer_goes_in_one_piece_however_many_peers_are_wanted(family, most):
-    it = udp(most_numwant=10_000)
+    it = udp(max_numwant=10_000)
     for host in range(1, 400):
-        it._desk.enter(announce(host, family=family), NOW)
-    it._desk.table.hear(octets("torrent"), News(peers=endpoint(500)), NOW)
+        it._handler.register(announce(host, family=family), NOW)
+    it._handler.table.add_upstream_peers(octets("torrent"), CacheGeneration(peers=endpoint(500)), NOW)
     here = address(1, family)
-    answer = it.answer(announce_packet(IDS.make(here, NOW), wanted=2**31 - 1), here, NOW)
+    answer = it.handle(announce_packet(IDS.make(here, NOW), wanted=2**31 - 1), here, NOW)
     assert len(answer) <= 1400
     assert len(set(read(answer, family)[3])) == most
 
@@ -92,45 +94,45 @@ def test_an_answer_goes_in_one_piece_however_many_peers_are_wanted(family, most)
 def test_a_client_gets_as_many_as_it_wants(wanted, peers):
     it = udp()
     for host in range(90):
-        it._desk.enter(announce(host), NOW)
-    assert len(read(it.answer(announce_packet(wanted=wanted), HERE, NOW))[3]) == peers
+        it._handler.register(announce(host), NOW)
+    assert len(read(it.handle(announce_packet(wanted=wanted), HERE, NOW))[3]) == peers
 
 
 def test_who_stops_is_gone():
     it = udp()
-    it.answer(announce_packet(), HERE, NOW)
-    assert read(it.answer(announce_packet(event=3, port=0), HERE, NOW)) == (1800, 0, 0, [])
+    it.handle(announce_packet(), HERE, NOW)
+    assert read(it.handle(announce_packet(event=3, port=0), HERE, NOW)) == (1800, 0, 0, [])
 
 
 def test_a_scrape_is_answered_in_its_order():
     it = udp()
-    it._desk.enter(announce(1, "one", left=0, event=Event.COMPLETED), NOW)
-    it._desk.enter(announce(1, "two"), NOW)
-    answer = it.answer(scrape_packet("two", "none", "one"), HERE, NOW)
+    it._handler.register(announce(1, "one", left=0, event=Event.COMPLETED), NOW)
+    it._handler.register(announce(1, "two"), NOW)
+    answer = it.handle(scrape_packet("two", "none", "one"), HERE, NOW)
     assert answer == b"\0\0\0\2" + TRANSACTION + pack(">9I", 0, 0, 1, 0, 0, 0, 1, 1, 0)
-    assert it.tally.scrapes == 1
+    assert it.counters.scrapes == 1
 
 
 def test_the_largest_scrape_goes_in_one_piece():
-    assert len(udp().answer(scrape_packet(*map(str, range(500))), HERE, NOW)) == 8 + 12 * 74
+    assert len(udp().handle(scrape_packet(*map(str, range(500))), HERE, NOW)) == 8 + 12 * 74
 
 
 @pytest.mark.parametrize("packet", [announce_packet(), scrape_packet("torrent")], ids=["announce", "scrape"])
 @pytest.mark.parametrize(("age", "good"), [(119.0, True), (121.0, False)])
 def test_an_id_is_good_for_two_minutes(packet, age, good):
-    answer = udp().answer(packet, HERE, NOW + age)
+    answer = udp().handle(packet, HERE, NOW + age)
     assert (answer[3] != 3) == good
     assert good or error(answer) == "connect anew"
 
 
 def test_an_id_of_before_our_restart_is_told_to_be_bad():
-    it = UdpDesk(desk(), ConnectionIds(b"another" * 4))
-    assert error(it.answer(announce_packet(), HERE, NOW)) == "connect anew"
-    assert it.tally.failures == 1
+    it = UdpHandler(desk(), ConnectionIds(b"another" * 4))
+    assert error(it.handle(announce_packet(), HERE, NOW)) == "connect anew"
+    assert it.counters.failures == 1
 
 
 def test_an_id_of_another_address_is_bad():
-    assert error(udp().answer(announce_packet(), packed("192.0.2.8"), NOW)) == "connect anew"
+    assert error(udp().handle(announce_packet(), packed("192.0.2.8"), NOW)) == "connect anew"
 
 
 @pytest.mark.parametrize(
@@ -143,9 +145,9 @@ def test_an_id_of_another_address_is_bad():
     ],
 )
 def test_what_is_wrong_is_told(packet, reason):
-    it = udp(access=AccessList(Mode.DENY, [octets("denied")]))
-    assert error(it.answer(packet, HERE, NOW)) == reason
-    assert (it.tally.failures, it.tally.announces) == (1, 0)
+    it = udp(access=AccessList(AccessMode.DENY, [octets("denied")]))
+    assert error(it.handle(packet, HERE, NOW)) == reason
+    assert (it.counters.failures, it.counters.announces) == (1, 0)
 
 
 def test_a_refusal_tells_when_to_try_again():
@@ -153,7 +155,7 @@ def test_a_refusal_tells_when_to_try_again():
         retry_after = 300.0
 
     it = udp(forward=lambda announce, knows, now: Refusal)
-    assert error(it.answer(announce_packet(), HERE, NOW)) == "the tracker is busy; retry in 5 min"
+    assert error(it.handle(announce_packet(), HERE, NOW)) == "the tracker is busy; retry in 5 min"
 
 
 @pytest.mark.parametrize(
@@ -168,7 +170,7 @@ def test_a_refusal_tells_when_to_try_again():
     ],
 )
 def test_what_is_no_request_is_not_answered(packet):
-    assert udp().answer(packet, HERE, NOW) is None
+    assert udp().handle(packet, HERE, NOW) is None
 
 
 @given(
@@ -178,12 +180,12 @@ def test_what_is_no_request_is_not_answered(packet):
 )
 def test_who_has_proved_nothing_gets_nothing_larger_than_its_request(connection_id, action, rest):
     packet = connection_id + pack(">I", action) + rest
-    answer = udp().answer(packet, HERE, NOW)
+    answer = udp().handle(packet, HERE, NOW)
     assert answer is None or len(answer) <= len(packet)
     assert answer is None or answer[3] in (0, 3)
 
 
 @given(st.integers(0, 5), st.binary(max_size=200))
 def test_any_packet_of_a_proven_client_is_answered_or_not(action, rest):
-    answer = udp().answer(PROVEN + pack(">I", action) + rest, HERE, NOW)
+    answer = udp().handle(PROVEN + pack(">I", action) + rest, HERE, NOW)
     assert answer is None or (answer[4:8] == rest[:4] and len(answer) <= 1400)

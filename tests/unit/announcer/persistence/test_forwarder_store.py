@@ -7,11 +7,11 @@ from random import Random
 import pytest
 
 from forebay.announcer.forwarding.dispatcher import Dispatcher
-from forebay.announcer.forwarding.forwarders import Condition
+from forebay.announcer.forwarding.forwarders import ForwarderCondition
 from forebay.announcer.forwarding.outcome import Cause
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from forebay.announcer.forwarding.status import forwarder_statuses
-from forebay.announcer.lasting.forwarder_store import NAME, ForwarderKeeper
+from forebay.announcer.lasting.forwarder_store import NAME, ForwarderStore
 from support.announcer.forwardings import announce, failure, spec
 from support.common.eventually import eventually
 from support.common.fakeclock import FakeClock
@@ -27,17 +27,17 @@ class Life:
         self.settings = ForwardingSettings()
         self.core = Dispatcher(self.settings, Random(0), clock.monotonic())
         self.core.configure(self.settings, specs, clock.monotonic(), paused)
-        self.keeper = ForwarderKeeper(self.core, folder, clock)
+        self.keeper = ForwarderStore(self.core, folder, clock)
         self.loaded = self.keeper.load()
 
     def fail(self, name, outcome):
         """Have an upstream's answer to a request be this."""
         now = self.clock.monotonic()
         for _ in self.core.forwarders.all():
-            self.core.announced(announce(f"t{now}"), lambda _: True, now)
+            self.core.handle_announce(announce(f"t{now}"), lambda _: True, now)
         while errand := self.core.take(now):
             if errand.spec.name == name:
-                self.core.done(errand.job, outcome, now)
+                self.core.finish_job(errand.job, outcome, now)
         return self
 
     def conditions(self):
@@ -76,7 +76,7 @@ async def test_without_a_file_all_are_enabled(tmp_path, clock):
 async def test_never_holds_over_a_restart_with_its_reason(tmp_path, clock, first):
     second = Life(tmp_path, later(clock, 30 * 86_400.0))
     assert second.loaded == 1
-    assert second.conditions() == {"f0": Condition.DISABLED, "f1": Condition.ENABLED}
+    assert second.conditions() == {"f0": ForwarderCondition.DISABLED, "f1": ForwarderCondition.ENABLED}
     assert second.reason("f0") == (Cause.RETRY_NEVER, "retry in never: go away")
 
 
@@ -88,14 +88,14 @@ async def test_never_holds_over_two_restarts(tmp_path, clock, first):
 async def test_a_call_ends_it_for_good(tmp_path, clock, first):
     first.core.enable("f0")
     await first.keeper.save()
-    assert Life(tmp_path, later(clock)).conditions()["f0"] is Condition.ENABLED
+    assert Life(tmp_path, later(clock)).conditions()["f0"] is ForwarderCondition.ENABLED
 
 
 async def test_a_call_after_a_restart_ends_it_for_good(tmp_path, clock, first):
     second = Life(tmp_path, later(clock))
     second.core.enable("f0")
     await second.keeper.save()
-    assert Life(tmp_path, later(clock)).conditions()["f0"] is Condition.ENABLED
+    assert Life(tmp_path, later(clock)).conditions()["f0"] is ForwarderCondition.ENABLED
 
 
 @pytest.mark.parametrize(
@@ -105,7 +105,7 @@ async def test_a_call_after_a_restart_ends_it_for_good(tmp_path, clock, first):
 )
 async def test_a_change_of_its_spec_ends_it(tmp_path, clock, first, change):
     second = Life(tmp_path, later(clock), (spec("f0", **change), spec("f1")))
-    assert second.conditions()["f0"] is Condition.ENABLED
+    assert second.conditions()["f0"] is ForwarderCondition.ENABLED
 
 
 async def test_it_holds_over_a_pause_and_restarts_within_it(tmp_path, clock, first):
@@ -113,29 +113,29 @@ async def test_it_holds_over_a_pause_and_restarts_within_it(tmp_path, clock, fir
     first.core.configure(first.settings, [f1], clock.monotonic(), [f0])
     await first.keeper.save()
     second = Life(tmp_path, later(clock), [f1], [f0])
-    assert second.conditions() == {"f1": Condition.ENABLED}
+    assert second.conditions() == {"f1": ForwarderCondition.ENABLED}
     second.core.enable("f1")
     await second.keeper.save()
     third = Life(tmp_path, later(clock), [f1], [f0])
     third.core.configure(third.settings, TWO, third.clock.monotonic())
-    assert third.conditions() == {"f0": Condition.DISABLED, "f1": Condition.ENABLED}
+    assert third.conditions() == {"f0": ForwarderCondition.DISABLED, "f1": ForwarderCondition.ENABLED}
     assert third.reason("f0") == (Cause.RETRY_NEVER, "retry in never: go away")
 
 
 async def test_the_other_of_two_is_not_taken_for_it(tmp_path, clock, first):
     second = Life(tmp_path, later(clock), (spec("f1"),))
-    assert second.conditions() == {"f1": Condition.ENABLED}
+    assert second.conditions() == {"f1": ForwarderCondition.ENABLED}
 
 
 async def test_a_suspension_goes_on_by_the_wall_clock_and_ends_by_time(tmp_path, clock):
     first = Life(tmp_path, clock).fail("f0", failure(Cause.TOO_MANY_REQUESTS, reason="HTTP 429"))
     await first.keeper.save()
     second = Life(tmp_path, later(clock, 299.0))
-    assert second.conditions()["f0"] is Condition.SUSPENDED
+    assert second.conditions()["f0"] is ForwarderCondition.SUSPENDED
     assert second.reason("f0") == (Cause.TOO_MANY_REQUESTS, "HTTP 429")
     second.clock.advance(1.1)
-    assert second.conditions()["f0"] is Condition.ENABLED
-    assert Life(tmp_path, later(clock, 301.0)).conditions()["f0"] is Condition.ENABLED
+    assert second.conditions()["f0"] is ForwarderCondition.ENABLED
+    assert Life(tmp_path, later(clock, 301.0)).conditions()["f0"] is ForwarderCondition.ENABLED
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from hypothesis import strategies as some
 
 from forebay.announcer.announce import Announce, Event
 from forebay.announcer.forwarding.job import Job
-from forebay.announcer.lasting.jobcodec import Times, decode, due, encode, key_of
+from forebay.announcer.lasting.jobcodec import Times, decode, due, encode, row_key
 from support.announcer.forwardings import announce, octets
 
 DIGEST = b"12345678"
@@ -40,10 +40,10 @@ def test_a_job_comes_back_as_it_was(announced, forwarder, attempt):
 
 
 def test_times_are_kept_by_the_wall_clock():
-    job = Job(announce(), "one", made=990.0, scheduled=1900.0)
+    job = Job(announce(), "one", created=990.0, scheduled=1900.0)
     back = decode(encode(job, DIGEST, NOW), LATER).job
     # 10 s before the one clock's 1000 is 610 s before the other's 50.
-    assert (back.made, back.scheduled) == (-560.0, 350.0)
+    assert (back.created, back.scheduled) == (-560.0, 350.0)
 
 
 def test_numbers_that_are_too_large_are_cut():
@@ -75,7 +75,7 @@ def test_any_octets_are_a_job_or_refused(kept):
 
 
 def test_a_row_is_named_by_client_and_forwarder_and_placed_by_its_time():
-    job = Job(announce("t", "p"), "one", made=990.0)
-    assert key_of(job.pending_key) == octets("t") + octets("p") + b"one"
+    job = Job(announce("t", "p"), "one", created=990.0)
+    assert row_key(job.pending_key) == octets("t") + octets("p") + b"one"
     assert due(job, NOW) == 1_699_999_990_000_000
     assert due(job._replace(scheduled=1001.5), NOW) == 1_700_000_001_500_000

@@ -10,8 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as some
 
 from forebay.announcer.announce import Event
-from forebay.announcer.lasting.snapshotfile import DAMAGED, FRESH, NAME, SnapshotReader, SnapshotWriter
-from forebay.announcer.lasting.swarm_store import SwarmKeeper
+from forebay.announcer.lasting.snapshotfile import DAMAGED, NAME, TEMPORARY, SnapshotReader, SnapshotWriter
+from forebay.announcer.lasting.swarm_store import SwarmStore
 from forebay.announcer.swarms.snapshot import HEAD, pack_block, pack_swarm
 from support.announcer.swarms import V6, announce, octets, swarm_table
 from support.common.eventually import eventually
@@ -32,9 +32,9 @@ class Site:
         return self.folder / NAME
 
     def keeper(self, table, interval=60.0):
-        return SwarmKeeper(table, self.folder, interval, self.clock)
+        return SwarmStore(table, self.folder, interval, self.clock)
 
-    def announced(self, table, *args, **fields):
+    def handle_announce(self, table, *args, **fields):
         table.announce(announce(*args, **fields), self.clock.monotonic())
 
     async def save(self, table):
@@ -61,19 +61,19 @@ def content(table):
     for info_hash, swarm in table:
         record = swarm.record()
         lineups = [
-            (sorted(lineup.clients[: lineup.seeders]), sorted(lineup.clients), lineup.paused, len(lineup.octets))
-            for lineup in record.lineups
+            (sorted(lineup.clients[: lineup.seeders]), sorted(lineup.clients), lineup.paused, len(lineup.packed))
+            for lineup in record.families
         ]
-        found[info_hash] = swarm.figures(), lineups
+        found[info_hash] = swarm.stats(), lineups
     return found
 
 
 def fill(site, table):
     for host in range(30):
-        site.announced(table, host, "one", left=host % 3)
-        site.announced(table, host, "two", family=V6, left=5, key=b"key")
-    site.announced(table, 50, "one", left=7, event=Event.PAUSED)
-    site.announced(table, 1, "one", left=0, event=Event.COMPLETED)
+        site.handle_announce(table, host, "one", left=host % 3)
+        site.handle_announce(table, host, "two", family=V6, left=5, key=b"key")
+    site.handle_announce(table, 50, "one", left=7, event=Event.PAUSED)
+    site.handle_announce(table, 1, "one", left=0, event=Event.COMPLETED)
 
 
 async def test_all_of_a_swarm_is_there_again(site):
@@ -91,10 +91,10 @@ async def test_a_swarm_that_was_brought_back_goes_on_as_before(site):
     await site.save(table)
     back = site.restart()
     for other in (table, back):
-        site.announced(other, 1, "one", event=Event.STOPPED, port=0)
-        site.announced(other, 50, "one", left=0, event=Event.COMPLETED)
-        site.announced(other, 2, "two", family=V6, key=b"key", port=7000)
-        site.announced(other, 99, "one")
+        site.handle_announce(other, 1, "one", event=Event.STOPPED, port=0)
+        site.handle_announce(other, 50, "one", left=0, event=Event.COMPLETED)
+        site.handle_announce(other, 2, "two", family=V6, key=b"key", port=7000)
+        site.handle_announce(other, 99, "one")
     assert content(back) == content(table)
     assert back.peers == table.peers
 
@@ -113,45 +113,45 @@ async def test_nobody_is_kept_as_nobody(site):
 async def test_ages_go_on_by_the_wall_clock(site):
     site.limits = {"peer_age": 100.0}
     table = swarm_table(peer_age=100.0)
-    site.announced(table, 1)
+    site.handle_announce(table, 1)
     site.clock.advance(50)
-    site.announced(table, 2)
+    site.handle_announce(table, 2)
     await site.save(table)
     back = site.restart(away=60.0)
     assert site.peers == 1
     (record,) = [swarm.record() for _, swarm in back]
-    assert record.lineups[0].seen[0] == pytest.approx(site.clock.monotonic() - 60.0)
+    assert record.families[0].seen[0] == pytest.approx(site.clock.monotonic() - 60.0)
 
 
 async def test_those_that_are_too_old_are_left_out_and_seeders_stay_seeders(site):
     site.limits = {"peer_age": 100.0}
     table = swarm_table(peer_age=100.0)
     for host in range(10):
-        site.announced(table, host, left=host % 2)
+        site.handle_announce(table, host, left=host % 2)
         site.clock.advance(10)
     await site.save(table)
     back = site.restart(away=45.0)
-    assert back.figures(octets("torrent"))[::2] == (2, 3)
+    assert back.stats(octets("torrent"))[::2] == (2, 3)
 
 
 async def test_peers_of_the_future_are_as_new_as_now(site):
     table = swarm_table()
-    site.announced(table, 1)
+    site.handle_announce(table, 1)
     await site.save(table)
     back = site.restart(away=-86_400.0)
     (record,) = [swarm.record() for _, swarm in back]
-    assert record.lineups[0].seen[0] == site.clock.monotonic()
+    assert record.families[0].seen[0] == site.clock.monotonic()
 
 
 async def test_limits_hold(site):
     table = swarm_table()
     for torrent in "abc":
         for host in range(4):
-            site.announced(table, host, torrent)
+            site.handle_announce(table, host, torrent)
     await site.save(table)
-    site.limits = {"most_peers": 9}
+    site.limits = {"max_peers": 9}
     assert site.restart().peers == 8
-    site.limits = {"most_swarms": 1}
+    site.limits = {"max_swarms": 1}
     assert len(site.restart()) == 1
 
 
@@ -160,15 +160,15 @@ async def test_a_swarm_that_is_announced_already_is_left_alone(site):
     fill(site, table)
     await site.save(table)
     other = swarm_table()
-    site.announced(other, 77, "one")
+    site.handle_announce(other, 77, "one")
     assert site.keeper(other).load() == 30
-    assert other.figures(octets("one")).incomplete == 1
+    assert other.stats(octets("one")).incomplete == 1
 
 
 def many(site, table, swarms=300):
     for number in range(swarms):
         for host in range(40):
-            site.announced(table, host, f"t{number}")
+            site.handle_announce(table, host, f"t{number}")
 
 
 async def damaged(site, change):
@@ -219,7 +219,7 @@ async def test_what_is_no_snapshot_is_set_aside(site, content):
 
 def test_a_sound_block_that_makes_no_sense_is_passed_over(site):
     table = swarm_table()
-    site.announced(table, 1)
+    site.handle_announce(table, 1)
     swarm = pack_swarm(octets("torrent"), table.record(octets("torrent")))
     blocks = [pack_block(swarm[:30], 0.0), pack_block(swarm, site.clock.wall() - site.clock.monotonic())]
     site.file.write_bytes(b"".join([*blocks, pack_block(b"", 0.0)]))
@@ -248,7 +248,7 @@ async def test_a_snapshot_each_interval(site):
     table = swarm_table()
     keeper = site.keeper(table, interval=60.0)
     running = asyncio.create_task(keeper.run())
-    site.announced(table, 1)
+    site.handle_announce(table, 1)
     await site.clock.run(59.9)
     assert not site.file.exists()
     await eventually(lambda: site.clock.advance(0.1) or site.file.exists())
@@ -266,11 +266,11 @@ async def test_swarms_that_come_and_go_while_it_is_written(site):
     await asyncio.sleep(0)
     for number in range(100, 300):
         for host in range(40):
-            site.announced(table, host, f"t{number}", event=Event.STOPPED)
+            site.handle_announce(table, host, f"t{number}", event=Event.STOPPED)
     site.clock.advance(11_000)
     for _ in range(100):
         table.expire(site.clock.monotonic())
-    site.announced(table, 1, "new")
+    site.handle_announce(table, 1, "new")
     await eventually(lambda: site.clock.advance(0) or saving.done(), every=0)
     site.restart()
     assert not (site.folder / DAMAGED).exists()
@@ -278,13 +278,13 @@ async def test_swarms_that_come_and_go_while_it_is_written(site):
 
 async def test_a_disk_that_fails_is_told_and_the_last_snapshot_stays(site):
     table = swarm_table()
-    site.announced(table, 1)
+    site.handle_announce(table, 1)
     keeper = site.keeper(table)
     await site.save(table)
-    (site.folder / FRESH).mkdir()
+    (site.folder / TEMPORARY).mkdir()
     await keeper.save()
     assert "no snapshot of swarms could be written" in keeper.problem
-    (site.folder / FRESH).rmdir()
+    (site.folder / TEMPORARY).rmdir()
     assert site.restart().peers == 1
     await keeper.save()
     assert keeper.problem == ""

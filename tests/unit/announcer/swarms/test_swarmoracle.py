@@ -7,9 +7,9 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
 from forebay.announcer.announce import Event
-from forebay.announcer.swarms.swarm_stats import Figures
-from forebay.announcer.swarms.swarmtable import ROUND
-from forebay.announcer.swarms.upstream_peer_cache import News
+from forebay.announcer.swarms.swarm_stats import SwarmStats
+from forebay.announcer.swarms.swarmtable import CALLS_PER_SCAN
+from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
 from support.announcer.swarms import NOW, V4, V6, announce, endpoint, octets, split, swarm_table
 from support.common.environment import examples
 
@@ -86,14 +86,14 @@ class TableMachine(RuleBasedStateMachine):
     def hears(self, torrent, hosts, port):
         told = [endpoint(host, V4, port) for host in hosts]
         swarm = dict(self.table).get(octets(torrent))
-        self.table.hear(octets(torrent), News(peers=b"".join(told)), self.now)
+        self.table.add_upstream_peers(octets(torrent), CacheGeneration(peers=b"".join(told)), self.now)
         if swarm is not None:
             self.outside[torrent] |= set(told) - self.models[torrent, V4].peers.keys()
 
     @rule(seconds=st.sampled_from([1.0, AGE / 2, AGE]))
     def time_passes(self, seconds):
         self.now += seconds
-        for _ in range(ROUND):
+        for _ in range(CALLS_PER_SCAN):
             self.table.expire(self.now)
         for model in self.models.values():
             for old in [place for place, peer in model.peers.items() if peer[3] < self.now - AGE]:
@@ -114,8 +114,8 @@ class TableMachine(RuleBasedStateMachine):
             seeders = sum(peer[1] for peer in all_peers)
             paused = sum(peer[2] for peer in all_peers)
             leechers = len(all_peers) - seeders
-            expected = Figures(seeders, self.downloaded[torrent], leechers, leechers - paused)
-            assert self.table.figures(octets(torrent)) == expected
+            expected = SwarmStats(seeders, self.downloaded[torrent], leechers, leechers - paused)
+            assert self.table.stats(octets(torrent)) == expected
 
     @invariant()
     def everybody_can_be_drawn(self):
@@ -123,7 +123,7 @@ class TableMachine(RuleBasedStateMachine):
             torrent = info_hash.rstrip(b".").decode()
             for family in (V4, V6):
                 model = self.models[torrent, family]
-                told = swarm.candidates(family, -1, False, 1000, self.table.random)
+                told = swarm.peer_infos(family, -1, False, 1000, self.table.random)
                 outside = self.outside[torrent] if family == V4 else set()
                 assert {each.endpoint for each in told if each.peer_id} == model.peers.keys()
                 assert all(model.peers[each.endpoint][0][:20] == each.peer_id for each in told if each.peer_id)

@@ -2,9 +2,9 @@ import pytest
 
 from forebay.announcer.announce import Event
 from forebay.announcer.errors import TableFullError
-from forebay.announcer.swarms.swarm_stats import NOBODY, Candidate, Figures
-from forebay.announcer.swarms.swarmtable import AT_ONCE, ROUND
-from forebay.announcer.swarms.upstream_peer_cache import News
+from forebay.announcer.swarms.swarm_stats import EMPTY_STATS, PeerInfo, SwarmStats
+from forebay.announcer.swarms.swarmtable import CALLS_PER_SCAN, EXPIRY_BATCH
+from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
 from support.announcer.swarms import NOW, V4, V6, announce, endpoint, octets, split, swarm_table
 
 HASH = octets("torrent")
@@ -25,7 +25,7 @@ def peers(table, asker, count=1000, family=None):
 
 
 def sweep(table, now):
-    for _ in range(ROUND + 1):
+    for _ in range(CALLS_PER_SCAN + 1):
         table.expire(now)
 
 
@@ -60,26 +60,26 @@ def test_figures_count_seeders_leechers_and_partial_seeds(table):
     table.announce(announce(2), NOW)
     table.announce(announce(3, event=Event.PAUSED), NOW)
     table.announce(announce(4, event=Event.PAUSED, left=0, family=V6), NOW)
-    assert table.figures(HASH) == Figures(complete=2, downloaded=0, incomplete=2, downloaders=1)
+    assert table.stats(HASH) == SwarmStats(complete=2, downloaded=0, incomplete=2, downloaders=1)
     table.announce(announce(3), NOW)
-    assert table.figures(HASH).downloaders == 2
+    assert table.stats(HASH).downloaders == 2
 
 
 def test_a_completion_counts_once(table):
     table.announce(announce(1), NOW)
     for _ in range(2):
         table.announce(announce(1, left=0, event=Event.COMPLETED), NOW)
-    assert table.figures(HASH) == Figures(1, 1, 0, 0)
+    assert table.stats(HASH) == SwarmStats(1, 1, 0, 0)
 
 
 def test_a_completion_with_something_left_is_none(table):
     table.announce(announce(1, left=5, event=Event.COMPLETED), NOW)
-    assert table.figures(HASH) == Figures(0, 0, 1, 1)
+    assert table.stats(HASH) == SwarmStats(0, 0, 1, 1)
 
 
 def test_a_seeder_that_starts_again_is_no_completion(table):
     table.announce(announce(1, left=0, event=Event.STARTED), NOW)
-    assert table.figures(HASH).downloaded == 0
+    assert table.stats(HASH).downloaded == 0
 
 
 def test_who_stops_is_gone_and_told_of_nobody(table):
@@ -133,7 +133,7 @@ def test_a_client_may_change_its_port(table):
     table.announce(announce(1, event=Event.PAUSED), NOW)
     table.announce(announce(1, port=7000), NOW)
     assert peers(table, announce(3)) == [endpoint(1, port=7000)]
-    assert table.figures(HASH).downloaders == 2
+    assert table.stats(HASH).downloaders == 2
 
 
 def test_a_client_that_starts_anew_takes_its_own_place(table):
@@ -146,11 +146,11 @@ def test_a_client_that_starts_anew_takes_its_own_place(table):
 
 def test_candidates_have_their_peer_ids_without_the_key(table):
     table.announce(announce(1, key=b"key"), NOW)
-    table.hear(HASH, News(peers=endpoint(9)), NOW)
+    table.add_upstream_peers(HASH, CacheGeneration(peers=endpoint(9)), NOW)
     swarm, place = table.announce(announce(2), NOW)
-    assert swarm.candidates(V4, place, False, 10, table.random) == [
-        Candidate(endpoint(1), octets("peer-1")),
-        Candidate(endpoint(9), b""),
+    assert swarm.peer_infos(V4, place, False, 10, table.random) == [
+        PeerInfo(endpoint(1), octets("peer-1")),
+        PeerInfo(endpoint(9), b""),
     ]
 
 
@@ -166,7 +166,9 @@ def test_a_client_is_known_after_its_first_announce(table):
 
 def test_peers_of_other_trackers_fill_up_what_is_wanted(table):
     table.announce(announce(1), NOW)
-    table.hear(HASH, News(peers=b"".join(map(endpoint, range(50, 60))), peers6=endpoint(70, V6)), NOW)
+    table.add_upstream_peers(
+        HASH, CacheGeneration(peers=b"".join(map(endpoint, range(50, 60))), peers6=endpoint(70, V6)), NOW
+    )
     assert len(peers(table, announce(2), count=5)) == 5
     assert endpoint(1) in peers(table, announce(2), count=5)
     assert len(peers(table, announce(2))) == 11
@@ -175,20 +177,20 @@ def test_peers_of_other_trackers_fill_up_what_is_wanted(table):
 
 def test_a_peer_of_another_tracker_that_comes_here_is_told_once(table):
     table.announce(announce(1), NOW)
-    table.hear(HASH, News(peers=endpoint(1) + endpoint(2)), NOW)
+    table.add_upstream_peers(HASH, CacheGeneration(peers=endpoint(1) + endpoint(2)), NOW)
     assert peers(table, announce(2)) == [endpoint(1)]
     assert peers(table, announce(3)) == [endpoint(1), endpoint(2)]
 
 
 def test_sizes_are_the_greater_of_what_is_known(table):
     table.announce(announce(1), NOW)
-    table.hear(HASH, News(complete=9, incomplete=0), NOW)
-    assert table.figures(HASH)[::2] == (9, 1)
+    table.add_upstream_peers(HASH, CacheGeneration(complete=9, incomplete=0), NOW)
+    assert table.stats(HASH)[::2] == (9, 1)
 
 
 def test_what_is_heard_of_a_torrent_without_clients_is_of_no_use(table):
-    table.hear(HASH, News(peers=endpoint(1)), NOW)
-    assert (len(table), table.figures(HASH)) == (0, NOBODY)
+    table.add_upstream_peers(HASH, CacheGeneration(peers=endpoint(1)), NOW)
+    assert (len(table), table.stats(HASH)) == (0, EMPTY_STATS)
 
 
 def test_peers_of_old_are_swept_out(table):
@@ -204,7 +206,7 @@ def test_peers_of_old_are_swept_out(table):
 
 def test_swarms_without_peers_are_swept_out(table):
     table.announce(announce(1), NOW)
-    table.hear(HASH, News(peers=endpoint(9)), NOW)
+    table.add_upstream_peers(HASH, CacheGeneration(peers=endpoint(9)), NOW)
     table.announce(announce(1, event=Event.STOPPED), NOW)
     assert len(table) == 1
     sweep(table, NOW)
@@ -212,27 +214,27 @@ def test_swarms_without_peers_are_swept_out(table):
 
 
 def test_every_swarm_has_its_turn_within_a_round(table):
-    for number in range(3 * ROUND + 1):
+    for number in range(3 * CALLS_PER_SCAN + 1):
         table.announce(announce(1, f"torrent-{number}"), NOW)
     calls = 0
     while table.peers:
         table.expire(NOW + 2 * table.limits.peer_age)
         calls += 1
-    assert ROUND // 2 < calls <= ROUND
+    assert CALLS_PER_SCAN // 2 < calls <= CALLS_PER_SCAN
 
 
 def test_a_call_removes_no_more_than_so_many(table):
-    for host in range(2 * AT_ONCE + 10):
+    for host in range(2 * EXPIRY_BATCH + 10):
         table.announce(announce(host), NOW)
     left = []
     while table.peers:
         table.expire(NOW + 2 * table.limits.peer_age)
         left.append(table.peers)
-    assert left == [AT_ONCE + 10, 10, 0]
+    assert left == [EXPIRY_BATCH + 10, 10, 0]
 
 
 def test_a_full_table_takes_those_that_it_knows():
-    table = swarm_table(most_peers=2)
+    table = swarm_table(max_peers=2)
     table.announce(announce(1), NOW)
     table.announce(announce(2, "other"), NOW)
     with pytest.raises(TableFullError, match="full") as caught:
@@ -247,7 +249,7 @@ def test_a_full_table_takes_those_that_it_knows():
 
 
 def test_swarms_have_a_limit_of_their_own():
-    table = swarm_table(most_swarms=1)
+    table = swarm_table(max_swarms=1)
     table.announce(announce(1), NOW)
     with pytest.raises(TableFullError):
         table.announce(announce(1, "other"), NOW)

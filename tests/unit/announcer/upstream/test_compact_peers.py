@@ -4,7 +4,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from forebay.announcer.upstream.compact_peers import MOST_PEERS, from_compact, from_dictionaries, split
+from forebay.announcer.upstream.compact_peers import MAX_PEERS, from_compact, from_dictionaries, split
 
 V4 = bytes([192, 0, 2, 1]) + b"\x1a\xe1"
 V6 = bytes.fromhex("20010db8000000000000000000000001") + b"\x1a\xe1"
@@ -67,8 +67,8 @@ def test_what_is_no_peer_is_left_out(wrong):
 
 
 def test_no_more_than_anyone_sends():
-    assert len(from_compact(V4 * 100_000, V6 * 100_000).peers) == MOST_PEERS * 6
-    assert len(from_dictionaries([peer(b"192.0.2.1")] * 100_000).peers) == MOST_PEERS * 6
+    assert len(from_compact(V4 * 100_000, V6 * 100_000).peers) == MAX_PEERS * 6
+    assert len(from_dictionaries([peer(b"192.0.2.1")] * 100_000).peers) == MAX_PEERS * 6
 
 
 @given(st.binary(max_size=300), st.binary(max_size=300))

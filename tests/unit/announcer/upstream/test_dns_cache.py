@@ -6,7 +6,7 @@ import socket
 import pytest
 
 from forebay.announcer.upstream import dns_cache as names
-from forebay.announcer.upstream.dns_cache import Names
+from forebay.announcer.upstream.dns_cache import DnsCache
 from support.common.eventually import eventually
 
 FOUND = [(socket.AF_INET, socket.SOCK_STREAM, 6, "", ("192.0.2.1", 80))]
@@ -37,7 +37,7 @@ async def lookups(monkeypatch):
 
 @pytest.fixture
 async def known():
-    known = Names()
+    known = DnsCache()
     yield known
     await known.close()
 
@@ -67,7 +67,7 @@ async def test_an_answer_is_remembered_for_a_while(known, lookups, monkeypatch):
     for _ in range(2):
         await known.addresses("t.example", 80)
     assert len(lookups.asked) == 1
-    monkeypatch.setattr(names, "REMEMBERED", -1.0)
+    monkeypatch.setattr(names, "TTL", -1.0)
     for _ in range(2):
         await known.addresses("other.example", 80)
     assert lookups.asked == ["t.example", "other.example", "other.example"]
@@ -83,7 +83,7 @@ async def test_an_error_is_not_remembered(known, lookups):
 
 
 async def test_only_so_many_are_remembered(known, lookups, monkeypatch):
-    monkeypatch.setattr(names, "MOST", 2)
+    monkeypatch.setattr(names, "MAX_ENTRIES", 2)
     lookups.answer.set()
     for host in ("a", "b", "c", "c", "b", "a"):
         await known.addresses(f"{host}.example", 80)

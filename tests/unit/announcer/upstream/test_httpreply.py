@@ -5,7 +5,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from forebay.announcer.errors import HttpError
-from forebay.announcer.upstream.httpreply import LONGEST_ANSWER, LONGEST_HEAD, HttpReply, ReplyReader, TooLongError
+from forebay.announcer.upstream.httpreply import MAX_BODY_BYTES, MAX_HEAD_BYTES, HttpReply, ReplyReader, TooLongError
 
 PLAIN = b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello"
 CHUNKED = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhe\r\n3\r\nllo\r\n0\r\nRetry-After: 9\r\n\r\n"
@@ -27,7 +27,7 @@ def test_a_reply_in_pieces(octets, step):
     reader, reply = read(octets, step)
     assert (reply.status, reply.reason, reply.body) == (200, "OK", b"hello")
     assert "retry-after" not in reply.headers
-    assert reader.keeps
+    assert reader.keep_alive
 
 
 def test_the_header_fields_that_matter():
@@ -39,7 +39,7 @@ def test_a_reply_that_ends_with_the_connection():
     reader, reply = read(TO_THE_END, 3)
     assert reply is None
     assert reader.end().body == b"hello"
-    assert not reader.keeps
+    assert not reader.keep_alive
 
 
 @pytest.mark.parametrize(
@@ -67,7 +67,7 @@ def test_a_reply_that_was_not_to_end_there(octets):
 def test_connections_that_are_of_no_more_use(octets):
     reader, reply = read(octets)
     assert reply.status == 200
-    assert not reader.keeps
+    assert not reader.keep_alive
 
 
 def test_the_first_of_two_replies_counts():
@@ -89,7 +89,7 @@ def test_one_reply_after_another():
         b"\x15\x03\x01\x00\x02\x02\x28",
         b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: upgrade\r\n\r\n",
         b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\nContent-Length: 6\r\n\r\nhello",
-        b"HTTP/1.1 200 OK\r\nX: " + bytes([65]) * LONGEST_HEAD,
+        b"HTTP/1.1 200 OK\r\nX: " + bytes([65]) * MAX_HEAD_BYTES,
     ],
     ids=["words", "tls", "upgrade", "two lengths", "long head"],
 )
@@ -100,7 +100,7 @@ def test_what_is_no_http(octets):
 
 def test_a_body_that_is_too_long():
     with pytest.raises(TooLongError):
-        read(b"HTTP/1.1 200 OK\r\n\r\n" + bytes(LONGEST_ANSWER + 1), 1 << 16)
+        read(b"HTTP/1.1 200 OK\r\n\r\n" + bytes(MAX_BODY_BYTES + 1), 1 << 16)
 
 
 def test_a_body_in_chunks_of_one_octet_that_never_ends():
@@ -118,4 +118,4 @@ def test_whatever_comes_is_a_reply_or_no_http(pieces):
         reader.end()
     except (HttpError, TooLongError):
         pass
-    assert reader.octets <= sum(map(len, pieces))
+    assert reader.received <= sum(map(len, pieces))

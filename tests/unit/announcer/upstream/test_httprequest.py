@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from forebay.announcer.announce import Event
-from forebay.announcer.upstream.httprequest import address_of, announce_query, get_request
+from forebay.announcer.upstream.httprequest import announce_query, get_request, parse_url
 from support.announcer.forwardings import announce, octets, spec
 
 URL = "http://tracker.example:8080/announce"
@@ -20,7 +20,7 @@ def asked(url=URL, ip="", tracker_id=b"", **fields):
 
 
 def written(url, query):
-    return address_of(url).with_query(query).url
+    return parse_url(url).with_query(query).url
 
 
 def test_what_is_sent_of_a_plain_announce():
@@ -93,7 +93,7 @@ def test_the_client_is_told_of_as_it_is():
 
 
 def test_the_octets_of_a_request():
-    assert get_request(address_of("http://t.example:81/a?b=c"), "other.example").split(b"\r\n") == [
+    assert get_request(parse_url("http://t.example:81/a?b=c"), "other.example").split(b"\r\n") == [
         b"GET /a?b=c HTTP/1.1",
         b"Host: other.example",
         b"User-Agent: Forebay",
@@ -116,7 +116,7 @@ def test_the_octets_of_a_request():
     ],
 )
 def test_an_address_cut_up(url, host, port, named, target):
-    address = address_of(url)
+    address = parse_url(url)
     assert (address.host, address.port, address.netloc, address.target) == (host, port, named, target)
 
 
@@ -125,4 +125,4 @@ def test_an_address_cut_up(url, host, port, named, target):
 )
 def test_what_is_no_address_over_http(url):
     with pytest.raises(ValueError, match=r"."):
-        address_of(url)
+        parse_url(url)

@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.announcer.forwarding.outcome import Answer, Cause, Failure
-from forebay.announcer.upstream.response_parser import plain, read_answer
+from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure, UpstreamResponse
+from forebay.announcer.upstream.response_parser import parse_response, printable
 from support.announcer.trackers import bencode
 
 V4 = bytes([192, 0, 2, 1]) + b"\x1a\xe1"
@@ -15,21 +15,21 @@ V6 = bytes.fromhex("20010db8000000000000000000000001") + b"\x1a\xe1"
 
 
 def read(fields):
-    return read_answer(bencode(fields)).outcome
+    return parse_response(bencode(fields)).outcome
 
 
 def test_an_answer_with_everything():
     fields = {"interval": 900, "min interval": 600, "complete": 3, "incomplete": 4, "peers": V4, "peers6": V6}
-    assert read(fields) == Answer(900.0, V4, V6, 3, 4)
+    assert read(fields) == UpstreamResponse(900.0, V4, V6, 3, 4)
 
 
 def test_an_answer_with_nothing():
-    assert read({}) == Answer(interval=1800.0)
+    assert read({}) == UpstreamResponse(interval=1800.0)
 
 
 def test_dictionaries():
     peers = [{"ip": "::ffff:192.0.2.1", "port": 6881}, {"ip": "2001:db8::1", "port": 6881}]
-    assert read({"interval": 900, "peers": peers}) == Answer(900.0, V4, V6)
+    assert read({"interval": 900, "peers": peers}) == UpstreamResponse(900.0, V4, V6)
 
 
 @pytest.mark.parametrize(("interval", "seconds"), [(-5, 300.0), (10**12, 10_800.0), ("soon", 1800.0)])
@@ -38,7 +38,7 @@ def test_a_nonsense_interval(interval, seconds):
 
 
 def test_counts_that_are_none():
-    assert read({"complete": -1, "incomplete": "many"}) == Answer(interval=1800.0)
+    assert read({"complete": -1, "incomplete": "many"}) == UpstreamResponse(interval=1800.0)
 
 
 @pytest.mark.parametrize(
@@ -47,13 +47,13 @@ def test_counts_that_are_none():
 def test_retry_in(retry, wait):
     failed = read({"failure reason": "overloaded", "retry in": retry})
     cause = Cause.RETRY_NEVER if wait == math.inf else Cause.FAILURE_REASON
-    assert failed == Failure(cause, "overloaded", wait)
+    assert failed == UpstreamFailure(cause, "overloaded", wait)
 
 
 @pytest.mark.parametrize("retry", [0, -1, "abc"])
 def test_a_failure_with_an_interval_is_left_alone_for_so_long(retry):
     failed = read({"failure reason": "unregistered torrent", "retry in": retry, "interval": 7200})
-    assert failed == Failure(Cause.FAILURE_REASON, "unregistered torrent", 7200.0)
+    assert failed == UpstreamFailure(Cause.FAILURE_REASON, "unregistered torrent", 7200.0)
 
 
 def test_retry_in_counts_more_than_the_interval():
@@ -61,12 +61,12 @@ def test_retry_in_counts_more_than_the_interval():
 
 
 def test_a_failure_whose_reason_is_no_text():
-    assert read({"failure reason": 7}) == Failure(Cause.FAILURE_REASON, "7")
+    assert read({"failure reason": 7}) == UpstreamFailure(Cause.FAILURE_REASON, "7")
     assert read({"failure reason": ""}).reason == "failure without a reason"
 
 
 def test_retry_in_without_a_failure_means_nothing():
-    assert read({"retry in": "never", "interval": 900}) == Answer(900.0)
+    assert read({"retry in": "never", "interval": 900}) == UpstreamResponse(900.0)
 
 
 @pytest.mark.parametrize(
@@ -75,23 +75,23 @@ def test_retry_in_without_a_failure_means_nothing():
     ids=["nothing", "html", "list", "number", "cut off", "text"],
 )
 def test_what_is_no_answer(body):
-    assert read_answer(body).outcome.cause is Cause.BAD_ANSWER
+    assert parse_response(body).outcome.cause is Cause.BAD_ANSWER
 
 
 def test_octets_behind_the_answer_are_ignored():
-    assert read_answer(bencode({"interval": 900}) + b"\r\n").outcome == Answer(900.0)
+    assert parse_response(bencode({"interval": 900}) + b"\r\n").outcome == UpstreamResponse(900.0)
 
 
 def test_the_tracker_id_is_told():
-    assert read_answer(bencode({"tracker id": "abc"})).tracker_id == b"abc"
-    assert read_answer(bencode({})).tracker_id is None
-    assert read_answer(bencode({"tracker id": "x" * 257})).tracker_id is None
-    assert read_answer(bencode({"tracker id": 7})).tracker_id is None
+    assert parse_response(bencode({"tracker id": "abc"})).tracker_id == b"abc"
+    assert parse_response(bencode({})).tracker_id is None
+    assert parse_response(bencode({"tracker id": "x" * 257})).tracker_id is None
+    assert parse_response(bencode({"tracker id": 7})).tracker_id is None
 
 
 def test_words_of_a_tracker_are_one_short_line():
-    assert plain(b"a\nb\x1b[31m\xff") == "a b [31m�"
-    assert len(plain(b"x" * 5000)) == 200
+    assert printable(b"a\nb\x1b[31m\xff") == "a b [31m�"
+    assert len(printable(b"x" * 5000)) == 200
 
 
 values = st.recursive(
@@ -104,8 +104,8 @@ KEYS = [b"failure reason", b"retry in", b"interval", b"min interval", b"peers", 
 
 @given(st.dictionaries(st.sampled_from(KEYS), values))
 def test_any_values_make_an_outcome(fields):
-    outcome = read_answer(bencode(fields)).outcome
-    if isinstance(outcome, Answer):
+    outcome = parse_response(bencode(fields)).outcome
+    if isinstance(outcome, UpstreamResponse):
         assert 300 <= outcome.interval <= 10_800
     else:
         assert outcome.wait is None or outcome.wait > 0
@@ -113,4 +113,4 @@ def test_any_values_make_an_outcome(fields):
 
 @given(st.binary(max_size=200))
 def test_any_octets_make_an_outcome(body):
-    assert isinstance(read_answer(body).outcome, Answer | Failure)
+    assert isinstance(parse_response(body).outcome, UpstreamResponse | UpstreamFailure)

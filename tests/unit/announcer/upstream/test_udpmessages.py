@@ -7,12 +7,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.announcer.announce import Event
-from forebay.announcer.forwarding.outcome import Answer, Cause, Failure
+from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure, UpstreamResponse
 from forebay.announcer.upstream.udpmessages import (
     announce_request,
     connect_request,
     connection_id,
-    read_announced,
+    read_announce_response,
     read_error,
 )
 from support.announcer.forwardings import announce, octets, spec
@@ -119,30 +119,30 @@ def answered(interval=900, leechers=4, seeders=3, peers=b""):
 
 
 def test_an_answer():
-    assert read_announced(answered(peers=V4 * 2), ipv6=False) == Answer(900.0, V4 * 2, b"", 3, 4)
+    assert read_announce_response(answered(peers=V4 * 2), ipv6=False) == UpstreamResponse(900.0, V4 * 2, b"", 3, 4)
 
 
 def test_peers_are_of_the_family_of_the_packet():
-    assert read_announced(answered(peers=V6), ipv6=True) == Answer(900.0, b"", V6, 3, 4)
+    assert read_announce_response(answered(peers=V6), ipv6=True) == UpstreamResponse(900.0, b"", V6, 3, 4)
 
 
 @pytest.mark.parametrize(("interval", "seconds"), [(-5, 300.0), (2**31 - 1, 10_800.0)])
 def test_a_nonsense_interval(interval, seconds):
-    assert read_announced(answered(interval), ipv6=False).interval == seconds
+    assert read_announce_response(answered(interval), ipv6=False).interval == seconds
 
 
 @pytest.mark.parametrize("length", [8, 19])
 def test_a_short_answer(length):
-    failed = read_announced(answered()[:length], ipv6=False)
-    assert failed == Failure(Cause.BAD_ANSWER, f"its answer has {length} octets")
+    failed = read_announce_response(answered()[:length], ipv6=False)
+    assert failed == UpstreamFailure(Cause.BAD_ANSWER, f"its answer has {length} octets")
 
 
 def test_an_error():
-    assert read_error(struct.pack(">II", 3, 2) + b"go away\0") == Failure(Cause.FAILURE_REASON, "go away")
+    assert read_error(struct.pack(">II", 3, 2) + b"go away\0") == UpstreamFailure(Cause.FAILURE_REASON, "go away")
     assert read_error(struct.pack(">II", 3, 2)).reason == "an error without a message"
 
 
 @given(st.binary(min_size=8, max_size=200), st.booleans())
 def test_any_octets_make_an_outcome(packet, ipv6):
-    assert isinstance(read_announced(packet, ipv6=ipv6), Answer | Failure)
-    assert isinstance(read_error(packet), Failure)
+    assert isinstance(read_announce_response(packet, ipv6=ipv6), UpstreamResponse | UpstreamFailure)
+    assert isinstance(read_error(packet), UpstreamFailure)

@@ -5,32 +5,32 @@ import zlib
 
 import pytest
 
-from forebay.announcer.upstream.httpreply import TooLongError, unpack
+from forebay.announcer.upstream.httpreply import TooLongError, decompress
 
 BODY = b"d8:intervali1800ee"
 
 
 def test_a_plain_body_is_left_alone():
-    assert unpack(BODY, "", 100) == BODY
-    assert unpack(BODY, "identity", 100) == BODY
+    assert decompress(BODY, "", 100) == BODY
+    assert decompress(BODY, "identity", 100) == BODY
 
 
 @pytest.mark.parametrize("encoding", ["gzip", "x-gzip", " GZIP", ""])
 def test_gzip_whatever_is_said(encoding):
-    assert unpack(gzip.compress(BODY), encoding, 100) == BODY
+    assert decompress(gzip.compress(BODY), encoding, 100) == BODY
 
 
 def test_deflate():
-    assert unpack(zlib.compress(BODY), "deflate", 100) == BODY
+    assert decompress(zlib.compress(BODY), "deflate", 100) == BODY
 
 
 def test_as_long_as_allowed():
-    assert unpack(gzip.compress(b"d" * 100), "gzip", 100) == b"d" * 100
+    assert decompress(gzip.compress(b"d" * 100), "gzip", 100) == b"d" * 100
 
 
 def test_a_bomb_is_not_unpacked():
     with pytest.raises(TooLongError, match="more than 100 octets"):
-        unpack(gzip.compress(b"d" * 10_000_000), "gzip", 100)
+        decompress(gzip.compress(b"d" * 10_000_000), "gzip", 100)
 
 
 @pytest.mark.parametrize(
@@ -38,4 +38,4 @@ def test_a_bomb_is_not_unpacked():
 )
 def test_what_cannot_be_unpacked(body):
     with pytest.raises(ValueError, match="cannot be unpacked"):
-        unpack(body, "gzip", 100)
+        decompress(body, "gzip", 100)

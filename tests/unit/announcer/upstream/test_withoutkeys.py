@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.announcer.upstream.upstreams import without_keys
+from forebay.announcer.upstream.upstreams import redact_keys
 
 KEY = "0123456789abcdef"
 
@@ -27,8 +27,8 @@ KEY = "0123456789abcdef"
     ],
 )
 def test_what_is_shown(text, url, shown):
-    assert without_keys(text, url) == shown
+    assert redact_keys(text, url) == shown
 
 
 def test_the_longer_key_goes_first():
-    assert without_keys("abcdef-abcdef", "http://t.example/abcdef/abcdef-abcdef") == "…"
+    assert redact_keys("abcdef-abcdef", "http://t.example/abcdef/abcdef-abcdef") == "…"

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 
 from forebay.announcer.announce import Announce, Event
 from forebay.announcer.errors import RequestError
-from forebay.announcer.wire.http_query import LONGEST_KEY, read_announce
+from forebay.announcer.wire.http_query import MAX_KEY_BYTES, read_announce
 
 HERE = b"\x7f\x00\x00\x01"
 HASH = bytes.fromhex("a2a155375420 2b 22 25 26 3d 00 ff".replace(" ", "")).ljust(20, b"~")
@@ -168,7 +168,7 @@ def test_nobody_tells_the_address_of_another(name):
 
 
 def test_a_key_has_a_bound():
-    assert len(read(key=b"k" * 1000).key) == LONGEST_KEY
+    assert len(read(key=b"k" * 1000).key) == MAX_KEY_BYTES
 
 
 @given(st.binary(max_size=300))

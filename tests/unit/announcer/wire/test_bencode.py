@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.announcer.errors import BencodeError
-from forebay.announcer.wire.bencode import DEEPEST, decode, encode
+from forebay.announcer.wire.bencode import MAX_DEPTH, decode, encode
 
 VALUES = st.recursive(
     st.integers(-(10**19), 10**19) | st.binary(max_size=30),
@@ -37,9 +37,9 @@ def test_keys_are_written_in_their_order_and_read_in_any():
 
 
 def test_lists_within_each_other_have_a_limit():
-    assert decode(b"l" * DEEPEST + b"e" * DEEPEST)
+    assert decode(b"l" * MAX_DEPTH + b"e" * MAX_DEPTH)
     with pytest.raises(BencodeError, match="within each other"):
-        decode(b"l" * (DEEPEST + 1) + b"e" * (DEEPEST + 1))
+        decode(b"l" * (MAX_DEPTH + 1) + b"e" * (MAX_DEPTH + 1))
 
 
 @pytest.mark.parametrize("depth", [10_000, 1_000_000])

@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.announcer.errors import RequestError
-from forebay.announcer.wire.http_query import MOST_SCRAPED, read_scrape
+from forebay.announcer.wire.http_query import MAX_SCRAPE_HASHES, read_scrape
 
 
 def query(hashes):
@@ -19,7 +19,7 @@ def test_every_hash_is_read_once_in_the_order_of_the_answer():
 
 
 def test_a_scrape_has_a_bound():
-    assert len(read_scrape(query(number.to_bytes(20) for number in range(200)))) == MOST_SCRAPED
+    assert len(read_scrape(query(number.to_bytes(20) for number in range(200)))) == MAX_SCRAPE_HASHES
 
 
 @pytest.mark.parametrize("octets", [b"", b"x=1", b"info_hash", b"info_hash=", b"info_hash=abc", query([b"a" * 21])])

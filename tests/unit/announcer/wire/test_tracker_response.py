@@ -1,11 +1,11 @@
 import pytest
 
-from forebay.announcer.swarms.swarm_stats import Candidate, Figures
+from forebay.announcer.swarms.swarm_stats import PeerInfo, SwarmStats
 from forebay.announcer.wire.bencode import decode, encode
-from forebay.announcer.wire.tracker_response import AnnounceAnswers, failure_answer, scrape_answer
+from forebay.announcer.wire.tracker_response import AnnounceEncoder, failure_response, scrape_response
 
 V4, V6 = bytes([192, 0, 2, 1]), bytes.fromhex("20010db8000000000000000000000001")
-ANSWERS = AnnounceAnswers(1800, 900, b"")
+ANSWERS = AnnounceEncoder(1800, 900, b"")
 FIELDS = {b"complete": 1, b"downloaded": 2, b"incomplete": 3, b"interval": 1800, b"min interval": 900}
 
 
@@ -26,14 +26,14 @@ def test_an_answer_without_ipv6_peers_says_nothing_of_them():
 
 
 def test_a_tracker_id_is_told_when_there_is_one():
-    answers = AnnounceAnswers(1800, 900, b"node-1")
+    answers = AnnounceEncoder(1800, 900, b"node-1")
     assert strictly(answers.compact((1, 2, 3), V4, b"", b""))[b"tracker id"] == b"node-1"
     assert strictly(answers.dictionaries((1, 2, 3), V4, [], peer_ids=True))[b"tracker id"] == b"node-1"
 
 
 @pytest.mark.parametrize("peer_ids", [True, False])
 def test_the_original_format_has_a_dictionary_for_each_peer(peer_ids):
-    candidates = [Candidate(V4 + b"\x1a\xe1", b"i" * 20), Candidate(V6 + b"\x00\x50", b"")]
+    candidates = [PeerInfo(V4 + b"\x1a\xe1", b"i" * 20), PeerInfo(V6 + b"\x00\x50", b"")]
     answer = strictly(ANSWERS.dictionaries((1, 2, 3), V4, candidates, peer_ids=peer_ids))
     first = {b"ip": b"192.0.2.1", b"port": 6881} | ({b"peer id": b"i" * 20} if peer_ids else {})
     assert answer[b"peers"] == [first, {b"ip": b"2001:db8::1", b"port": 80}]
@@ -41,7 +41,7 @@ def test_the_original_format_has_a_dictionary_for_each_peer(peer_ids):
 
 def test_a_scrape_tells_of_each_torrent():
     one, two = b"a" * 20, b"b" * 20
-    assert strictly(scrape_answer({one: Figures(1, 2, 4, 3), two: Figures(0, 0, 0, 0)})) == {
+    assert strictly(scrape_response({one: SwarmStats(1, 2, 4, 3), two: SwarmStats(0, 0, 0, 0)})) == {
         b"files": {
             one: {b"complete": 1, b"downloaded": 2, b"downloaders": 3, b"incomplete": 4},
             two: {b"complete": 0, b"downloaded": 0, b"downloaders": 0, b"incomplete": 0},
@@ -50,10 +50,10 @@ def test_a_scrape_tells_of_each_torrent():
 
 
 def test_a_failure_has_a_reason():
-    assert strictly(failure_answer("invalid port")) == {b"failure reason": b"invalid port"}
+    assert strictly(failure_response("invalid port")) == {b"failure reason": b"invalid port"}
 
 
 @pytest.mark.parametrize(("seconds", "minutes"), [(1.0, 1), (60.0, 1), (61.0, 2), (300.0, 5)])
 def test_a_failure_tells_in_minutes_when_to_try_again(seconds, minutes):
-    answer = strictly(failure_answer("busy", seconds))
+    answer = strictly(failure_response("busy", seconds))
     assert answer == {b"failure reason": b"busy", b"interval": int(seconds), b"retry in": minutes}

@@ -7,16 +7,16 @@ from hypothesis import strategies as st
 
 from forebay.announcer.announce import Announce, Event
 from forebay.announcer.errors import RequestError
-from forebay.announcer.swarms.swarm_stats import Figures
-from forebay.announcer.wire.http_query import MOST_SCRAPED
+from forebay.announcer.swarms.swarm_stats import SwarmStats
+from forebay.announcer.wire.http_query import MAX_SCRAPE_HASHES
 from forebay.announcer.wire.udppacket import (
-    LARGEST_ANSWER,
-    MOST_PEERS,
-    announce_answer,
-    error_answer,
+    MAX_PEERS,
+    MAX_RESPONSE_BYTES,
+    announce_response,
+    error_response,
     read_announce,
     read_scrape,
-    scrape_answer,
+    scrape_response,
 )
 
 HERE = b"\x7f\x00\x00\x01"
@@ -96,24 +96,24 @@ def test_any_packet_is_an_announce_or_an_error(octets):
 @given(st.binary(max_size=2000))
 def test_a_scrape_is_any_number_of_whole_hashes_within_a_bound(hashes):
     found = read_scrape(bytes(16) + hashes)
-    assert found == [hashes[at : at + 20] for at in range(0, len(hashes) - 19, 20)][:MOST_SCRAPED]
+    assert found == [hashes[at : at + 20] for at in range(0, len(hashes) - 19, 20)][:MAX_SCRAPE_HASHES]
 
 
 def test_an_answer_has_the_numbers_in_the_order_of_the_protocol():
-    assert announce_answer(b"tran", 1800, 5, 7, b"peers!") == pack(">I4sIII", 1, b"tran", 1800, 7, 5) + b"peers!"
+    assert announce_response(b"tran", 1800, 5, 7, b"peers!") == pack(">I4sIII", 1, b"tran", 1800, 7, 5) + b"peers!"
 
 
 @pytest.mark.parametrize(("family", "width"), [(4, 6), (16, 18)])
 def test_an_answer_with_all_peers_goes_in_one_piece(family, width):
-    peers = bytes(width * MOST_PEERS[family])
-    assert LARGEST_ANSWER - width < len(announce_answer(b"tran", 1800, 1, 1, peers)) <= LARGEST_ANSWER
+    peers = bytes(width * MAX_PEERS[family])
+    assert MAX_RESPONSE_BYTES - width < len(announce_response(b"tran", 1800, 1, 1, peers)) <= MAX_RESPONSE_BYTES
 
 
 def test_a_scrape_is_answered_in_the_order_of_the_request():
-    answer = scrape_answer(b"tran", [Figures(1, 2, 3, 3), Figures(4, 2**40, 6, 6)])
+    answer = scrape_response(b"tran", [SwarmStats(1, 2, 3, 3), SwarmStats(4, 2**40, 6, 6)])
     assert answer == pack(">I4sIIIIII", 2, b"tran", 1, 2, 3, 4, 2**32 - 1, 6)
 
 
 def test_an_error_tells_when_to_try_again():
-    assert error_answer(b"tran", "busy", 300.0) == b"\0\0\0\3tranbusy; retry in 5 min"
-    assert error_answer(b"tran", "no") == b"\0\0\0\3tranno"
+    assert error_response(b"tran", "busy", 300.0) == b"\0\0\0\3tranbusy; retry in 5 min"
+    assert error_response(b"tran", "no") == b"\0\0\0\3tranno"

@@ -4,11 +4,11 @@ import pytest
 
 from forebay.cli.announcer.clientevent import ClientEvent
 from forebay.cli.announcer.views import (
-    PREFIX,
-    Client,
+    PEER_ID_PREFIX,
+    AnnounceOptions,
     answer_rows,
     forwarder_row,
-    octets,
+    parse_id,
     print_peers,
     queue_rows,
     readable,
@@ -25,7 +25,7 @@ def client(**fields):
         "info_hash": HASH, "port": 6881, "ip": "", "peer_id": "", "event": ClientEvent.NONE, "left": None,
         "numwant": None,
     }  # fmt: skip
-    return Client(**(given | fields))
+    return AnnounceOptions(**(given | fields))
 
 
 def test_an_announce_of_little():
@@ -36,7 +36,7 @@ def test_an_announce_of_little():
         False,
         False,
     )
-    assert message.peer_id.startswith(PREFIX)
+    assert message.peer_id.startswith(PEER_ID_PREFIX)
     assert len(message.peer_id) == 20
     assert message.peer_id != client().message().peer_id
 
@@ -56,7 +56,7 @@ def test_every_event(event):
 @pytest.mark.parametrize("text", ["", "xyz", HASH[:-2], HASH + "00", HASH[:-1] + "g"])
 def test_what_is_no_hash_names_where_it_was_given(text):
     with pytest.raises(InputError, match=r"--peer-id .* is no 40 hexadecimal digits"):
-        octets("--peer-id", text)
+        parse_id("--peer-id", text)
 
 
 def test_an_answer():
