@@ -13,7 +13,7 @@ spec:
     workers: 10
     overflow: spill
 ---
-# Keeps the jobs that wait, so that a restart does not forget them.
+# Stores pending forwarding jobs in Redis, so that they survive a restart.
 apiVersion: forebay.dev/v1alpha1
 kind: Spill
 metadata:

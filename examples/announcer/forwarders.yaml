@@ -1,4 +1,4 @@
-# The trackers that `lan` passes announces on to. These two are placeholders: replace the URLs with your own.
+# The upstream trackers that `lan` forwards announces to. Both are placeholders: replace the URLs with your own.
 apiVersion: forebay.dev/v1alpha1
 kind: Forwarder
 metadata:
@@ -8,7 +8,7 @@ spec:
     name: lan
   url: http://127.0.0.1:7070/announce
 ---
-# This one receives `externalIp` as the clients' address, and tolerates fifty failures in a row.
+# This one receives `externalIp` as the clients' address, and is disabled only after 50 consecutive failures.
 apiVersion: forebay.dev/v1alpha1
 kind: Forwarder
 metadata:

@@ -1,1 +1,1 @@
-"""The announcer service: a BitTorrent tracker that passes announces on to other trackers."""
+"""The announcer service: a BitTorrent tracker that forwards announces to upstream trackers."""

@@ -1,49 +1,49 @@
-"""An announce: what one client told of itself and one torrent, by whichever front it came."""
+"""The protocol-independent form of a client's announce."""
 
 from dataclasses import dataclass
 from enum import StrEnum
 
 
 class Event(StrEnum):
-    """What has happened to the client's download since its last announce (BEP 3, 21)."""
+    """The change in a client's download since its last announce (BEP 3, 21)."""
 
     NONE = ""
     STARTED = "started"
     STOPPED = "stopped"
     COMPLETED = "completed"
     PAUSED = "paused"
-    """A partial seed: it has all it wants, but not all there is."""
+    """A partial seed: the client has all the files it wants, but not the whole torrent."""
 
 
-# To look a member up in its class costs as much as a call, and each announce is asked for these.
+# Aliases for the hot path: looking up an enum member costs as much as a function call.
 STOPPED, COMPLETED, PAUSED = Event.STOPPED, Event.COMPLETED, Event.PAUSED
 
 
-# Not frozen, though nobody changes one: making it is a fifth as dear so, and one is made for each request.
+# Not frozen, because a frozen dataclass takes five times as long to create, and every request creates one.
 @dataclass(slots=True)
 class Announce:
-    """One client's announce. It is never changed once it is made."""
+    """One client's announce. Treat it as immutable."""
 
     info_hash: bytes
-    """20 octets."""
+    """20 bytes."""
     peer_id: bytes
-    """20 octets."""
+    """20 bytes."""
     port: int
     """1 to 65535; 0 only with `STOPPED`."""
     uploaded: int
-    """Octets."""
+    """Bytes."""
     downloaded: int
-    """Octets."""
+    """Bytes."""
     left: int | None
-    """Octets that are missing; None: not told, which counts as a leecher."""
+    """Bytes still to download. None means unknown, which counts as a leecher."""
     event: Event
     numwant: int | None
-    """How many peers are wanted, at least 0; None: as many as the tracker thinks right."""
+    """Number of peers requested; None selects the tracker's default."""
     key: bytes
-    """Tells the same client when its address has changed; decoded, at most 32 octets; empty: none."""
+    """Identifies the client across address changes. Decoded, at most 32 bytes, and empty if absent."""
     address: bytes
-    """Where it came from: 4 or 16 octets; an IPv4 address in an IPv6 one is told as IPv4."""
+    """Source address, 4 or 16 bytes. An IPv4-mapped IPv6 address is stored as IPv4."""
     compact: bool = True
-    """Whether peers are wanted as octets (BEP 23), not as dictionaries."""
+    """Whether to return peers in compact form (BEP 23) instead of as dictionaries."""
     no_peer_id: bool = False
-    """Whether dictionaries of peers shall be without the peer ids."""
+    """Whether to omit peer ids from peer dictionaries."""

@@ -1,48 +1,48 @@
-"""What can go wrong in announcer.
+"""Exceptions raised by the announcer.
 
 AnnouncerError
-├── BencodeError           octets are not bencoded
-├── ForwardersFileError    a file of forwarders cannot be read
-├── AccessListError        a list of info hashes cannot be read
-├── HttpError              what a tracker sent is no HTTP, or ends too early
-├── RequestError           what a client sent is no request
-└── RefusedError           a request is well formed, and is not carried out
-    └── TableFullError     there is no room for more peers
+├── BencodeError           invalid bencoding
+├── ForwardersFileError    invalid forwarders.yml
+├── AccessListError        invalid list of info hashes
+├── HttpError              invalid or truncated HTTP response from an upstream tracker
+├── RequestError           malformed client request
+└── RefusedError           valid request that the tracker declines
+    └── TableFullError     the peer or swarm limit is reached
 """
 
 
 class AnnouncerError(Exception):
-    """Base of all errors of announcer."""
+    """Base class of the announcer's errors."""
 
 
 class BencodeError(AnnouncerError, ValueError):
-    """Octets are not bencoded; the message says what is wrong, and where."""
+    """Data is not valid bencoding. The message gives the problem and its offset."""
 
 
 class ForwardersFileError(AnnouncerError, ValueError):
-    """A file of forwarders cannot be read; the message names the entry and the remedy."""
+    """A forwarders.yml file is invalid. The message names the entry and the remedy."""
 
 
 class AccessListError(AnnouncerError, ValueError):
-    """A list of info hashes cannot be read; the message names the line and the remedy."""
+    """A list of info hashes is invalid. The message names the line and the remedy."""
 
 
 class HttpError(AnnouncerError):
-    """What a tracker sent is no HTTP, or ends too early."""
+    """An upstream tracker sent an invalid or truncated HTTP response."""
 
 
 class RequestError(AnnouncerError, ValueError):
-    """What a client sent is no request; the message is for the client, in ASCII."""
+    """A client's request is malformed. The message is ASCII and is sent to the client."""
 
 
 class RefusedError(AnnouncerError):
-    """A request is not carried out; the message is for the client, in ASCII."""
+    """A valid request is declined. The message is ASCII and is sent to the client."""
 
     def __init__(self, reason: str, retry_after: float | None = None) -> None:
-        """`retry_after`: seconds after which the client may try again; None: trying again is of no use."""
+        """`retry_after` is the number of seconds until the client may retry, or None if retrying will not help."""
         super().__init__(reason)
         self.retry_after = retry_after
 
 
 class TableFullError(RefusedError):
-    """There is no room for more peers: raise the limit, or give the announcer more memory."""
+    """The swarm table has reached its limit of peers or swarms."""

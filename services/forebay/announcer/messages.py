@@ -1,4 +1,4 @@
-"""What the service tells and is told over gRPC, as messages."""
+"""Converts between the announcer's objects and its protobuf messages."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from forebay.announcer.swarms.swarm_stats import PeerInfo, SwarmStats
 
 ID_BYTES = 20
-"""Octets of an info hash and of a peer id."""
+"""Length of an info hash and of a peer id."""
 MAX_KEY_BYTES = 32
 _EVENTS = {
     pb.EVENT_UNSPECIFIED: Event.NONE,
@@ -35,12 +35,12 @@ _CONDITIONS = {
 
 
 def read_announce(request: pb.ClientAnnounce, caller: bytes) -> Announce:
-    """An announce; `caller`: the caller's address, of 4 or 16 octets. Raises `RequestError`, which names the field."""
+    """Validate and convert an announce; `caller` is the default address. Raises `RequestError`."""
     _check(request)
     try:
         address = packed(request.ip) if request.ip else caller
     except ValueError:
-        raise RequestError(f"ip {request.ip!a} is no address") from None
+        raise RequestError(f"invalid ip {request.ip!a}: must be an IPv4 or IPv6 address") from None
     return Announce(
         info_hash=request.info_hash,
         peer_id=request.peer_id,
@@ -57,25 +57,25 @@ def read_announce(request: pb.ClientAnnounce, caller: bytes) -> Announce:
 
 def _check(request: pb.ClientAnnounce) -> None:
     if len(request.info_hash) != ID_BYTES:
-        raise RequestError(f"info_hash has {len(request.info_hash)} octets; give {ID_BYTES}")
+        raise RequestError(f"info_hash must be {ID_BYTES} bytes, not {len(request.info_hash)}")
     if len(request.peer_id) != ID_BYTES:
-        raise RequestError(f"peer_id has {len(request.peer_id)} octets; give {ID_BYTES}")
+        raise RequestError(f"peer_id must be {ID_BYTES} bytes, not {len(request.peer_id)}")
     if len(request.key) > MAX_KEY_BYTES:
-        raise RequestError(f"key has {len(request.key)} octets; give at most {MAX_KEY_BYTES}")
+        raise RequestError(f"key must be at most {MAX_KEY_BYTES} bytes, not {len(request.key)}")
     if request.event not in _EVENTS:
-        raise RequestError(f"event {request.event} is unknown")
+        raise RequestError(f"unknown event {request.event}")
     if request.port > 65535 or (request.port == 0 and request.event != pb.EVENT_STOPPED):
-        raise RequestError(f"port {request.port} is none; give 1 to 65535")
+        raise RequestError(f"invalid port {request.port}: must be between 1 and 65535")
 
 
 def peer(peer_info: PeerInfo) -> pb.Peer:
-    """A peer of a swarm."""
+    """Convert a peer to its message."""
     address, port = peer_info.endpoint[:-2], peer_info.endpoint[-2:]
     return pb.Peer(ip=str(ip_address(address)), port=int.from_bytes(port), peer_id=peer_info.peer_id)
 
 
 def swarm(info_hash: bytes, stats: SwarmStats) -> pb.Swarm:
-    """The sizes of a swarm."""
+    """Convert a swarm's statistics to their message."""
     return pb.Swarm(
         info_hash=info_hash,
         complete=stats.complete,
@@ -86,7 +86,7 @@ def swarm(info_hash: bytes, stats: SwarmStats) -> pb.Swarm:
 
 
 def forwarder(status: ForwarderStatus) -> pb.Forwarder:
-    """A forwarder that may get announces."""
+    """Convert the status of an unpaused forwarder to its message."""
     return pb.Forwarder(
         name=status.name,
         tracker=tracker_origin(status.url),
@@ -103,7 +103,7 @@ def forwarder(status: ForwarderStatus) -> pb.Forwarder:
 
 
 def paused(spec: ForwarderSpec) -> pb.Forwarder:
-    """A forwarder that is to get nothing."""
+    """Build the message for a paused forwarder."""
     reason = "spec.pause is true"
     return pb.Forwarder(
         name=spec.name, tracker=tracker_origin(spec.url), condition=pb.FORWARDER_CONDITION_PAUSED, reason=reason
@@ -111,13 +111,13 @@ def paused(spec: ForwarderSpec) -> pb.Forwarder:
 
 
 def tracker_origin(url: str) -> str:
-    """Scheme, host and port of a URL: what follows may hold a key."""
+    """Return the scheme, host and port of a URL. The other parts may contain a passkey."""
     parts = urlsplit(url)
     return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}"
 
 
 def queue(status: QueueStatus, spilled: int, peers: int, swarms: int) -> pb.GetQueueResponse:
-    """The queue, the schedule and the workers; `spilled`: jobs that wait outside of the queue for room in it."""
+    """Build the GetQueue response. `spilled` is the number of overflow jobs in Redis."""
     counters = status.counters
     return pb.GetQueueResponse(
         depth=status.depth,

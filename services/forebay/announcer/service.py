@@ -1,4 +1,4 @@
-"""The announcer service: what the runtime hosts, put together from a configuration."""
+"""The announcer's entry point for the runtime: applies configurations and reports degradations."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 
 class AnnouncerService(BaseService[Announcer, Selection]):
-    """One Announcer of a configuration, with its data in a folder of its own."""
+    """Runs one Announcer resource."""
 
     name = "announcer"
     kind = "Announcer"
@@ -48,11 +48,11 @@ class AnnouncerService(BaseService[Announcer, Selection]):
 
     @property
     def tracker(self) -> Tracker | None:
-        """None until it is configured."""
+        """The running tracker; None until a valid configuration is applied."""
         return self._tracker
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
-        """AnnouncerService."""
+        """Add the gRPC service, and return its name."""
         add_AnnouncerServiceServicer_to_server(self._servicer, server)
         return [SERVICE]
 
@@ -83,7 +83,7 @@ class AnnouncerService(BaseService[Announcer, Selection]):
         return selection.results_with(violations)
 
     async def drain(self) -> None:
-        """Answer no more, let requests in flight end, and keep everything."""
+        """Stop listening, finish in-flight requests and persist all state."""
         if self._tracker:
             await self._tracker.close(self._tasks)
         if self._spill.spill:
@@ -91,42 +91,42 @@ class AnnouncerService(BaseService[Announcer, Selection]):
         await super().drain()
 
     def collect(self) -> Iterable[Metric]:
-        """All figures of this moment."""
+        """Return the current metrics."""
         return service_metrics(self._tracker) if self._tracker else ()
 
     def degradations(self) -> Sequence[Degradation]:
-        """What the service does without."""
+        """Return the current degradations."""
         if self._tracker is None or self._applied is None:
             return [NOT_CONFIGURED]
         return degradations(self._tracker, self._applied)
 
 
 def degradations(tracker: Tracker, announcer: Announcer) -> list[Degradation]:
-    """What a configured announcer does without now."""
+    """Return the degradations of a configured announcer."""
     found = [
         Degradation(
             "ForwarderDisabled",
-            f"it gets no announces ({each.reason}): mend it, then enable it or change its spec",
+            f"the forwarder is disabled ({each.reason}): fix the cause, then enable it or change its spec",
             "Forwarder",
             each.name,
         )
         for each in tracker.disabled()
     ]
     found += [
-        Degradation("NotListening", f"{problem}; it is tried again by itself")
+        Degradation("NotListening", f"{problem} (retrying automatically)")
         for problem in tracker.listeners.problems.values()
     ]
     spill = announcer.spec.spill_ref
     if spill and tracker.jobs is None:
-        problem = "where its Redis is cannot be told: see what is wrong with it; a restart would forget jobs that wait"
+        problem = "the Redis URL cannot be resolved: fix the Spill's errors; a restart would lose pending jobs"
         found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))
-    elif spill and tracker.jobs and (trouble := tracker.jobs.problem):
-        problem = f"jobs cannot be kept in Redis ({trouble}); a restart would forget those that wait"
+    elif spill and tracker.jobs and (error := tracker.jobs.problem):
+        problem = f"cannot store jobs in Redis ({error}); a restart would lose pending jobs"
         found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))
     if tracker.jobs:
         found += tracker.jobs.losses.degradations("jobs in memory are stored again, and overflow jobs are lost")
     if tracker.blocked.problem:
-        found.append(Degradation("SnapshotFailed", f"{tracker.blocked.problem}; a restart would try them again"))
+        found.append(Degradation("SnapshotFailed", f"{tracker.blocked.problem}; a restart would enable them again"))
     if tracker.swarms.problem:
-        found.append(Degradation("SnapshotFailed", f"{tracker.swarms.problem}; a restart would forget peers"))
+        found.append(Degradation("SnapshotFailed", f"{tracker.swarms.problem}; a restart would lose peers"))
     return found

@@ -1,4 +1,4 @@
-"""The metrics of an announcer, its queue and its forwarders."""
+"""Prometheus metrics for an announcer's requests, job queue and forwarders."""
 
 from __future__ import annotations
 
@@ -16,31 +16,31 @@ if TYPE_CHECKING:
 
 PREFIX = "forebay_announcer"
 _REQUESTS = {
-    "announces": "Announces that were carried out.",
-    "scrapes": "Scrapes that were answered.",
-    "failures": "Requests that were answered with a failure.",
-    "ignored": "Packets that were not answered, and connections that were not taken.",
+    "announces": "Announces handled successfully.",
+    "scrapes": "Scrapes handled successfully.",
+    "failures": "Requests answered with a failure.",
+    "ignored": "UDP responses that could not be sent, and HTTP connections that were not accepted.",
 }
 _COUNTERS = {
-    "dropped_full": "Jobs dropped for want of room.",
-    "refused_full": "First announces refused for want of room.",
+    "dropped_full": "Jobs dropped because the queue or the retry schedule was full.",
+    "refused_full": "First announces refused because the queue was full.",
     "rate_limited": "First announces refused by the rate limit.",
-    "throttled_forwarders": "Forwarders that the throttle left out of announces.",
-    "parked": "Times that a scheduled job found the queue full and was put off.",
-    "duplicates": "Retries dropped since their torrent and forwarder had one scheduled already.",
-    "discarded": "Waiting jobs that were too old, no longer due, for a blocked forwarder, or without room.",
-    "cancelled": "Jobs taken back since their client stopped before they were carried out.",
+    "throttled_forwarders": "Forwarders skipped because of throttling, summed over announces.",
+    "parked": "Times a scheduled job was deferred because the queue was full.",
+    "duplicates": "Retries dropped because one was already scheduled for the same torrent and forwarder.",
+    "discarded": "Waiting jobs discarded as expired, no longer due, for a blocked forwarder, or over capacity.",
+    "cancelled": "Jobs cancelled because their client stopped before they ran.",
 }
 
 
 def service_metrics(tracker: Tracker) -> Iterable[Metric]:
-    """Everything, all of one moment."""
+    """Yield a consistent snapshot of all metrics."""
     yield from _requests(tracker)
-    yield _gauge("peers", "Peers of all swarms.", tracker.table.peers)
-    yield _gauge("swarms", "Swarms.", len(tracker.table))
-    yield _gauge("http_connections", "Connections of HTTP that are open.", tracker.listeners.connections)
+    yield _gauge("peers", "Peers in all swarms.", tracker.table.peers)
+    yield _gauge("swarms", "Number of swarms.", len(tracker.table))
+    yield _gauge("http_connections", "Open HTTP connections.", tracker.listeners.connections)
     yield from _queue(tracker.queue())
-    yield _gauge("queue_spilled", "Jobs that wait in Redis for room.", tracker.spilled)
+    yield _gauge("queue_spilled", "Overflow jobs waiting in Redis.", tracker.spilled)
     yield _gauge(
         "jobs_detached", "Jobs retained for absent or paused forwarders.", len(tracker.dispatcher.jobs.detached)
     )
@@ -58,14 +58,14 @@ def _requests(tracker: Tracker) -> Iterator[Metric]:
 
 
 def _queue(queue: QueueStatus) -> Iterator[Metric]:
-    yield _gauge("queue_depth", "Jobs that wait for a worker.", queue.depth)
-    yield _gauge("queue_capacity", "Most of them.", queue.capacity)
-    yield _gauge("queue_fill_pct", "The part of the capacity in use, in per cent.", queue.fill)
-    yield _gauge("queue_throttling", "1 while announces go to fewer forwarders.", float(queue.throttling))
-    yield _gauge("workers", "Workers that run.", queue.workers)
-    yield _gauge("max_workers", "Most of them.", queue.max_workers)
-    yield _gauge("jobs_pending", "Jobs queued, scheduled and carried out.", queue.pending)
-    yield _gauge("jobs_scheduled", "Jobs that wait for their time.", queue.scheduled)
+    yield _gauge("queue_depth", "Jobs waiting for a worker.", queue.depth)
+    yield _gauge("queue_capacity", "Maximum number of queued jobs.", queue.capacity)
+    yield _gauge("queue_fill_pct", "Queue depth as a percentage of capacity.", queue.fill)
+    yield _gauge("queue_throttling", "1 while throttling limits the forwarders per announce.", float(queue.throttling))
+    yield _gauge("workers", "Running workers.", queue.workers)
+    yield _gauge("max_workers", "Maximum number of workers.", queue.max_workers)
+    yield _gauge("jobs_pending", "Jobs that are queued, scheduled or in flight.", queue.pending)
+    yield _gauge("jobs_scheduled", "Jobs scheduled for later.", queue.scheduled)
     counters = queue.counters
     for name, documentation in _COUNTERS.items():
         value = getattr(counters, name.removesuffix("_forwarders"))
@@ -74,11 +74,13 @@ def _queue(queue: QueueStatus) -> Iterator[Metric]:
 
 def _forwarders(forwarders: Iterable[ForwarderStatus]) -> Iterator[Metric]:
     status = GaugeMetricFamily(
-        f"{PREFIX}_forwarder_status", "1 for the condition of the forwarder.", labels=["forwarder", "status"]
+        f"{PREFIX}_forwarder_status", "1 for the forwarder's current status.", labels=["forwarder", "status"]
     )
-    answers = CounterMetricFamily(f"{PREFIX}_forwarder_answers", "Answers of the forwarder.", labels=["forwarder"])
+    answers = CounterMetricFamily(
+        f"{PREFIX}_forwarder_answers", "Successful responses from the forwarder.", labels=["forwarder"]
+    )
     seconds = GaugeMetricFamily(
-        f"{PREFIX}_forwarder_response_seconds", "Mean seconds to an answer.", labels=["forwarder"]
+        f"{PREFIX}_forwarder_response_seconds", "Moving average of the response time in seconds.", labels=["forwarder"]
     )
     for forwarder in forwarders:
         for condition in ForwarderCondition:

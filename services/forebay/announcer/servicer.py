@@ -1,4 +1,4 @@
-"""AnnouncerService over gRPC: requests in, the tracker's answers out."""
+"""The gRPC handlers of AnnouncerService."""
 
 from __future__ import annotations
 
@@ -34,14 +34,14 @@ Context = grpc.aio.ServicerContext[Any, Any]
 SERVICE = pb.DESCRIPTOR.services_by_name["AnnouncerService"].full_name
 RETRY_SECONDS = 5.0
 MAX_BATCH_SIZE = 1000
-"""Announces or info hashes of a request."""
+"""Maximum number of announces or info hashes per request."""
 DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE = 100, 1000
 MAX_PEER_BYTES = 75
-"""Of one peer in an answer: an IPv6 address as text, a port and an id."""
+"""Encoded size of one peer: an IPv6 address as text, a port and a peer id."""
 
 
 class AnnouncerServicer(AnnouncerServiceServicer):
-    """Thin: checks requests, and turns what it is told into messages."""
+    """Validates requests and delegates them to the tracker."""
 
     def __init__(self, clock: Clock) -> None:
         self.tracker: Tracker | None = None
@@ -49,7 +49,7 @@ class AnnouncerServicer(AnnouncerServiceServicer):
         self._clock = clock
 
     async def Announce(self, request: pb.AnnounceRequest, context: Context) -> pb.AnnounceResponse:
-        """Take announces in."""
+        """Handle a batch of announces."""
         handler = self._require_tracker().grpc_handler
         check_batch_size("announces", len(request.announces))
         caller, now = caller_address(context), self._clock.monotonic()
@@ -61,42 +61,42 @@ class AnnouncerServicer(AnnouncerServiceServicer):
         return response
 
     async def Scrape(self, request: pb.ScrapeRequest, context: Context) -> pb.ScrapeResponse:
-        """Tell the sizes of swarms."""
+        """Return the statistics of the requested swarms."""
         tracker = self._require_tracker()
         check_batch_size("info_hashes", len(request.info_hashes))
         for number, info_hash in enumerate(request.info_hashes):
             if len(info_hash) != messages.ID_BYTES:
-                raise invalid(f"info_hashes[{number}]", f"has {len(info_hash)} octets; give {messages.ID_BYTES}")
+                raise invalid(f"info_hashes[{number}]", f"must be {messages.ID_BYTES} bytes, not {len(info_hash)}")
         stats = tracker.handler.scrape(request.info_hashes)
         tracker.grpc_handler.counters.scrapes += 1
         return pb.ScrapeResponse(swarms=map(messages.swarm, request.info_hashes, stats))
 
     async def ListForwarders(self, request: pb.ListForwardersRequest, context: Context) -> pb.ListForwardersResponse:
-        """Show all forwarders."""
+        """Return all forwarders."""
         return pb.ListForwardersResponse(forwarders=list_forwarders(self._require_tracker()))
 
     async def EnableForwarder(self, request: pb.EnableForwarderRequest, context: Context) -> pb.EnableForwarderResponse:
-        """Give announces to a forwarder again."""
+        """Enable a disabled or suspended forwarder."""
         tracker = self._require_tracker()
         if any(spec.name == request.name for spec in tracker.paused):
             raise FailedPreconditionError(
-                f"forwarder {request.name} is paused by its Forwarder: set spec.pause to false there",
+                f"forwarder {request.name} is paused: set spec.pause to false in its Forwarder resource",
                 reason="PAUSED_BY_SPEC",
             )
         if not tracker.dispatcher.enable(request.name):
-            raise NotFoundError(f"there is no forwarder {request.name!r}", resource=Resource("Forwarder", request.name))
+            raise NotFoundError(f"forwarder {request.name!r} not found", resource=Resource("Forwarder", request.name))
         return pb.EnableForwarderResponse(
             forwarder=next(each for each in list_forwarders(tracker) if each.name == request.name)
         )
 
     async def GetQueue(self, request: pb.GetQueueRequest, context: Context) -> pb.GetQueueResponse:
-        """Show the job queue, the schedule and the workers; what it shows is kept by then, as far as Redis is there."""
+        """Return the queue status, after waiting briefly for the reported jobs to reach Redis."""
         tracker = self._require_tracker()
         await tracker.sync()
         return messages.queue(tracker.queue(), tracker.spilled, tracker.table.peers, len(tracker.table))
 
     async def ListSwarms(self, request: pb.ListSwarmsRequest, context: Context) -> pb.ListSwarmsResponse:
-        """Show a page of the swarms."""
+        """Return one page of swarms."""
         table, size = self._require_tracker().table, page_size(request.page_size)
         after = page_token(request.page_token)
         page = nsmallest(size, (info_hash for info_hash in table.hashes() if info_hash > after))
@@ -111,39 +111,39 @@ class AnnouncerServicer(AnnouncerServiceServicer):
 
 
 def list_forwarders(tracker: Tracker) -> list[pb.Forwarder]:
-    """All forwarders, by name."""
+    """Return all forwarders, including paused ones, sorted by name."""
     found = [*map(messages.forwarder, tracker.forwarders()), *map(messages.paused, tracker.paused)]
     return sorted(found, key=lambda each: each.name)
 
 
 def caller_address(context: Context) -> bytes:
-    """The caller's address, of 4 or 16 octets; loopback's where it came by a socket of this machine."""
+    """Return the caller's packed IP address, or 127.0.0.1 for a Unix socket."""
     scheme, _, address = context.peer().partition(":")
     host = address.rpartition(":")[0].replace("%5B", "").replace("%5D", "").strip("[]")
     return packed(host) if scheme in ("ipv4", "ipv6") else packed("127.0.0.1")
 
 
 def check_batch_size(field: str, number: int) -> None:
-    """See that there is something, and not too much. Raises `InvalidArgumentError`."""
+    """Raise `InvalidArgumentError` if a repeated field is empty or too long."""
     if not 1 <= number <= MAX_BATCH_SIZE:
-        raise invalid(field, f"are {number}; give 1 to {MAX_BATCH_SIZE}")
+        raise invalid(field, f"must have 1 to {MAX_BATCH_SIZE} entries, not {number}")
 
 
 def page_size(size: int) -> int:
-    """The size of a page; 0 stands for `DEFAULT_PAGE_SIZE`. Raises `InvalidArgumentError`."""
+    """Return the page size, with 0 as the default. Raises `InvalidArgumentError`."""
     if not 0 <= size <= MAX_PAGE_SIZE:
-        raise invalid("page_size", f"{size} is not within 1 and {MAX_PAGE_SIZE}, or 0 for {DEFAULT_PAGE_SIZE}")
+        raise invalid("page_size", f"must be 1 to {MAX_PAGE_SIZE}, or 0 for {DEFAULT_PAGE_SIZE}, not {size}")
     return size or DEFAULT_PAGE_SIZE
 
 
 def page_token(token: str) -> bytes:
-    """The info hash that the page before ended with. Raises `InvalidArgumentError`."""
+    """Return the last info hash of the previous page. Raises `InvalidArgumentError`."""
     try:
         return binascii.unhexlify(token)
     except ValueError:
-        raise invalid("page_token", "is none of ours: give next_page_token of the page before") from None
+        raise invalid("page_token", "is invalid: use next_page_token from the previous page") from None
 
 
 def invalid(field: str, problem: str) -> InvalidArgumentError:
-    """What is wrong with one field."""
+    """Build the error for one invalid field."""
     return InvalidArgumentError(f"{field} {problem}", violations=[FieldViolation(field, problem)])

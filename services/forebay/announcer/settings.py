@@ -1,4 +1,4 @@
-"""What an Announcer's spec means for its parts."""
+"""Converts Announcer and Forwarder specs to the settings of the announcer's components."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 def announce_settings(clients: ClientSettings) -> AnnounceSettings:
-    """What clients are told."""
+    """Return the settings for responses to clients."""
     return AnnounceSettings(
         interval=round(clients.interval.total_seconds()),
         min_interval=round(clients.min_interval.total_seconds()),
@@ -32,27 +32,27 @@ def announce_settings(clients: ClientSettings) -> AnnounceSettings:
 
 
 def http_limits(clients: ClientSettings) -> HttpLimits:
-    """How much clients may ask of the front for HTTP."""
+    """Return the limits of the HTTP server."""
     return HttpLimits(max_connections=clients.max_connections)
 
 
 def trusted_proxies(clients: ClientSettings) -> TrustedProxies:
-    """Who is believed about the address of a client. Raises `ValueError` for what is no network."""
+    """Return the proxies whose X-Forwarded-For is trusted. Raises `ValueError` for an invalid network."""
     return TrustedProxies(ip_network(network, strict=False) for network in clients.trusted_proxies)
 
 
 def swarm_limits(swarms: SwarmSettings) -> SwarmLimits:
-    """How much is remembered, and how long."""
+    """Return the size and age limits of the swarm table."""
     return SwarmLimits(swarms.peer_age.total_seconds(), swarms.max_peers, swarms.max_swarms)
 
 
 def access_list(torrents: TorrentList) -> AccessList:
-    """Which torrents are tracked."""
+    """Return the torrent allow or deny list."""
     return AccessList(AccessMode(torrents.mode.value), map(bytes.fromhex, torrents.info_hashes))
 
 
 def forwarding_settings(spec: AnnouncerSpec) -> ForwardingSettings:
-    """How announces are passed on."""
+    """Return the settings of the job queue and workers."""
     forwarding: Forwarding = spec.forwarding
     return ForwardingSettings(
         queue_size=forwarding.queue_size,
@@ -74,7 +74,7 @@ def forwarding_settings(spec: AnnouncerSpec) -> ForwardingSettings:
 
 
 def forwarder_spec(forwarder: Forwarder) -> ForwarderSpec:
-    """One upstream tracker."""
+    """Return the settings of one upstream tracker."""
     spec, policy = forwarder.spec, forwarder.spec.failure_policy
     return ForwarderSpec(
         name=forwarder.metadata.name,

@@ -1,4 +1,4 @@
-"""The tracker: everything that exists once the service is configured, put together and brought in line with a spec."""
+"""Assembles a configured announcer from its components and runs their background tasks."""
 
 from __future__ import annotations
 
@@ -51,11 +51,11 @@ if TYPE_CHECKING:
     from forebay.spill import Spill
 
 EXPIRY_INTERVAL = 1.0
-"""Seconds from one look for old peers to the next."""
+"""Seconds between scans for expired peers."""
 SHUTDOWN_GRACE = 5.0
-"""Seconds that requests in flight have when the service stops."""
+"""Seconds to wait for in-flight upstream requests at shutdown."""
 SYNC_TIMEOUT = 1.0
-"""Seconds that a question about the queue waits at most for Redis to have the jobs."""
+"""Maximum seconds that GetQueue waits for jobs to reach Redis."""
 REPORT_INTERVAL = 10.0
 """Seconds between warnings about detached and discarded jobs."""
 
@@ -63,15 +63,15 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class Tracker:
-    """Swarms, fronts, forwarding, and what keeps them over a restart. Made within a running event loop."""
+    """Owns the swarm table, frontends, forwarding and persistence. Requires a running event loop."""
 
     def __init__(self, spec: AnnouncerSpec, directory: Path, clock: Clock) -> None:
-        """`directory`: where snapshots are."""
+        """`directory` holds the snapshots."""
         random = SystemRandom()
         self.spec = spec
         self.paused: list[ForwarderSpec] = []
-        """Forwarders that are to get nothing, by their specs."""
-        # Which peers a client is told need be no secret, and asking the system costs more than all else of an announce.
+        """Forwarders with `spec.pause` set."""
+        # Peer selection need not be unpredictable, and SystemRandom would cost more than the rest of an announce.
         self.table = SwarmTable(swarm_limits(spec.swarms), Random().random)  # noqa: S311
         self.dispatcher = Dispatcher(forwarding_settings(spec), random, clock.monotonic())
         self.upstreams = UpstreamClient(clock)
@@ -83,19 +83,19 @@ class Tracker:
         self.grpc_handler = GrpcHandler(self.handler)
         self.largest = LargestSwarms(self.table)
         self.jobs: JobStore | None = None
-        """None where there is no Spill."""
+        """None without a Spill."""
         self.swarms = SwarmStore(self.table, directory, spec.swarms.snapshot_interval.total_seconds(), clock)
         self.blocked = ForwarderStore(self.dispatcher, directory, clock)
         self._clock = clock
 
     async def open(self, forwarders: Sequence[ForwarderSpec], paused: Sequence[ForwarderSpec]) -> None:
-        """Bring back what was kept on disk; to be called once, before anything else."""
+        """Load persisted state from disk. Call this once, before any other method."""
         await asyncio.to_thread(self.swarms.load)
         self.configure(self.spec, forwarders, paused)
         self.blocked.load()
 
     def start(self, tasks: Supervisor) -> None:
-        """Forward announces, write snapshots, and forget old peers, until `tasks` end."""
+        """Spawn the background tasks: forwarding, rebinding, snapshots and peer expiry."""
         tasks.spawn("announcer forwarding", self.pool.run)
         tasks.spawn("announcer listeners", self.listeners.run)
         tasks.spawn("announcer snapshots", self.swarms.run)
@@ -104,14 +104,14 @@ class Tracker:
         tasks.spawn("announcer job warnings", self._log_job_warnings)
 
     def persist_jobs(self, spill: Spill, tasks: Supervisor) -> None:
-        """Keep jobs in Redis from now on."""
+        """Start storing jobs in Redis."""
         self.jobs = JobStore(self.dispatcher, spill, self._clock, overflow=self._overflow_enabled)
         tasks.spawn("announcer jobs", self.jobs.run)
 
     def configure(
         self, spec: AnnouncerSpec, forwarders: Sequence[ForwarderSpec], paused: Sequence[ForwarderSpec]
     ) -> None:
-        """Take all but the listeners from now on; what did not change goes on."""
+        """Apply everything except the listeners. Unchanged components keep their state."""
         self.spec, self.paused = spec, list(paused)
         self.table.limits = swarm_limits(spec.swarms)
         self.handler.access = access_list(spec.torrents)
@@ -124,37 +124,37 @@ class Tracker:
             self.jobs.overflow = self._overflow_enabled
 
     async def listen(self, address: str) -> dict[str, str]:
-        """Listen as the spec says, on `address` where it names none; what is wrong, by the field of the listener."""
+        """Bind the listeners, with `address` as the default, and return bind errors by protocol."""
         listeners, clients = self.spec.listeners, self.spec.announces
         addresses = ListenAddresses(_listen_address(listeners.http, address), _listen_address(listeners.udp, address))
         return await self.listeners.listen(addresses, trusted_proxies(clients), http_limits(clients))
 
     def forwarders(self) -> list[ForwarderStatus]:
-        """All forwarders that may get announces, the disabled and suspended ones with their reasons."""
+        """Return the status of every unpaused forwarder."""
         return forwarder_statuses(self.dispatcher, self._clock.monotonic())
 
     def disabled(self) -> list[ForwarderStatus]:
-        """Those that get nothing more."""
+        """Return the status of the disabled forwarders."""
         return [each for each in self.forwarders() if each.condition is ForwarderCondition.DISABLED]
 
     def queue(self) -> QueueStatus:
-        """The queue, the schedule and the workers."""
+        """Return the status of the queue, the retry schedule and the workers."""
         return self.pool.status()
 
     async def sync(self) -> None:
-        """Return once the jobs there are would outlive the process, or soon when Redis is slow or away."""
+        """Wait until the current jobs are in Redis, for at most `SYNC_TIMEOUT`."""
         with suppress(TimeoutError):
             async with asyncio.timeout(SYNC_TIMEOUT):
                 await self.dispatcher.jobs.observer.sync()
 
     @property
     def spilled(self) -> int:
-        """Jobs that wait in Redis for room."""
+        """Number of overflow jobs waiting in Redis."""
         return self.jobs.spilled if self.jobs else 0
 
     @property
     def request_counters(self) -> dict[str, RequestCounters]:
-        """What each front has done, by its protocol."""
+        """Request counters by protocol."""
         return {
             "http": self.listeners.http_handler.counters,
             "udp": self.listeners.udp_handler.counters,
@@ -162,7 +162,7 @@ class Tracker:
         }
 
     def status(self) -> TrackerStatus:
-        """What is shown of it over HTTP."""
+        """Return the data for the `/stats` page."""
         return TrackerStatus(
             self.spec,
             self.queue(),
@@ -177,7 +177,7 @@ class Tracker:
         )
 
     async def close(self, tasks: Supervisor) -> None:
-        """End everything, and keep what is to be there after a restart."""
+        """Stop all components and persist their state."""
         await self.listeners.stop()
         await self.pool.finish(SHUTDOWN_GRACE)
         await tasks.close()

@@ -1,4 +1,4 @@
-"""A client of AnnouncerService."""
+"""The Python client for the announcer service."""
 
 from collections.abc import AsyncIterator, Sequence
 
@@ -8,14 +8,14 @@ from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from forebay.pb.announcer.v1.announcer_pb2_grpc import AnnouncerServiceStub
 
 TIMEOUT = 30.0
-"""Seconds that a call may take."""
-PAGE = 1000
+"""Deadline of each call, in seconds."""
+PAGE_SIZE = 1000
 
 
 class AnnouncerClient(ServiceClient):
-    """Announces to a tracker, and shows and steers its forwarders. All methods raise `ServiceError`.
+    """Sends announces to an announcer, inspects its state and enables its forwarders.
 
-    Made within a running event loop:
+    Create it inside a running event loop:
 
         async with AnnouncerClient.connect("127.0.0.1:7969") as client:
             for forwarder in await client.forwarders():
@@ -23,36 +23,91 @@ class AnnouncerClient(ServiceClient):
     """
 
     async def announce(self, announces: Sequence[pb.ClientAnnounce]) -> list[pb.AnnounceAnswer]:
-        """Announce up to 1000 clients; the answers in their order, of which each may be a refusal."""
+        """Send a batch of announces.
+
+        Args:
+            announces: 1 to 1000 announces.
+
+        Returns:
+            One answer per announce, in order. An invalid or refused announce has `failure` set.
+
+        Raises:
+            InvalidArgumentError: The batch is empty or too large.
+            ServiceError: The call failed for another reason.
+        """
         with service_errors():
             response = await self._stub().Announce(pb.AnnounceRequest(announces=announces), timeout=TIMEOUT)
         return list(response.answers)
 
     async def scrape(self, *info_hashes: bytes) -> list[pb.Swarm]:
-        """The sizes of up to 1000 swarms, in the order of their info hashes of 20 octets."""
+        """Get the seeder, leecher and download counts of torrents.
+
+        Args:
+            *info_hashes: 1 to 1000 info hashes of 20 bytes each.
+
+        Returns:
+            One swarm per info hash, in order. The counts of an unknown torrent are zero.
+
+        Raises:
+            InvalidArgumentError: The number of info hashes or the length of one is invalid.
+            ServiceError: The call failed for another reason.
+        """
         with service_errors():
             response = await self._stub().Scrape(pb.ScrapeRequest(info_hashes=info_hashes), timeout=TIMEOUT)
         return list(response.swarms)
 
     async def forwarders(self) -> list[pb.Forwarder]:
-        """All forwarders by name, the disabled and suspended ones with their reasons."""
+        """List the forwarders.
+
+        Returns:
+            All forwarders, sorted by name. Disabled and suspended ones include the reason.
+
+        Raises:
+            ServiceError: The call failed.
+        """
         with service_errors():
             return list((await self._stub().ListForwarders(pb.ListForwardersRequest(), timeout=TIMEOUT)).forwarders)
 
     async def enable(self, forwarder: str) -> pb.Forwarder:
-        """Give announces to a forwarder again that is disabled or suspended."""
+        """Enable a disabled or suspended forwarder.
+
+        Args:
+            forwarder: Name of the Forwarder resource.
+
+        Returns:
+            The forwarder's new status.
+
+        Raises:
+            NotFoundError: The forwarder does not exist.
+            FailedPreconditionError: The forwarder is paused by `spec.pause`.
+            ServiceError: The call failed for another reason.
+        """
         with service_errors():
             request = pb.EnableForwarderRequest(name=forwarder)
             return (await self._stub().EnableForwarder(request, timeout=TIMEOUT)).forwarder
 
     async def queue(self) -> pb.GetQueueResponse:
-        """The job queue, the schedule and the workers."""
+        """Get the status of the forwarding queue.
+
+        Returns:
+            The queue depth, worker count, counters and next ten scheduled jobs.
+
+        Raises:
+            ServiceError: The call failed.
+        """
         with service_errors():
             return await self._stub().GetQueue(pb.GetQueueRequest(), timeout=TIMEOUT)
 
     async def swarms(self) -> AsyncIterator[pb.Swarm]:
-        """All swarms by info hash; fetched by pages."""
-        request = pb.ListSwarmsRequest(page_size=PAGE)
+        """Iterate over all swarms, fetching them page by page.
+
+        Yields:
+            Each swarm, in order of info hash.
+
+        Raises:
+            ServiceError: A call failed.
+        """
+        request = pb.ListSwarmsRequest(page_size=PAGE_SIZE)
         while True:
             with service_errors():
                 response = await self._stub().ListSwarms(request, timeout=TIMEOUT)

@@ -1,7 +1,7 @@
-"""What every service stands on: server, configuration, TLS, authorization, metrics, logs, drain, lease, back-off.
+"""Infrastructure shared by all services: gRPC hosting, configuration, TLS, authorization, metrics, logs and leases.
 
-What needs gRPC's server, aiohttp or the API's models is loaded when its name is first asked for: programs that want
-no more than errors and back-offs, such as the workers of Spark, start a second earlier.
+Names that need the gRPC server, aiohttp or the API models are imported on first use. Programs that need only errors and
+back-off, such as Spark workers, start a second sooner as a result.
 """
 
 from typing import TYPE_CHECKING
@@ -138,5 +138,5 @@ __all__ = [
     "serve",
 ]
 
-if not TYPE_CHECKING:  # a checker of types shall miss no wrong name
+if not TYPE_CHECKING:  # hidden from type checkers, so that they still report unknown names
     __getattr__ = late_names(__name__, _LAZY_EXPORTS)

@@ -1,4 +1,4 @@
-"""Who may call what: principals of certificates and globs of methods."""
+"""Authorizes gRPC calls by matching certificate names and method names against access rules."""
 
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
@@ -19,43 +19,42 @@ OPERATOR_ONLY = (APPLY, f"{CONFIG}/Plan")
 
 @dataclass(frozen=True)
 class Caller:
-    """Who is at the other end of a call."""
+    """The identity of a gRPC client."""
 
     names: tuple[str, ...]
-    """The DNS names and URIs of the certificate's subject alternative names; if it has neither, its common name."""
+    """DNS and URI subject alternative names of its certificate, or the common name if there are none."""
     secure: bool
-    """Whether the connection is TLS, and the names are proven thereby."""
+    """Whether the connection uses TLS, which authenticates the names."""
     loopback: bool
     """Whether the call comes from this machine."""
 
 
 def allows(rule: "AccessRule", caller: Caller, method: str) -> bool:
-    """Whether a rule lets the caller call the method, which is `package.Service/Method`."""
+    """Return whether a rule allows the caller to call `method`, given as `package.Service/Method`."""
     return covers(rule, method) and any(fnmatchcase(name, rule.principal) for name in caller.names or ("",))
 
 
 def covers(rule: "AccessRule", method: str) -> bool:
-    """Whether one of the rule's globs stands for the method in its full form or one of its short ones."""
+    """Return whether one of a rule's globs matches the method's full name or one of its short forms."""
     service, _, name = method.rpartition("/")
     forms = (method, f"{service.rpartition('.')[2]}/{name}", name)
     return any(fnmatchcase(form, pattern) for pattern in rule.methods for form in forms)
 
 
 class Authorizer:
-    """Decides about each call.
+    """Allows or denies each call.
 
-    Health checks are open to whoever can connect. Over plain text there are no principals: a caller on this machine may
-    do everything, as the machine's own user could, and one from elsewhere what a rule allows to `*`. Over TLS the rules
-    decide, and no rules at all mean that every certificate of our authority is good. Configuration is applied by
-    `operator` only, or over plain text from this machine.
+    Health checks are always allowed. Without TLS there are no principals: a local caller may call everything, and a
+    remote one what the rules allow to `*`. With TLS the rules decide, and an empty list allows every certificate from
+    our CA. Apply and Plan are limited to `operator` and to local callers without TLS.
     """
 
     def __init__(
         self, rules: Callable[[], Sequence["AccessRule"]], operator: str = "", watched: Collection[str] = ()
     ) -> None:
-        """`rules` is asked at every call, so that a new configuration counts at once; `operator` is a glob of names.
+        """`rules` is evaluated on every call, so changes apply immediately.
 
-        watched: methods that the operator may call whatever the rules say, beside those of the configuration.
+        `operator` is a glob of certificate names. The operator may always call ConfigService and the `watched` methods.
         """
         self._rules = rules
         self._operator = operator
@@ -68,11 +67,14 @@ class Authorizer:
             return
         if caller.secure and not caller.names:
             raise UnauthenticatedError(
-                "the certificate names nobody: it needs a DNS name, a URI or a common name", reason="NO_PRINCIPAL"
+                "the client certificate has no identity: it needs a DNS name, a URI or a common name",
+                reason="NO_PRINCIPAL",
             )
         if not self.allowed(caller, method, service):
             remedy = (
-                "only the operator may" if method in OPERATOR_ONLY else "add a rule to the access list of the service"
+                "only the operator may call it"
+                if method in OPERATOR_ONLY
+                else "add a rule to the service's spec.access"
             )
             raise PermissionDeniedError(
                 f"{', '.join(caller.names) or 'a caller without a certificate'} may not call {method}: {remedy}",
@@ -81,7 +83,7 @@ class Authorizer:
             )
 
     def allowed(self, caller: Caller, method: str, service: str) -> bool:
-        """Whether a rule, or the lack of any, lets the call pass."""
+        """Return whether the rules allow a call. An empty list allows all but the operator-only methods."""
         if (service == CONFIG or method in self._watched) and self.is_operator(caller):
             return True
         if method in OPERATOR_ONLY:
@@ -90,5 +92,5 @@ class Authorizer:
         return not rules or any(allows(rule, caller, method) for rule in rules)
 
     def is_operator(self, caller: Caller) -> bool:
-        """Whether the caller has proven to be the operator."""
+        """Return whether the caller is authenticated as the operator."""
         return bool(self._operator) and any(fnmatchcase(name, self._operator) for name in caller.names)

@@ -1,4 +1,4 @@
-"""Addresses that servers listen on: `host:port`, `[v6]:port` or `unix:/path`."""
+"""Parses and validates listen addresses: `host:port`, `[v6]:port` or `unix:/path`."""
 
 from collections.abc import Mapping
 from ipaddress import ip_address
@@ -8,10 +8,10 @@ from forebay.runtime.errors import AddressError, InsecureBindError
 
 
 class Address(NamedTuple):
-    """Where a server listens; port 0 lets the system choose."""
+    """A listen address. Port 0 selects a free port."""
 
     host: str
-    """A name, an IPv4 or an IPv6 address; for a Unix socket `unix:` and its path."""
+    """A host name or IP address, or `unix:` followed by a socket path."""
     port: int
 
     def __str__(self) -> str:
@@ -21,12 +21,12 @@ class Address(NamedTuple):
 
     @property
     def is_unix(self) -> bool:
-        """Whether this is a socket in the file system."""
+        """Whether this is a Unix domain socket."""
         return self.host.startswith("unix:")
 
     @property
     def is_loopback(self) -> bool:
-        """Whether only this machine can reach it. A name other than localhost counts as not."""
+        """Whether only this machine can connect. Host names other than `localhost` count as remote."""
         if self.is_unix or self.host == "localhost":
             return True
         try:
@@ -36,27 +36,21 @@ class Address(NamedTuple):
 
 
 def parse_address(text: str) -> Address:
-    """Read an address.
-
-    Raises `AddressError` when the host or the port is missing, or the port is none.
-    """
+    """Parse an address. Raises `AddressError` if the host is missing or the port is invalid."""
     if text.startswith("unix:"):
         return Address(text, 0)
     host, colon, port = text.rpartition(":")
     if not host or not colon or not (port.isascii() and port.isdigit()) or int(port) > 65535:
-        raise AddressError(f"{text!r} is no address: give host:port, [IPv6 address]:port or unix:/path")
+        raise AddressError(f"invalid address {text!r}: expected host:port, [IPv6 address]:port or unix:/path")
     return Address(host.removeprefix("[").removesuffix("]"), int(port))
 
 
 def check_plaintext(address: Address, allowed: bool) -> None:
-    """Refuse to listen without TLS where other machines can connect, unless that is `allowed`.
-
-    Raises `InsecureBindError`.
-    """
+    """Raise `InsecureBindError` for a plaintext listener on a non-loopback address, unless `allowed`."""
     if not allowed and not address.is_loopback:
         raise InsecureBindError(
-            f"{address} without TLS would be open to other machines: give a folder with tls.crt, tls.key and ca.crt, "
-            "listen on 127.0.0.1, or allow plain text on purpose (insecure)"
+            f"{address} would be open to other machines without TLS: specify a directory with tls.crt, tls.key and "
+            "ca.crt (--tls), listen on 127.0.0.1, or explicitly allow plaintext (--insecure)"
         )
 
 

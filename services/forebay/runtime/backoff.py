@@ -1,4 +1,4 @@
-"""Back-off: how long to wait after the n-th failure in a row."""
+"""Exponential back-off with jitter."""
 
 from dataclasses import dataclass
 from random import Random
@@ -8,18 +8,18 @@ from forebay.runtime.clock import Clock
 
 @dataclass(frozen=True)
 class BackoffSettings:
-    """Delays that double from `first` up to `longest`, each shortened by chance."""
+    """Delays that double from `first` up to `longest`, each reduced by random jitter."""
 
     first: float = 1.0
     """Seconds to wait after the first failure."""
     longest: float = 60.0
-    """Seconds that no delay exceeds."""
+    """Maximum delay in seconds."""
     jitter: float = 0.25
-    """The part of a delay, 0 to 1, that chance may take away, so that many clients do not return at once."""
+    """Maximum fraction (0 to 1) removed from a delay at random, so that clients do not retry in step."""
 
 
 class Backoff:
-    """One thing's failures in a row and when to try it again."""
+    """Tracks the consecutive failures of one operation and the time of its next attempt."""
 
     def __init__(self, settings: BackoffSettings, clock: Clock, random: Random) -> None:
         self._settings = settings
@@ -29,9 +29,9 @@ class Backoff:
         self.failures = 0
 
     def fail(self) -> float:
-        """Count one more failure; the seconds to wait from now on."""
+        """Record a failure, and return the seconds to wait."""
         settings = self._settings
-        # Past 2 ** 62 a float power would overflow long before anyone cares.
+        # Cap the exponent so that the float cannot overflow.
         delay = min(settings.longest, settings.first * 2.0 ** min(self.failures, 62))
         delay *= 1.0 - settings.jitter * self._random.random()
         self.failures += 1
@@ -39,10 +39,10 @@ class Backoff:
         return delay
 
     def remaining(self) -> float:
-        """Seconds left to wait; 0 when it is time to try."""
+        """Return the seconds until the next attempt; 0 if it is due."""
         return max(0.0, self._until - self._clock.monotonic())
 
     def reset(self) -> None:
-        """It worked: the next failure is the first again, and there is nothing to wait for."""
+        """Clear the failure count and the delay after a success."""
         self.failures = 0
         self._until = self._clock.monotonic()

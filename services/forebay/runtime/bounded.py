@@ -1,4 +1,4 @@
-"""A bound on the octets that are in work at once."""
+"""Limits the number of bytes that are being processed at once."""
 
 from asyncio import Future, get_running_loop
 from collections import deque
@@ -9,7 +9,7 @@ from forebay.runtime.errors import ResourceExhaustedError
 
 
 class ByteBudget:
-    """Octets that may be held at once; whoever wants more waits its turn, first come, first served."""
+    """A semaphore counted in bytes. Waiters are admitted in FIFO order."""
 
     def __init__(self, limit: int) -> None:
         self.limit = limit
@@ -18,9 +18,9 @@ class ByteBudget:
 
     @asynccontextmanager
     async def hold(self, size: int) -> AsyncIterator[None]:
-        """Hold so many octets meanwhile.
+        """Reserve `size` bytes for the duration of the block.
 
-        Raises `ResourceExhaustedError` when they would not fit even alone.
+        Raises `ResourceExhaustedError` if it exceeds the limit.
         """
         await self.acquire(size)
         try:
@@ -29,10 +29,10 @@ class ByteBudget:
             self.release(size)
 
     async def acquire(self, size: int) -> None:
-        """Wait until so many octets fit, and take them."""
+        """Wait until `size` bytes are available, and reserve them."""
         if size > self.limit:
             raise ResourceExhaustedError(
-                f"{size} octets at once are more than the limit of {self.limit}: send smaller batches",
+                f"a batch of {size} bytes exceeds the limit of {self.limit}: send smaller batches",
                 reason="BATCH_TOO_LARGE",
                 facts={"limit": str(self.limit)},
             )
@@ -47,12 +47,12 @@ class ByteBudget:
         try:
             await waiter
         except BaseException:
-            # Cancelled: either its turn had come already, or those behind it may fit now.
+            # If it was already admitted, return its bytes. Either way, later waiters may fit now.
             self.release(0 if waiter.cancelled() else size)
             raise
 
     def release(self, size: int) -> None:
-        """Give octets back."""
+        """Return reserved bytes."""
         self.used -= size
         self._admit()
 

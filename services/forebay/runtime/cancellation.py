@@ -1,4 +1,4 @@
-"""Calls over gRPC that this side has cut off, or whose task is cancelled."""
+"""Distinguishes the cancellation of an asyncio task from the cancellation or failure of its gRPC call."""
 
 import asyncio
 from collections.abc import Callable, Iterator
@@ -9,20 +9,21 @@ from grpc.aio import AioRpcError, Metadata
 
 
 def failed(problem: str, code: grpc.StatusCode = grpc.StatusCode.UNAVAILABLE) -> AioRpcError:
-    """The error of a call that has ended without one."""
+    """Create an RPC error for a call that ended unexpectedly without one."""
     return AioRpcError(code, Metadata(), Metadata(), problem)
 
 
 def is_cancelled() -> bool:
-    """Whether the running task is to end."""
+    """Return whether the current task is being cancelled."""
     task = asyncio.current_task()
     return task is not None and task.cancelling() > 0
 
 
 @contextmanager
 def cancellable() -> Iterator[None]:
-    """A task that is cancelled is so, also when its call fails at that moment: gRPC tells of the failure alone then,
-    and whoever tries again after failures would go on for ever.
+    """Raise `CancelledError` if the task is cancelled at the moment that its call fails.
+
+    gRPC reports only the failure in that case, so a retry loop would otherwise never end.
     """
     try:
         yield
@@ -34,9 +35,9 @@ def cancellable() -> Iterator[None]:
 
 @contextmanager
 def cut_off(error: Callable[[], Exception]) -> Iterator[None]:
-    """A call that we have cancelled, or whose channel we have closed, has failed: raise the error that is given.
+    """Raise `error()` if the call was cancelled locally or its channel was closed.
 
-    For gRPC, and its caller, it would be cancelled. Who is cancelled himself is so still, as with `cancellable`.
+    gRPC raises `CancelledError` for both, which looks like a cancelled task. Real task cancellation still propagates.
     """
     try:
         with cancellable():

@@ -1,4 +1,4 @@
-"""A folder of certificate files, as Kubernetes mounts a TLS Secret and cert-manager names its keys."""
+"""Loads and reloads TLS certificates from a directory laid out like a mounted cert-manager Secret."""
 
 from datetime import datetime
 from pathlib import Path
@@ -17,30 +17,30 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class Certificates(NamedTuple):
-    """What both ends of mutual TLS need, as PEM."""
+    """The PEM data that either side of a mutual TLS connection needs."""
 
     chain: bytes
-    """Our certificate, then those that lead to its authority."""
+    """Our certificate, followed by any intermediates."""
     key: bytes
     authorities: bytes
-    """Whose certificates we believe."""
+    """Trusted CA certificates."""
     expires: datetime
-    """When our certificate ends (UTC)."""
+    """Expiry time of our certificate, in UTC."""
 
     def __repr__(self) -> str:
         return f"Certificates(expires={self.expires:%Y-%m-%dT%H:%M:%SZ})"
 
 
 def load(directory: Path) -> Certificates:
-    """Read and check the three files of a folder.
+    """Read and validate the three files in a directory.
 
-    Raises `CertificateError` when one is missing or is no PEM, or when key and certificate do not belong together.
+    Raises `CertificateError` if one is missing or not valid PEM, or if the key does not match the certificate.
     """
     try:
         chain, key, authorities = ((directory / name).read_bytes() for name in (CHAIN, KEY, AUTHORITIES))
     except OSError as error:
         raise CertificateError(
-            f"{error.filename}: {error.strerror}; the folder needs {CHAIN}, {KEY} and {AUTHORITIES}"
+            f"{error.filename}: {error.strerror}; the directory must contain {CHAIN}, {KEY} and {AUTHORITIES}"
         ) from error
     try:
         certificate = x509.load_pem_x509_certificate(chain)
@@ -55,23 +55,22 @@ def load(directory: Path) -> Certificates:
 
 
 class CertificateDirectory:
-    """The certificates of a folder, read again when its files have changed; the last good ones are kept.
+    """Reloads certificates when their files change, and keeps the last valid ones. Thread-safe.
 
-    The folder has to be mounted whole: a file mounted by subPath is never renewed by Kubernetes. May be used by any
-    thread.
+    Mount the whole directory: Kubernetes never updates a file that is mounted with subPath.
     """
 
     def __init__(self, folder: Path) -> None:
-        """Raises `CertificateError` when there is nothing good to begin with."""
+        """Load the certificates from the directory `folder`. Raises `CertificateError` if they are invalid."""
         self.folder = folder
         self._lock = Lock()
         self._stamp = self._fingerprint()
         self.current = load(folder)
         self.problem = ""
-        """Why the newest files are not used; empty when they are."""
+        """The reason that the newest files were rejected; empty if they are in use."""
 
     def refresh(self) -> bool:
-        """Look at the files, and read them when they differ from last time; whether `current` is new."""
+        """Reload the files if they have changed, and return whether `current` changed."""
         with self._lock:
             stamp = self._fingerprint()
             if stamp == self._stamp:
@@ -79,7 +78,7 @@ class CertificateDirectory:
             return self._reload(stamp)
 
     def _fingerprint(self) -> tuple[object, ...]:
-        """What changes when one of the files does."""
+        """Return a value that changes whenever one of the files does."""
         return tuple(self._stat(name) for name in (CHAIN, KEY, AUTHORITIES))
 
     def _stat(self, name: str) -> tuple[int, int, int] | None:
@@ -93,15 +92,15 @@ class CertificateDirectory:
         try:
             fresh = load(self.folder)
         except CertificateError as error:
-            # The stamp stays old: files that were read while they were being replaced are read again next time.
+            # Keep the old stamp, so that files caught in the middle of an update are read again.
             if str(error) != self.problem:
-                log.error("certificates kept, the new ones cannot be used", problem=str(error))
+                log.error("new certificates are invalid; keeping the previous ones", problem=str(error))
             self.problem = str(error)
             return False
         changed = fresh != self.current
         self.current, self._stamp, self.problem = fresh, stamp, ""
         if changed:
-            log.info("certificates renewed", folder=str(self.folder), expires=fresh.expires.isoformat())
+            log.info("certificates reloaded", directory=str(self.folder), expires=fresh.expires.isoformat())
         return changed
 
 

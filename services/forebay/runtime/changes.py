@@ -26,14 +26,14 @@ class Action(Enum):
 
 
 class Change(NamedTuple):
-    """What happens to one resource, and to how many of its messages."""
+    """The action on one resource, and the number of messages affected."""
 
     action: Action
     messages: int = 0
 
 
 class Plan(NamedTuple):
-    """What applying a document would do."""
+    """The predicted effect of applying a document."""
 
     results: Sequence[ResourceResult]
     changes: Mapping[Identity, Change] = {}

@@ -1,4 +1,4 @@
-"""Client channels: explicit limits, keepalive that our servers allow, and new certificates without a restart."""
+"""gRPC client channels with explicit limits, server-compatible keepalive and certificate reloading."""
 
 import asyncio
 import json
@@ -12,37 +12,37 @@ from forebay.runtime.grpcserver import MESSAGE_LIMIT, MIN_PING_SECONDS, keepaliv
 from forebay.runtime.tls import channel_credentials
 
 MAX_DNS_CACHE_SECONDS = 30.0
-"""Seconds for which an address of a name is held to be good, at most; so long it is with grpc by default."""
+"""Upper bound on the interval between DNS lookups; equal to gRPC's default."""
 
 
 @dataclass(frozen=True)
 class ChannelSettings:
-    """What a channel to one of our services is like."""
+    """Settings of a client channel to a Forebay service."""
 
     receive_limit: int = MESSAGE_LIMIT
-    """Octets of a response message."""
+    """Maximum bytes of a response message."""
     send_limit: int = MESSAGE_LIMIT
-    """Octets of a request message."""
+    """Maximum bytes of a request message."""
     keepalive: float = 30.0
-    """Seconds of silence during a call after which the connection is probed; a server allows no less than 20."""
+    """Seconds of silence during a call before a keepalive ping. Servers require at least 20."""
     retire: float = 30.0
-    """Seconds that calls on a channel with replaced certificates have to end by themselves."""
+    """Seconds that calls on a replaced channel are given to finish."""
     server_name: str = ""
-    """Name that the server's certificate has to have; empty: that of the target. Needed where that is an address."""
+    """Name to verify in the server's certificate. Defaults to the target's host; set it for an IP target."""
     longest_backoff: float = 120.0
-    """Seconds between two tries to connect to a server that is away, at most.
+    """Maximum seconds between reconnection attempts.
 
-    Its name is looked up anew as often: a pod that comes back has another address.
+    DNS is resolved again at least as often, because a restarted pod has a new address.
     """
     keepalive_timeout: float = 10.0
-    """Seconds to wait for the answer to a probe before the connection is closed."""
+    """Seconds to wait for the reply to a ping before closing the connection."""
 
     def options(self) -> list[tuple[str, int | str]]:
-        """As grpc names them. Calls go to all addresses of a name in turn, so that a headless Service spreads them."""
+        """Return the gRPC channel options. Round-robin balancing spreads calls over a headless Service's pods."""
         named = [("grpc.ssl_target_name_override", self.server_name)] if self.server_name else []
         return [
             *named,
-            # Connections are its own: a channel that is made anew connects anew.
+            # Do not share connections between channels, so that a new channel really reconnects.
             ("grpc.use_local_subchannel_pool", 1),
             ("grpc.max_reconnect_backoff_ms", int(self.longest_backoff * 1000)),
             ("grpc.dns_min_time_between_resolutions_ms", int(min(self.longest_backoff, MAX_DNS_CACHE_SECONDS) * 1000)),
@@ -54,10 +54,10 @@ class ChannelSettings:
 
 
 class ClientChannel:
-    """A channel to one target that is made anew when the certificates in its folder change.
+    """A channel to one target that is recreated when its certificates change.
 
-    grpc's clients cannot renew certificates by themselves (https://github.com/grpc/grpc/issues/41779). Ask for the
-    channel before every call or stream instead of keeping it.
+    gRPC clients cannot reload certificates (https://github.com/grpc/grpc/issues/41779). Call `get` before every call or
+    stream instead of keeping the channel.
     """
 
     def __init__(
@@ -67,7 +67,7 @@ class ClientChannel:
         settings: ChannelSettings | None = None,
         interceptors: Sequence[grpc.aio.ClientInterceptor] = (),
     ) -> None:
-        """`target` is as grpc names it, `dns:///host:port`; without a folder the channel is plain text."""
+        """`target` is a gRPC target such as `dns:///host:port`. Without certificates (`folder`), TLS is off."""
         self.target = target
         self._directory = folder
         self._settings = settings or ChannelSettings()
@@ -77,7 +77,7 @@ class ClientChannel:
         self._channel = self._create()
 
     def get(self) -> grpc.aio.Channel:
-        """The channel for the next call."""
+        """Return the channel for the next call."""
         if self._directory is not None:
             self._directory.refresh()
             if self._directory.current is not self._certificates:
@@ -86,9 +86,9 @@ class ClientChannel:
         return self._channel
 
     def renew(self) -> None:
-        """Have the next call connect anew, to where the name of the target leads by now. Others may end by themselves.
+        """Make the next call resolve the target again and reconnect. Calls in progress get `retire` seconds to finish.
 
-        To be called within a running event loop.
+        Requires a running event loop.
         """
         task = asyncio.get_running_loop().create_task(self._channel.close(self._settings.retire))
         self._retiring.add(task)
@@ -103,7 +103,7 @@ class ClientChannel:
         return grpc.aio.secure_channel(self.target, credentials, options, interceptors=self._interceptors)
 
     async def close(self) -> None:
-        """End all calls and connections now."""
+        """Cancel all calls and close the connections immediately."""
         for task in self._retiring:
             task.cancel()
         await asyncio.gather(*self._retiring, return_exceptions=True)

@@ -1,4 +1,4 @@
-"""Time as everything here sees it, so that tests can bring their own."""
+"""The clock interface, which lets tests control time."""
 
 import asyncio
 import time
@@ -6,23 +6,23 @@ from typing import Protocol
 
 
 class Clock(Protocol):
-    """Where time comes from. All of it is in seconds."""
+    """A source of time. All values are in seconds."""
 
     def monotonic(self) -> float:
-        """Time that never jumps; only differences mean something."""
+        """Return a time that never jumps. Only differences are meaningful."""
         ...
 
     def wall(self) -> float:
-        """Time since the epoch; it jumps when the machine's clock is set."""
+        """Return the Unix time, which jumps when the system clock is set."""
         ...
 
     async def sleep(self, seconds: float) -> None:
-        """Wait for so much of the monotonic time."""
+        """Wait for `seconds` of monotonic time."""
         ...
 
 
 class SystemClock:
-    """The machine's clock."""
+    """The real clock."""
 
     def monotonic(self) -> float:  # noqa: D102
         return time.monotonic()

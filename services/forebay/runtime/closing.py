@@ -1,4 +1,4 @@
-"""What is used within `async with`, and closed at its end."""
+"""A base class for objects that `async with` closes."""
 
 from abc import ABC, abstractmethod
 from types import TracebackType
@@ -6,11 +6,11 @@ from typing import Self
 
 
 class Closing(ABC):
-    """Closed however the block ends."""
+    """An async context manager that calls `close` on exit."""
 
     @abstractmethod
     async def close(self) -> None:
-        """Let go of what is held."""
+        """Release all resources."""
 
     async def __aenter__(self) -> Self:
         return self

@@ -1,4 +1,4 @@
-"""`forebay.config.v1.ConfigService`: the live path of configuration over gRPC."""
+"""The gRPC handlers of `forebay.config.v1.ConfigService`, which reconfigures a running service."""
 
 import asyncio
 from importlib.metadata import version
@@ -19,14 +19,14 @@ StatusContext: TypeAlias = ServicerContext[pb.GetStatusRequest, pb.GetStatusResp
 
 
 class ConfigServicer(ConfigServiceServicer):
-    """Answers Apply, Plan and GetStatus of one service."""
+    """Implements Apply, Plan and GetStatus for one service."""
 
     def __init__(self, configuration: Configuration, state: ServiceState) -> None:
         self._configuration = configuration
         self._state = state
 
     async def Apply(self, request: pb.ApplyRequest, context: ApplyContext) -> pb.ApplyResponse:  # noqa: N802
-        """Apply a newer document; the answer names the revision that is in force and its results."""
+        """Apply a document if it is newer, and return the applied revision and its results."""
         document = await asyncio.to_thread(decode, request.revision, request.document)
         done = await self._configuration.apply(document, merge=request.merge)
         revisions = self._configuration.revisions
@@ -46,7 +46,7 @@ class ConfigServicer(ConfigServiceServicer):
         return pb.PlanResponse(revision=revisions.current, results=map(result_message, plan.results), changes=changes)
 
     async def GetStatus(self, request: pb.GetStatusRequest, context: StatusContext) -> pb.GetStatusResponse:  # noqa: N802
-        """Tell what is in force and how the service fares."""
+        """Return the applied revision, readiness and degradations."""
         revisions = self._configuration.revisions
         return pb.GetStatusResponse(
             revision=revisions.current,
@@ -59,7 +59,7 @@ class ConfigServicer(ConfigServiceServicer):
 
 
 def result_message(result: ResourceResult) -> pb.ResourceResult:
-    """A result as it is sent."""
+    """Convert a result to its protobuf message."""
     return pb.ResourceResult(
         kind=result.kind,
         namespace=result.namespace,

@@ -1,4 +1,4 @@
-"""The one live path of configuration: documents are applied one at a time, each only if it is newer."""
+"""Applies configuration documents to a service one at a time, ignoring outdated revisions."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
@@ -33,10 +33,10 @@ class Configuration:
         self.revisions = Revisions()
 
     async def apply(self, document: ConfigDocument, *, merge: bool = False) -> bool:
-        """Apply a document; False when it is not newer than what is in force, and nothing was done.
+        """Apply a document. Returns False, and does nothing, if its revision is not newer than the applied one.
 
-        An error of the service leaves the revision where it was, so that the same document may be sent again. A caller
-        that goes away does not stop what has begun: half a configuration would be left.
+        If the service raises, the revision is unchanged, so the document can be sent again. Cancelling the caller does
+        not interrupt the work, because that would leave the configuration half applied.
         """
         return await self._shielded(self._apply_if_newer(document, merge))
 

@@ -1,4 +1,4 @@
-"""The folder in which a service keeps its data: of one process at a time."""
+"""Locks a service's data directory, so that only one process uses it at a time."""
 
 import os
 from pathlib import Path
@@ -8,7 +8,7 @@ from forebay.runtime.filelease import FileLease
 
 
 class DataFolder:
-    """Holds a lock, which ends with the process at the latest."""
+    """An exclusive lock on a data directory. It is released automatically when the process exits."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -16,12 +16,14 @@ class DataFolder:
         self._holder = f"pid {os.getpid()}"
 
     async def take(self) -> None:
-        """Make the folder if there is none, and lock it. Raises `SettingsError` when another process uses it."""
+        """Create the directory if necessary, and lock it. Raises `SettingsError` if another process is using it."""
         self._path.mkdir(parents=True, exist_ok=True)
         if await self._lock.take(self._holder, 0) is None:
             holder = await self._lock.holder()
-            raise SettingsError(f"the data folder {self._path} is in use by {holder}: stop it, or use another folder")
+            raise SettingsError(
+                f"the data directory {self._path} is in use by {holder}: stop that process or use another directory"
+            )
 
     async def release(self) -> None:
-        """Unlock it."""
+        """Unlock the directory."""
         await self._lock.release(self._holder)

@@ -1,4 +1,4 @@
-"""A service's whole configuration as one document, as it is stored in a Secret and sent by Apply."""
+"""The configuration document: a service's manifests and secrets, as stored in a Secret and sent to Apply."""
 
 import base64
 import binascii
@@ -12,41 +12,41 @@ from forebay.runtime.errors import FieldError, FieldViolation, InvalidArgumentEr
 from forebay.runtime.secret import Secret
 
 INFLATED_LIMIT = 64 * 1024 * 1024
-"""Octets of JSON that a document may have."""
+"""Maximum bytes of a decompressed document."""
 MIN_KEY_BYTES, MAX_KEY_BYTES = 16, 64
-"""Octets of a key that seals datagrams."""
+"""Allowed length of a key that authenticates datagrams."""
 
 
 @dataclass(frozen=True)
 class ConfigDocument:
-    """Manifests and the secrets that they refer to, under a revision."""
+    """One revision of a service's manifests and the secrets that they refer to."""
 
     revision: int
-    """Higher for every newer document, from 1."""
+    """Starts at 1 and increases with every change."""
     manifests: tuple[dict[str, Any], ...] = ()
-    """The resources as they are written in YAML files."""
+    """The resources, as they appear in YAML files."""
     secrets: Mapping[str, Mapping[str, Secret]] = field(default_factory=dict)
     """Keys and values of each Secret, by `namespace/name`."""
     from_kubernetes: bool = False
     """Set by the pod that receives it, and not encoded: a resource that disappears was deleted through Kubernetes."""
 
     def referenced(self, namespace: str, name: str, key: str, source: str) -> Secret:
-        """The value of a key of a Secret, to which the field `source` of a resource refers. Raises `FieldError`."""
+        """Return the value of a Secret key. Raises `FieldError` for the field `source` if it is missing."""
         value = self.secrets.get(f"{namespace}/{name}", {}).get(key)
         if value is None:
-            raise FieldError(source, f"there is no key {key} in a Secret {name}: add it")
+            raise FieldError(source, f"key {key} not found in Secret {name}: create the Secret or add the key")
         return value
 
     def referenced_key(self, namespace: str, name: str, key: str, source: str) -> bytes:
-        """As `referenced`, of a key that seals datagrams, in octets. Raises `FieldError`."""
+        """Like `referenced`, but return a datagram authentication key as bytes and validate its length."""
         found = self.referenced(namespace, name, key, source).reveal().encode()
         if not MIN_KEY_BYTES <= len(found) <= MAX_KEY_BYTES:
-            raise FieldError(source, f"the value has {len(found)} octets; give {MIN_KEY_BYTES} to {MAX_KEY_BYTES}")
+            raise FieldError(source, f"the key must be {MIN_KEY_BYTES} to {MAX_KEY_BYTES} bytes, not {len(found)}")
         return found
 
 
 def encode(document: ConfigDocument) -> bytes:
-    """The document without its revision: JSON compressed by zlib, the same octets for the same content."""
+    """Serialize a document, without its revision, as zlib-compressed JSON. The output is deterministic."""
     content = {
         "manifests": document.manifests,
         "secrets": {
@@ -58,68 +58,68 @@ def encode(document: ConfigDocument) -> bytes:
 
 
 def decode(revision: int, data: bytes) -> ConfigDocument:
-    """Read a document.
+    """Deserialize a document.
 
-    Raises `InvalidArgumentError` when it is not what `encode` writes, or larger than `INFLATED_LIMIT`; its message
-    holds nothing of the content.
+    Raises `InvalidArgumentError` if it is malformed or exceeds `INFLATED_LIMIT`. The message never includes the
+    content.
     """
     if revision < 1:
-        raise invalid_document("revision", f"{revision} is no revision: they begin at 1")
+        raise invalid_document("revision", f"must be at least 1, not {revision}")
     content = parsed(inflated(data))
     manifests = content.get("manifests", [])
     if not isinstance(manifests, list) or not all(isinstance(manifest, dict) for manifest in manifests):
-        raise invalid_document("document.manifests", "has to be a list of objects")
+        raise invalid_document("document.manifests", "must be a list of objects")
     secrets = content.get("secrets", {})
     if not isinstance(secrets, dict):
-        raise invalid_document("document.secrets", "has to be an object")
+        raise invalid_document("document.secrets", "must be an object")
     return ConfigDocument(
         revision, tuple(manifests), {name: decode_secret(name, keys) for name, keys in secrets.items()}
     )
 
 
 def inflated(data: bytes) -> bytes:
-    """Decompress, bounded: a small document may not fill the memory."""
+    """Decompress a document, with a size limit that guards against decompression bombs."""
     inflate = zlib.decompressobj()
     try:
         text = inflate.decompress(data, INFLATED_LIMIT)
     except zlib.error as error:
-        raise invalid_document("document", "is not compressed by zlib") from error
+        raise invalid_document("document", "is not zlib-compressed") from error
     if inflate.unconsumed_tail:
-        raise invalid_document("document", f"is larger than {INFLATED_LIMIT} octets once decompressed")
+        raise invalid_document("document", f"exceeds {INFLATED_LIMIT} bytes when decompressed")
     if not inflate.eof or inflate.unused_data:
-        raise invalid_document("document", "is cut short, or has more behind its end")
+        raise invalid_document("document", "is truncated or has trailing data")
     return text
 
 
 def parsed(text: bytes) -> dict[str, Any]:
-    """The JSON object in a text."""
+    """Parse a JSON object."""
     try:
         content = json.loads(text)
     except (ValueError, RecursionError):
         # The cause would carry the text, and with it the secrets.
         raise invalid_document("document", "is not JSON") from None
     if not isinstance(content, dict):
-        raise invalid_document("document", "has to be a JSON object")
+        raise invalid_document("document", "must be a JSON object")
     return content
 
 
 def decode_secret(name: str, keys: object) -> dict[str, Secret]:
-    """The values of one Secret."""
+    """Decode the values of one Secret."""
     if not isinstance(keys, dict) or not all(isinstance(value, str) for value in keys.values()):
-        raise invalid_document(f"document.secrets[{name}]", "has to be an object of texts")
+        raise invalid_document(f"document.secrets[{name}]", "must be an object with string values")
     return {key: decode_secret_value(f"document.secrets[{name}].{key}", value) for key, value in keys.items()}
 
 
 def decode_secret_value(path: str, value: str) -> Secret:
-    """One value, which is base64 of UTF-8."""
+    """Decode one base64-encoded UTF-8 value."""
     try:
         return Secret(base64.b64decode(value, validate=True).decode())
     except (binascii.Error, ValueError):
-        raise invalid_document(path, "has to be base64 of a UTF-8 text") from None
+        raise invalid_document(path, "must be base64-encoded UTF-8") from None
 
 
 def invalid_document(field_path: str, description: str) -> InvalidArgumentError:
-    """The error for a document that cannot be read."""
+    """Build the error for a malformed document."""
     return InvalidArgumentError(
         f"{field_path} {description}", reason="INVALID_DOCUMENT", violations=[FieldViolation(field_path, description)]
     )

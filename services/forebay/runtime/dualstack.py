@@ -1,14 +1,14 @@
-"""Listening on every address of this machine, IPv4 and IPv6 alike."""
+"""Creates sockets that listen on all IPv4 and IPv6 addresses."""
 
 import socket
 
-EVERYWHERE = "::" if socket.has_dualstack_ipv6() else "0.0.0.0"  # noqa: S104 who listens here means to
+EVERYWHERE = "::" if socket.has_dualstack_ipv6() else "0.0.0.0"  # noqa: S104 binding to all interfaces is the purpose
 
 
 def dualstack_socket(host: str, port: int) -> socket.socket | None:
-    """A listening socket for `::` that takes IPv4 too: asyncio's own would take IPv6 alone. None for any other host.
+    """Return a listening socket for `::` that also accepts IPv4, unlike asyncio's; None for other hosts.
 
-    Raises `OSError` when the port is taken.
+    Raises `OSError` if the port is in use.
     """
     if host != "::" or not socket.has_dualstack_ipv6():
         return None

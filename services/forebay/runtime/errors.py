@@ -1,7 +1,7 @@
-"""Errors of the services.
+"""Exceptions shared by the services and their clients.
 
 ForebayError
-├── ServiceError                    what a gRPC call answers: a status code, a reason and details
+├── ServiceError                    a failed gRPC call: status code, reason and details
 │   ├── InvalidArgumentError        INVALID_ARGUMENT, with field violations
 │   ├── UnauthenticatedError        UNAUTHENTICATED
 │   ├── PermissionDeniedError       PERMISSION_DENIED
@@ -13,16 +13,16 @@ ForebayError
 │   ├── UnavailableError            UNAVAILABLE, with a retry delay
 │   ├── DeadlineExceededError       DEADLINE_EXCEEDED
 │   ├── UnimplementedError          UNIMPLEMENTED
-│   └── InternalError               INTERNAL, with the id under which the log tells more
-├── FieldError                      a field of a resource cannot be used here
-├── SettingsError                   the service cannot start like this
-│   ├── AddressError                an address that is none, or that cannot be bound
-│   ├── InsecureBindError           plain text beyond loopback
+│   └── InternalError               INTERNAL, with an error id to look up in the log
+├── FieldError                      a resource field is unusable in this environment
+├── SettingsError                   the service cannot start with its settings
+│   ├── AddressError                an address is invalid or cannot be bound
+│   ├── InsecureBindError           plaintext on a non-loopback address
 │   └── TracingUnavailableError     the extra `tracing` is not installed
-├── CertificateError                certificate files that cannot be used
-├── LeaseError                      the state of a lease could not be told
-├── TaskCrashedError                a task that a service cannot do without has ended by an exception
-└── DrainTimeoutError               a service did not finish within its grace period
+├── CertificateError                certificate files are missing or invalid
+├── LeaseError                      a lease could not be read or written
+├── TaskCrashedError                an essential background task raised an exception
+└── DrainTimeoutError               a service did not shut down within its grace period
 """
 
 from collections.abc import Mapping, Sequence
@@ -32,27 +32,27 @@ from grpc import StatusCode
 
 
 class FieldViolation(NamedTuple):
-    """One thing wrong with a request or a resource."""
+    """One validation error in a request or resource."""
 
     field: str
-    """Path of the field, as `spec.connections.max`."""
+    """Path of the field, e.g. `spec.connections.max`."""
     description: str
-    """What is wrong with the value, and what to give instead."""
+    """The problem and its remedy."""
 
 
 class Resource(NamedTuple):
-    """What an error is about."""
+    """The resource that an error refers to."""
 
     kind: str
     name: str
 
 
 class ForebayError(Exception):
-    """Base of all errors that Forebay raises on purpose."""
+    """Base class of the errors that Forebay raises deliberately."""
 
 
 class FieldError(ForebayError):
-    """A field of a resource cannot be used here, though it is well formed; `violation` tells what to do."""
+    """A well-formed resource field is unusable in this environment. `violation` gives the details."""
 
     def __init__(self, field: str, description: str) -> None:
         super().__init__(f"{field}: {description}")
@@ -60,9 +60,15 @@ class FieldError(ForebayError):
 
 
 class ServiceError(ForebayError):
-    """What a call answers: `reason` is for programs (UPPER_SNAKE_CASE), the message for people.
+    """A failed gRPC call.
 
-    `retry_after` is in seconds; `facts` are small values for programs, such as a limit.
+    Attributes:
+        message: Human-readable description.
+        reason: Machine-readable cause in UPPER_SNAKE_CASE.
+        retry_after: Suggested delay before a retry, in seconds.
+        violations: The invalid fields of the request.
+        resource: The resource that the error refers to.
+        facts: Machine-readable details, such as a limit.
     """
 
     code: ClassVar[StatusCode] = StatusCode.UNKNOWN
@@ -87,73 +93,73 @@ class ServiceError(ForebayError):
 
 
 class InvalidArgumentError(ServiceError):
-    """The request is wrong whatever the state of the service; `violations` tell its fields."""
+    """The request is invalid regardless of the service's state. `violations` lists the fields."""
 
     code = StatusCode.INVALID_ARGUMENT
 
 
 class UnauthenticatedError(ServiceError):
-    """The caller showed no certificate where one is needed."""
+    """The caller did not present a certificate that identifies it."""
 
     code = StatusCode.UNAUTHENTICATED
 
 
 class PermissionDeniedError(ServiceError):
-    """The caller is known, and may not do this."""
+    """The caller is not allowed to call this method."""
 
     code = StatusCode.PERMISSION_DENIED
 
 
 class NotFoundError(ServiceError):
-    """There is no such thing."""
+    """The requested resource does not exist."""
 
     code = StatusCode.NOT_FOUND
 
 
 class AlreadyExistsError(ServiceError):
-    """There is such a thing already."""
+    """The resource already exists."""
 
     code = StatusCode.ALREADY_EXISTS
 
 
 class FailedPreconditionError(ServiceError):
-    """Not in this state: something else has to be done first."""
+    """The service's current state does not allow the operation."""
 
     code = StatusCode.FAILED_PRECONDITION
 
 
 class AbortedError(ServiceError):
-    """Someone else was faster: read again and repeat."""
+    """The operation conflicted with a concurrent one. Read the state again and retry."""
 
     code = StatusCode.ABORTED
 
 
 class ResourceExhaustedError(ServiceError):
-    """Full, or over a limit."""
+    """Storage is full or a limit is exceeded."""
 
     code = StatusCode.RESOURCE_EXHAUSTED
 
 
 class UnavailableError(ServiceError):
-    """Not now; the same call may work a little later or elsewhere."""
+    """The service is temporarily unavailable. The call may succeed later or on another instance."""
 
     code = StatusCode.UNAVAILABLE
 
 
 class DeadlineExceededError(ServiceError):
-    """The call took longer than it may."""
+    """The call did not finish before its deadline."""
 
     code = StatusCode.DEADLINE_EXCEEDED
 
 
 class UnimplementedError(ServiceError):
-    """This service or peer does not do that."""
+    """The service or peer does not support the operation."""
 
     code = StatusCode.UNIMPLEMENTED
 
 
 class InternalError(ServiceError):
-    """A fault of ours; its message holds the id under which the service's log tells more."""
+    """An unexpected error in the service. The message contains an id to look up in its log."""
 
     code = StatusCode.INTERNAL
 
@@ -163,28 +169,28 @@ class SettingsError(ForebayError):
 
 
 class AddressError(SettingsError):
-    """An address that cannot be read or bound."""
+    """An address is invalid or cannot be bound."""
 
 
 class InsecureBindError(SettingsError):
-    """Plain text would be reachable from other machines."""
+    """A plaintext listener would be reachable from other machines."""
 
 
 class TracingUnavailableError(SettingsError):
-    """Traces are asked for and the packages for them are missing."""
+    """Tracing is enabled, but the `tracing` extra is not installed."""
 
 
 class CertificateError(ForebayError):
-    """Certificate files are missing, unreadable or do not fit each other."""
+    """Certificate files are missing, unreadable or do not match each other."""
 
 
 class LeaseError(ForebayError):
-    """Whether a lease is held could not be told: the lock file or the Kubernetes API failed."""
+    """A lease's state is unknown because the lock file or the Kubernetes API failed."""
 
 
 class TaskCrashedError(ForebayError):
-    """A task that its service cannot do without has ended by an exception, which is the cause of this one."""
+    """An essential background task raised an exception, which is this error's `__cause__`."""
 
 
 class DrainTimeoutError(ForebayError):
-    """A service did not finish within its grace period and was cut off."""
+    """A service did not shut down within its grace period and was stopped forcibly."""

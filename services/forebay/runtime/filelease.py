@@ -14,9 +14,9 @@ CONTENT_LIMIT = 4096
 
 
 class FileLease:
-    """The holder has an exclusive `flock`, which the kernel drops when its process ends; the content names the holder.
+    """A lease held as an exclusive `flock`, which the kernel releases when the process exits.
 
-    The file stays when the lease is released: its epoch has to go on rising.
+    The file contains the holder and the epoch. It is kept after release, so that the epoch keeps increasing.
     """
 
     def __init__(self, path: Path) -> None:
@@ -25,25 +25,25 @@ class FileLease:
         self._descriptor: int | None = None
 
     async def take(self, holder: str, seconds: float, patience: float = 0.0) -> int | None:
-        """Lock the file and write the holder into it; None when another process, or object, has the lock.
+        """Lock the file, record the holder and return the new epoch; None if it is already locked.
 
-        The kernel knows when a holder has ended, so that nobody need be patient.
+        `seconds` and `patience` are ignored, because the kernel knows when a holder has exited.
         """
         with file_errors(self._path):
             return await asyncio.to_thread(self._take, holder)
 
     async def renew(self, holder: str, seconds: float) -> bool:
-        """Whether the file that is locked is still the one that others would lock."""
+        """Return whether the locked file is still the one at the path, that is, it was not deleted or replaced."""
         with file_errors(self._path):
             return await asyncio.to_thread(self._is_current)
 
     async def release(self, holder: str) -> None:
-        """Leave the epoch alone in the file and unlock it."""
+        """Clear the holder, keep the epoch, and unlock the file."""
         with file_errors(self._path):
             await asyncio.to_thread(self._release)
 
     async def holder(self) -> str:
-        """Who wrote itself into the file last and did not release it. It may have crashed since."""
+        """Return the last holder that did not release the lease. It may have crashed since."""
         with file_errors(self._path):
             return (await asyncio.to_thread(self._read))[0]
 
@@ -93,7 +93,7 @@ class FileLease:
 
 @contextmanager
 def file_errors(path: Path) -> Iterator[None]:
-    """Turn what the system says of the file into a `LeaseError`."""
+    """Convert `OSError` to `LeaseError`."""
     try:
         yield
     except OSError as error:
@@ -101,9 +101,9 @@ def file_errors(path: Path) -> Iterator[None]:
 
 
 def read_content(descriptor: int) -> tuple[str, int]:
-    """Holder and epoch; nobody and 0 for a new file, or one whose writing was cut short.
+    """Return the holder and epoch, or `("", 0)` for a new or partially written file.
 
-    An epoch lost that way loses nothing: on one machine the lock alone decides.
+    Losing the epoch is harmless, because on one machine the lock alone ensures exclusion.
     """
     try:
         content = json.loads(os.pread(descriptor, CONTENT_LIMIT, 0))
@@ -113,7 +113,7 @@ def read_content(descriptor: int) -> tuple[str, int]:
 
 
 def write_content(descriptor: int, holder: str, epoch: int) -> None:
-    """Replace the content, durably."""
+    """Replace the file's content and sync it."""
     data = json.dumps({"holder": holder, "epoch": epoch}).encode() + b"\n"
     os.pwrite(descriptor, data, 0)
     os.ftruncate(descriptor, len(data))

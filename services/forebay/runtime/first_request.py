@@ -1,4 +1,4 @@
-"""The first request of a stream, which says what the stream is for."""
+"""Waits for the first request of a gRPC stream without delaying shutdown."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -12,7 +12,7 @@ T = TypeVar("T")
 async def opening_of(
     requests: AsyncIterator[T], stop: asyncio.Event, make_error: Callable[[], ServiceError]
 ) -> T | None:
-    """The first request; None when there is none. Raises what `make_error` makes when `stop` is set before it comes."""
+    """Return the first request, or None for an empty stream. Raises `make_error()` if `stop` is set first."""
     first = asyncio.ensure_future(anext(aiter(requests), None))
     stopped = asyncio.ensure_future(stop.wait())
     try:

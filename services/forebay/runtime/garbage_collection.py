@@ -1,4 +1,4 @@
-"""Python's collection of cyclic garbage, which work on millions of records does better without."""
+"""Pauses Python's cyclic garbage collector during bulk work."""
 
 import gc
 from collections.abc import Iterator
@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 @contextmanager
 def collection_paused() -> Iterator[None]:
-    """Do without the collector of cyclic garbage: it would look at millions of records again and again for no cycle."""
+    """Disable the cyclic garbage collector, which would repeatedly scan millions of acyclic records."""
     enabled = gc.isenabled()
     gc.disable()
     try:

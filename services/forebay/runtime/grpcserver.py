@@ -1,4 +1,4 @@
-"""Making a grpc.aio server with every limit explicit."""
+"""Creates and binds grpc.aio servers with explicit limits."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -13,43 +13,43 @@ from forebay.runtime.interceptor import DeadlineSettings
 from forebay.runtime.tls import server_credentials
 
 MESSAGE_LIMIT = 16 * 1024 * 1024
-"""Octets of a message, either way, unless set."""
+"""Default maximum bytes of a request or response."""
 LARGE_MESSAGE_LIMIT = 65 * 1024 * 1024
-"""The same where one message of ours may hold 64 MiB of a user's, and an envelope."""
+"""Limit for services whose messages carry up to 64 MiB of user data plus an envelope."""
 MIN_PING_SECONDS = 20
-"""Keepalive pings of clients closer than this end their connection."""
+"""Clients that send keepalive pings more often than this are disconnected."""
 
 
 @dataclass(frozen=True)
 class GrpcSettings:
-    """The gRPC server of a service."""
+    """Settings of a service's gRPC server."""
 
     listen: str = "127.0.0.1:0"
-    """Address; port 0 lets the system choose."""
+    """Listen address. Port 0 selects a free port."""
     tls: Path | None = None
-    """Folder with tls.crt, tls.key and ca.crt: mutual TLS. None: plain text."""
+    """Directory with tls.crt, tls.key and ca.crt for mutual TLS; None for plaintext."""
     insecure: bool = False
-    """Allows plain text beyond loopback."""
+    """Allows plaintext on non-loopback addresses."""
     reflection: bool = False
-    """Tells callers which methods there are; under the access rules like every method."""
+    """Enables server reflection, subject to the access rules."""
     receive_limit: int = MESSAGE_LIMIT
-    """Octets of a request message."""
+    """Maximum bytes of a request message."""
     send_limit: int = MESSAGE_LIMIT
-    """Octets of a response message."""
+    """Maximum bytes of a response message."""
     concurrent_calls: int = 1000
-    """Calls at once, streams included; more are answered RESOURCE_EXHAUSTED."""
+    """Maximum concurrent calls, including streams. Further calls fail with RESOURCE_EXHAUSTED."""
     connection_age: float = 3600.0
-    """Seconds after which a connection is asked to end, so that load spreads over new pods."""
+    """Seconds after which a client is asked to reconnect, so that load spreads to new pods."""
     connection_age_grace: float = 300.0
-    """Seconds that the calls of such a connection still have."""
+    """Seconds that calls on such a connection are given to finish."""
     keepalive: float = 60.0
-    """Seconds of silence after which the server probes a connection."""
+    """Seconds of silence before the server pings a connection."""
     keepalive_timeout: float = 20.0
-    """Seconds that the answer to a probe may take before the connection counts as dead."""
+    """Seconds to wait for the reply to a ping before closing the connection."""
     deadlines: DeadlineSettings = field(default_factory=DeadlineSettings)
 
     def options(self) -> list[tuple[str, int]]:
-        """As grpc names them."""
+        """Return the gRPC server options."""
         return [
             ("grpc.max_receive_message_length", self.receive_limit),
             ("grpc.max_send_message_length", self.send_limit),
@@ -76,7 +76,7 @@ def keepalive_options(interval: float, timeout: float) -> list[tuple[str, int]]:
 
 
 def make_server(settings: GrpcSettings, interceptors: Sequence[grpc.aio.ServerInterceptor]) -> grpc.aio.Server:
-    """A server that does not listen yet."""
+    """Create a server that is not listening yet."""
     return grpc.aio.server(
         interceptors=interceptors,
         options=settings.options(),
@@ -85,9 +85,9 @@ def make_server(settings: GrpcSettings, interceptors: Sequence[grpc.aio.ServerIn
 
 
 def bind(server: grpc.aio.Server, settings: GrpcSettings, certificates: CertificateDirectory | None) -> int:
-    """Listen where the settings say, with TLS if there is a folder; the port.
+    """Bind the server, with TLS if there are certificates, and return the port.
 
-    Raises `AddressError` when the address cannot be used, `InsecureBindError` when it would be open in plain text.
+    Raises `AddressError` if binding fails, or `InsecureBindError` if plaintext would be exposed.
     """
     address = parse_address(settings.listen)
     if certificates is None:
@@ -97,4 +97,6 @@ def bind(server: grpc.aio.Server, settings: GrpcSettings, certificates: Certific
             return server.add_insecure_port(str(address))
         return server.add_secure_port(str(address), server_credentials(certificates))
     except RuntimeError as error:
-        raise AddressError(f"cannot listen on {address}: is it taken by another process, or not ours?") from error
+        raise AddressError(
+            f"cannot listen on {address}: the port is in use, or the address does not belong to this machine"
+        ) from error

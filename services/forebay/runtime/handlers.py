@@ -1,4 +1,4 @@
-"""Wrapping the four kinds of gRPC handlers alike."""
+"""Wraps unary and streaming gRPC handlers in a context manager."""
 
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, aclosing
@@ -11,7 +11,7 @@ from grpc.aio import ServicerContext
 Context: TypeAlias = ServicerContext[Any, Any]
 Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"
 Around: TypeAlias = Callable[[Context], AbstractAsyncContextManager[None]]
-"""Gives what a call of a handler runs within."""
+"""Returns the context manager for one call."""
 Behavior: TypeAlias = Callable[[Any, Context], Any]
 
 LOCAL = "forebay-local"
@@ -19,10 +19,10 @@ LOCAL = "forebay-local"
 
 
 def wrap_handler(handler: Handler, around: Around) -> Handler:
-    """The same handler with each call inside `around(context)`.
+    """Return a handler that runs each call inside `around(context)`.
 
-    Responses of a stream are written here instead of being yielded, so that what is around the call always ends in the
-    call's own task, also when that task is cancelled in the middle of a write.
+    Stream responses are written here instead of being yielded, so that the context manager always exits in the call's
+    own task, even if that task is cancelled during a write.
     """
     name = shape_of(handler)
     behavior = getattr(handler, name)
@@ -45,7 +45,7 @@ def _unary(behavior: Behavior, around: Around) -> Callable[[Any, Context], Await
     async def call(request: Any, context: Context) -> Any:
         async with around(context):
             response = behavior(request, context)
-            # A method that its servicer leaves out is a plain function of the generated base class.
+            # An unimplemented method is a synchronous function of the generated base class.
             return await response if isawaitable(response) else response
 
     return call

@@ -1,4 +1,4 @@
-"""grpc.health.v1 for a service, with watches that do not hold up its end."""
+"""The grpc.health.v1 service, with Watch calls that do not delay shutdown."""
 
 import asyncio
 from collections.abc import Iterable
@@ -14,7 +14,7 @@ WatchContext: TypeAlias = ServicerContext[health_pb2.HealthCheckRequest, health_
 
 
 class Health(health.aio.HealthServicer):
-    """All names are NOT_SERVING until `serve`, and for good after `enter_graceful_shutdown`."""
+    """Reports NOT_SERVING before `serve`, and permanently after `enter_graceful_shutdown`."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -22,30 +22,30 @@ class Health(health.aio.HealthServicer):
         self._stopping = False
 
     async def register(self, names: Iterable[str]) -> None:
-        """Answer for these services, and for the server as a whole, with NOT_SERVING."""
+        """Report NOT_SERVING for these services and for the server as a whole."""
         for name in ("", *names):
             await self.set(name, health_pb2.HealthCheckResponse.NOT_SERVING)
 
     async def serve(self, names: Iterable[str]) -> None:
-        """Answer for these services, and for the server as a whole, with SERVING."""
+        """Report SERVING for these services and for the server as a whole."""
         for name in ("", *names):
             await self.set(name, health_pb2.HealthCheckResponse.SERVING)
 
     def end_watches(self) -> None:
-        """End all Watch calls: a server that stops would wait for them."""
+        """End all Watch calls, which a stopping server would otherwise wait for."""
         self._stopping = True
         for watch in self._watches:
             watch.cancel()
 
     async def Watch(self, request: health_pb2.HealthCheckRequest, context: WatchContext) -> None:  # noqa: N802
-        """Send each change of a name's state until the server ends."""
+        """Stream status changes until the server shuts down."""
         watch = asyncio.get_running_loop().create_task(super().Watch(request, context))
         self._watches.add(watch)
         try:
             await watch
         except asyncio.CancelledError:
             if self._stopping:
-                raise UnavailableError("the service is ending", reason="DRAINING") from None
+                raise UnavailableError("the service is shutting down", reason="DRAINING") from None
             raise
         finally:
             self._watches.discard(watch)

@@ -1,4 +1,4 @@
-"""Running services: the order in which one starts, takes configuration, and ends."""
+"""Runs services in a process: start-up, configuration, signal handling and graceful shutdown."""
 
 import asyncio
 import gc
@@ -39,47 +39,44 @@ from forebay.runtime.tracing import make_tracing
 CONFIG_SERVICE = config_pb2.DESCRIPTOR.services_by_name["ConfigService"].full_name
 
 COLLECT_AFTER = 50_000
-"""Objects that may be made, net of those freed, before the youngest of them are searched for cycles."""
+"""Generation 0 threshold of the garbage collector: net allocations between collections."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 @dataclass(frozen=True)
 class DrainSettings:
-    """How a service ends, in seconds."""
+    """Timeouts of a graceful shutdown, in seconds."""
 
     endpoints: float = 0.0
-    """To wait between saying NOT_SERVING and refusing calls, so that load balancers follow: 3 to 5 in a cluster."""
+    """Delay between reporting NOT_SERVING and refusing calls, for load balancers to react; 3 to 5 in a cluster."""
     calls: float = 10.0
-    """For calls in progress before they are cut off."""
+    """Time for calls in progress to finish before they are cancelled."""
     total: float = 25.0
-    """For all of it; a pod's terminationGracePeriodSeconds has to be more."""
+    """Limit for the whole shutdown. A pod's terminationGracePeriodSeconds must be longer."""
 
 
 @dataclass(frozen=True)
 class HostSettings:
-    """How a service is run."""
+    """Process-level settings for running a service."""
 
     grpc: GrpcSettings = field(default_factory=GrpcSettings)
     http: str = "127.0.0.1:0"
     """Address of the plain HTTP port for metrics and probes."""
     drain: DrainSettings = field(default_factory=DrainSettings)
     operator: str = ""
-    """Glob of the certificate names that may apply configuration; empty: nobody over TLS."""
+    """Glob of the certificate names that may apply configuration. If empty, no TLS client may."""
     traces: str = ""
-    """OTLP endpoint, as `http://collector:4317`; empty: no traces."""
+    """OTLP endpoint, e.g. `http://collector:4317`. Empty disables tracing."""
 
 
 class Host:
-    """Runs one service on the running event loop, beside others if need be: `start`, and later `stop` once."""
+    """Runs one service on the current event loop, possibly beside others. Call `start`, and later `stop`, once each."""
 
     def __init__(
         self, service: Service, settings: HostSettings | None = None, document: ConfigDocument | None = None
     ) -> None:
-        """`document` is the configuration to begin with.
-
-        Raises `SettingsError` or `CertificateError` when the service cannot be run like this.
-        """
+        """`document` is the initial configuration. Raises `SettingsError` or `CertificateError` for bad settings."""
         self.service = service
         self.settings = settings or HostSettings()
         self.tasks = Supervisor()
@@ -87,9 +84,9 @@ class Host:
         if isinstance(service, ResourceService):
             service.on_data_changed = self.configuration.reapply
         self.grpc_port = 0
-        """Known once started."""
+        """Set by `start`."""
         self.http_port = 0
-        """Known once started."""
+        """Set by `start`."""
         tls = self.settings.grpc.tls
         self.state = ServiceState(service, CertificateDirectory(tls) if tls else None)
         self._document = document
@@ -106,7 +103,6 @@ class Host:
         return await self.service.apply(document)
 
     def _guard(self) -> CallGuard:
-        """What every call of the server passes through."""
         return CallGuard(
             calls=self._calls,
             admit=self.state.admit,
@@ -117,9 +113,9 @@ class Host:
         )
 
     async def start(self) -> None:
-        """Listen, start the service, apply its configuration, and say that it is ready.
+        """Listen, start the service, apply its configuration and report readiness.
 
-        After a failure, `stop` still has to be called.
+        Call `stop` even if this fails.
         """
         with bound_contextvars(service=self.service.name):
             self._registry.register(LoopCollector(self._collect))
@@ -137,7 +133,7 @@ class Host:
         return chain(host_metrics(self.state, self.configuration.revisions), self.service.collect())
 
     async def _listen(self) -> list[str]:
-        """Serve gRPC, for now answering health checks only; the full names of all services."""
+        """Start the gRPC server, which answers only health checks until ready. Returns the full service names."""
         names = [*self.service.register(self._server), CONFIG_SERVICE]
         add_ConfigServiceServicer_to_server(ConfigServicer(self.configuration, self.state), self._server)
         add_HealthServicer_to_server(self._health, self._server)
@@ -150,16 +146,16 @@ class Host:
         return names
 
     async def stop(self) -> None:
-        """Say NOT_SERVING, let load balancers follow, end calls, drain the service, and close everything.
+        """Report NOT_SERVING, wait for load balancers, end calls, drain the service and close everything.
 
-        Raises `DrainTimeoutError` when that took too long and was cut off; everything is closed also then.
+        Raises `DrainTimeoutError` if draining takes too long. Everything is closed in that case too.
         """
         drain = self.settings.drain
         with bound_contextvars(service=self.service.name):
             try:
                 await self._drain_in_time(drain)
             except Exception:
-                # Of several failures `serve` raises one, and none when it is cancelled itself.
+                # Log it here: `serve` raises only the first failure, and none if it is cancelled.
                 log.exception("drain failed")
                 raise
             finally:
@@ -172,7 +168,7 @@ class Host:
         except TimeoutError as error:
             if not scope.expired():
                 raise
-            raise DrainTimeoutError(f"{self.service.name} was not drained within {drain.total:g} s") from error
+            raise DrainTimeoutError(f"{self.service.name} did not shut down within {drain.total:g} s") from error
 
     async def _drain(self, drain: DrainSettings) -> None:
         self.state.phase = Phase.DRAINING
@@ -203,14 +199,14 @@ async def run(
     document: ConfigDocument | None = None,
     reload: Reload | None = None,
 ) -> None:
-    """Run one service as this process until SIGTERM or SIGINT; see `serve`."""
+    """Run one service until SIGTERM or SIGINT; see `serve`."""
     await serve([Host(service, settings, document)], reload)
 
 
 async def serve(hosts: Sequence[Host], reload: Reload | None = None) -> None:
-    """Run services together until SIGTERM or SIGINT, then drain them all; SIGHUP calls `reload`.
+    """Run services together until SIGTERM or SIGINT, then drain them all. SIGHUP calls `reload`.
 
-    Raises what kept a service from starting, `TaskCrashedError` when one failed later, and `DrainTimeoutError`.
+    Raises any start-up error, `TaskCrashedError` if a service fails later, or `DrainTimeoutError`.
     """
     async with Signals(reload) as signals:
         running = asyncio.ensure_future(run_until_crash(hosts))
@@ -226,7 +222,7 @@ async def serve(hosts: Sequence[Host], reload: Reload | None = None) -> None:
 
 
 async def run_until_crash(hosts: Sequence[Host]) -> None:
-    """Start services one after the other, and go on until one of them crashes."""
+    """Start the services in order, then wait until one crashes and raise its error."""
     starting = asyncio.ensure_future(start_all(hosts))
     crashes = {asyncio.ensure_future(host.tasks.crashed()) for host in hosts}
     try:
@@ -240,18 +236,18 @@ async def run_until_crash(hosts: Sequence[Host]) -> None:
 
 
 async def start_all(hosts: Sequence[Host]) -> None:
-    """Start services in their order."""
+    """Start the services in order, then tune the garbage collector."""
     for host in hosts:
         await host.start()
-    # What lives since the start lives to the end: the garbage collector need not look at it again and again. And a
-    # batch of a thousand records is no reason to look for cycles, which services hardly make.
+    # Objects created during start-up live until exit, so exclude them from collection. Raise the threshold too:
+    # services create few cycles, and a batch of a thousand records should not trigger a collection.
     gc.collect()
     gc.freeze()
     gc.set_threshold(COLLECT_AFTER, *gc.get_threshold()[1:])
 
 
 async def cancel_and_wait(*tasks: asyncio.Future[Any]) -> list[Any]:
-    """Cancel tasks and wait for their end; results and exceptions."""
+    """Cancel tasks, wait for them, and return their results or exceptions."""
     for task in tasks:
         task.cancel()
     return await asyncio.gather(*tasks, return_exceptions=True)

@@ -1,4 +1,4 @@
-"""What the runtime itself has to say of a service to Prometheus."""
+"""Prometheus metrics that the runtime reports for every service."""
 
 from collections.abc import Iterable
 from importlib.metadata import version
@@ -10,20 +10,24 @@ from forebay.runtime.state import ServiceState
 
 
 def host_metrics(state: ServiceState, revisions: Revisions) -> Iterable[Metric]:
-    """Version, readiness, degradations, revision in force, and when the certificate ends."""
-    yield InfoMetricFamily("forebay", "The service.", {"service": state.name, "version": version("forebay")})
-    yield GaugeMetricFamily("forebay_ready", "1 when the service takes requests.", value=float(state.ready))
+    """Yield the version, readiness, degradations, applied revision and certificate expiry."""
+    yield InfoMetricFamily(
+        "forebay", "Service name and version.", {"service": state.name, "version": version("forebay")}
+    )
+    yield GaugeMetricFamily("forebay_ready", "1 if the service is ready for requests.", value=float(state.ready))
     degraded = GaugeMetricFamily(
-        "forebay_degraded", "1 for each thing that the service does without.", labels=["reason"]
+        "forebay_degraded", "1 for each reason that the service is degraded.", labels=["reason"]
     )
     for reason in sorted({each.reason for each in state.degradations()}):
         degraded.add_metric([reason], 1.0)
     yield degraded
-    yield GaugeMetricFamily("forebay_config_revision", "The configuration in force.", value=revisions.current)
+    yield GaugeMetricFamily("forebay_config_revision", "Applied configuration revision.", value=revisions.current)
     refused = sum(not result.applied for result in revisions.results)
-    yield GaugeMetricFamily("forebay_config_refused_resources", "Resources not in effect as written.", value=refused)
+    yield GaugeMetricFamily("forebay_config_refused_resources", "Resources that could not be applied.", value=refused)
     if state.folder is not None:
         expires = state.folder.current.expires.timestamp()
         yield GaugeMetricFamily(
-            "forebay_certificate_expiry_timestamp_seconds", "End of our certificate.", value=expires
+            "forebay_certificate_expiry_timestamp_seconds",
+            "Expiry of the service's certificate, in Unix time.",
+            value=expires,
         )

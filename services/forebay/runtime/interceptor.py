@@ -1,4 +1,4 @@
-"""What every gRPC call passes through: request id, figures, trace, admission, deadline, and errors made presentable."""
+"""The server interceptor: adds request ids, metrics, tracing, authorization, deadlines and error mapping to calls."""
 
 import asyncio
 import re
@@ -36,18 +36,18 @@ log = structlog.stdlib.get_logger(__name__)
 
 @dataclass(frozen=True)
 class DeadlineSettings:
-    """How long a call with one response may take. Streams live as long as their connection may."""
+    """Server-side deadlines for calls with a single response. Streams last as long as their connection."""
 
     default: float = 30.0
-    """Seconds for a call whose client gave no deadline."""
+    """Seconds allowed if the client sets no deadline."""
     longest: float = 300.0
-    """Seconds that no call exceeds, whatever its client gave."""
+    """Maximum seconds, regardless of the client's deadline."""
 
 
 class OpenCalls:
-    """Counts the calls in progress, and tells when none is left.
+    """Counts the calls in progress.
 
-    A server that has stopped has ended all calls for their clients, but not yet waited for what runs here.
+    Stopping a gRPC server ends calls for the clients, but does not wait for their handlers to return.
     """
 
     def __init__(self) -> None:
@@ -57,7 +57,7 @@ class OpenCalls:
 
     @contextmanager
     def track(self) -> Iterator[None]:
-        """One call."""
+        """Count one call for the duration of the block."""
         self._count += 1
         self._idle.clear()
         try:
@@ -68,17 +68,17 @@ class OpenCalls:
                 self._idle.set()
 
     async def wait_idle(self) -> None:
-        """Wait until there is none."""
+        """Wait until no call is in progress."""
         await self._idle.wait()
 
 
 @dataclass(frozen=True)
 class CallGuard:
-    """Around every call of a server."""
+    """The checks and instrumentation that surround every call."""
 
     calls: OpenCalls
     admit: Callable[[], None]
-    """Raises while the service takes no calls; not asked for health checks."""
+    """Raises if the service does not accept calls yet. Skipped for health checks."""
     authorizer: Authorizer
     deadlines: DeadlineSettings
     metrics: RpcMetrics
@@ -86,7 +86,7 @@ class CallGuard:
 
     @asynccontextmanager
     async def around(self, method: str, streaming: bool, context: Context) -> AsyncIterator[None]:
-        """What one call of `package.Service/Method` runs within; its errors become a status here."""
+        """Surround one call of `package.Service/Method`, and convert its exceptions to a gRPC status."""
         request_id = request_id_of(context)
         with (
             self.calls.track(),
@@ -102,12 +102,12 @@ class CallGuard:
                     yield
             except AbortError:
                 raise
-            except Exception as error:  # noqa: BLE001 the one place where nothing unexpected may pass
+            except Exception as error:  # noqa: BLE001 unexpected errors must not reach the client
                 await context.abort_with_status(as_status(to_service_error(error), request_id))
 
     @asynccontextmanager
     async def limit(self, streaming: bool, context: Context) -> AsyncIterator[None]:
-        """End the call at its deadline, which a stream has only if its client gave one."""
+        """Enforce the server-side deadline. A response stream is limited only by its client's deadline."""
         seconds = None if streaming else self.deadline_seconds(context)
         try:
             async with asyncio.timeout(seconds) as scope:
@@ -115,24 +115,26 @@ class CallGuard:
         except TimeoutError as error:
             if not scope.expired():
                 raise
-            raise DeadlineExceededError(f"not done within {seconds:g} s", reason="DEADLINE_EXCEEDED") from error
+            raise DeadlineExceededError(
+                f"the call did not finish within {seconds:g} s", reason="DEADLINE_EXCEEDED"
+            ) from error
 
     def deadline_seconds(self, context: Context) -> float:
-        """How long a call may take."""
+        """Return the time allowed for a call."""
         given: float | None = context.time_remaining()
         return self.deadlines.default if given is None else min(given, self.deadlines.longest)
 
 
 def to_service_error(error: Exception) -> ServiceError:
-    """What the caller may know of an error: all of a service's own, of others only the id they are logged under."""
+    """Return an error that is safe to send. Unexpected errors are logged, and only their id is sent."""
     if isinstance(error, ServiceError):
         return error
     if isinstance(error, NotImplementedError):
-        return UnimplementedError("this service does not have this method")
+        return UnimplementedError("the service does not implement this method")
     error_id = secrets.token_hex(8)
     log.error("call failed unexpectedly", error_id=error_id, exc_info=error)
     return InternalError(
-        f"internal error {error_id}: the log of the service tells more under this id", facts={"error_id": error_id}
+        f"internal error {error_id}: search the service's log for this id", facts={"error_id": error_id}
     )
 
 
@@ -146,13 +148,13 @@ class RpcStatus(grpc.Status):
 
 
 def as_status(error: ServiceError, request_id: str) -> RpcStatus:
-    """The status that ends a call."""
+    """Convert an error to the status that ends a call."""
     status = to_status(error, request_id)
     return RpcStatus(error.code, status.message, ((DETAILS_KEY, status.SerializeToString()),))
 
 
 def request_id_of(context: Context) -> str:
-    """The caller's own request id when it is short and plain, else a new one."""
+    """Return the client's request id if it is valid, or else a new one."""
     for key, value in context.invocation_metadata() or ():
         if key == REQUEST_ID and isinstance(value, str) and REQUEST_ID_FORM.fullmatch(value):
             return value
@@ -160,7 +162,7 @@ def request_id_of(context: Context) -> str:
 
 
 def caller_of(context: Context) -> Caller:
-    """Who calls, by the certificate if there is one."""
+    """Identify the caller, by its certificate if it has one."""
     auth = context.auth_context()
     secure = b"ssl" in auth.get("transport_security_type", ())
     names = [*auth.get("peer_dns", ()), *auth.get("peer_uri", ())] or auth.get("x509_common_name", ())
@@ -170,7 +172,7 @@ def caller_of(context: Context) -> Caller:
 
 
 class Interceptor(grpc.aio.ServerInterceptor):
-    """Puts a guard around every handler of a server."""
+    """Wraps every handler of a server in a `CallGuard`."""
 
     def __init__(self, guard: CallGuard, route: Route | None = None) -> None:
         """`route` may replace the handler of a call."""
@@ -182,7 +184,7 @@ class Interceptor(grpc.aio.ServerInterceptor):
         continuation: Callable[[grpc.HandlerCallDetails], Awaitable["Handler | None"]],
         handler_call_details: grpc.HandlerCallDetails,
     ) -> "Handler | None":
-        """The handler of a call, guarded; none for a method that does not exist, which grpc answers itself."""
+        """Return the guarded handler, or None for an unknown method, which gRPC rejects itself."""
         handler = await continuation(handler_call_details)
         if handler is None:
             return None

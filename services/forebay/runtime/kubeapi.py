@@ -1,4 +1,7 @@
-"""The few requests that a service itself sends to the Kubernetes API, with its pod's service account."""
+"""A minimal Kubernetes API client that authenticates with the pod's service account.
+
+Services only read and write Leases, so aiohttp suffices and they need no Kubernetes client library.
+"""
 
 import asyncio
 import os
@@ -16,7 +19,7 @@ ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 
 
 class Answer(NamedTuple):
-    """What the API answered."""
+    """The HTTP status and JSON body of an API response."""
 
     status: int
     body: dict[str, Any]
@@ -36,7 +39,10 @@ class KubeApi(Closing):
     """A connection to the API server. The token is read for each request, since Kubernetes renews the file."""
 
     def __init__(self, url: str, account: Path = ACCOUNT, timeout: float = 5.0) -> None:
-        """`url` as `https://10.0.0.1:443`; `account`: folder of token, ca.crt and namespace; `timeout` in seconds."""
+        """`url` is e.g.
+
+        `https://10.0.0.1:443`. `account` holds token, ca.crt and namespace. `timeout` is in seconds.
+        """
         self._account = account
         is_https = url.startswith("https:")
         context = allow_legacy_ca(ssl.create_default_context(cafile=account / "ca.crt")) if is_https else True
@@ -46,13 +52,13 @@ class KubeApi(Closing):
 
     @property
     def namespace(self) -> str:
-        """Where the pod is."""
+        """The pod's namespace."""
         return (self._account / "namespace").read_text().strip()
 
     async def request(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> Answer:
-        """Send one request; any status is an answer.
+        """Send a request and return the response, whatever its status.
 
-        Raises `LeaseError` when there is none in time, or the answer is no JSON object.
+        Raises `LeaseError` if the request fails or times out, or the body is not a JSON object.
         """
         try:
             token = await asyncio.to_thread((self._account / "token").read_text)
@@ -62,7 +68,7 @@ class KubeApi(Closing):
         except (OSError, aiohttp.ClientError, ValueError, TimeoutError) as error:
             raise LeaseError(f"Kubernetes API, {method} {path}: {type(error).__name__} {error}".rstrip()) from error
         if not isinstance(content, dict):
-            raise LeaseError(f"Kubernetes API, {method} {path}: the answer is no JSON object")
+            raise LeaseError(f"Kubernetes API, {method} {path}: the response is not a JSON object")
         return Answer(response.status, content)
 
     async def close(self) -> None:
@@ -71,11 +77,10 @@ class KubeApi(Closing):
 
 
 def in_cluster() -> KubeApi:
-    """The API of the cluster that this pod runs in.
-
-    Raises `SettingsError` outside of one.
-    """
+    """Return a client for the cluster that this pod runs in. Raises `SettingsError` outside a cluster."""
     host, port = os.environ.get("KUBERNETES_SERVICE_HOST"), os.environ.get("KUBERNETES_SERVICE_PORT", "443")
     if not host:
-        raise SettingsError("KUBERNETES_SERVICE_HOST is not set: this is no pod; without a cluster use a lock file")
+        raise SettingsError(
+            "KUBERNETES_SERVICE_HOST is not set: not running in a pod; outside a cluster, use a lock file"
+        )
     return KubeApi(f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}")

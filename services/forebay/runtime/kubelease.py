@@ -1,4 +1,4 @@
-"""A lease recorded as a Lease of coordination.k8s.io/v1, written by compare-and-swap on its resourceVersion."""
+"""A lease stored as a Kubernetes Lease, updated by compare-and-swap on its resourceVersion."""
 
 from collections.abc import Mapping
 from datetime import UTC, datetime
@@ -10,22 +10,22 @@ from forebay.runtime.kubeapi import Answer
 from forebay.runtime.lease import Standing
 
 NOTE = "forebay.dev/note"
-"""Annotation of the holder's note."""
+"""Annotation that stores the holder's note."""
 FOUND, CREATED, FORBIDDEN, MISSING, CONFLICT = 200, 201, 403, 404, 409
 
 
 class Requests(Protocol):
-    """What a lease needs of a client of the API server."""
+    """The part of a Kubernetes API client that a lease needs."""
 
     async def request(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> Answer:
-        """Send one request; any status is an answer. Raises `LeaseError` when there is none."""
+        """Send a request and return the response, whatever its status. Raises `LeaseError` if there is none."""
         ...
 
 
 class KubeLease:
-    """Another's lease counts as run out only after it was seen unchanged for its whole duration by our own clock.
+    """A Kubernetes Lease. It expires once this process has seen it unchanged for its full duration.
 
-    The times written into it are for people: clocks of two nodes may differ.
+    The timestamps in the Lease are informational only, because node clocks may differ.
     """
 
     def __init__(self, api: Requests, namespace: str, name: str, clock: Clock) -> None:
@@ -36,10 +36,10 @@ class KubeLease:
         self._path = f"{self._collection}/{name}"
         self._clock = clock
         self._seen: tuple[object, float] = (None, 0.0)
-        """Another's last renewal, and when by our clock it was first seen."""
+        """The last observed renewal by another holder, and the local time at which it was first seen."""
 
     async def take(self, holder: str, seconds: float, patience: float = 0.0) -> int | None:
-        """Create the Lease, or write the holder into it when it is free or has run out, and was so for `patience`."""
+        """Create the Lease, or take it once it has been free or expired for `patience` seconds. Returns the epoch."""
         found = await self._read()
         if found is None:
             wanted = {"metadata": self._metadata, "spec": self._spec(holder, seconds, 1)}
@@ -49,7 +49,7 @@ class KubeLease:
         return self._epoch(await self._write(found, self._spec(holder, seconds, transitions(found) + 1)))
 
     async def renew(self, holder: str, seconds: float) -> bool:
-        """Write a new time of renewal; what others changed in the Lease meanwhile, as annotations, is kept."""
+        """Update the renewal time, preserving concurrent changes such as annotations. Returns False if it is lost."""
         found = await self._read()
         while found is not None and found.get("spec", {}).get("holderIdentity") == holder:
             spec = {**found["spec"], "renewTime": self._now(), "leaseDurationSeconds": whole_seconds(seconds)}
@@ -59,14 +59,14 @@ class KubeLease:
         return False
 
     async def release(self, holder: str) -> None:
-        """Write that nobody holds it, unless it is another's."""
+        """Clear the holder, unless another process holds the Lease."""
         found = await self._read()
         if found is not None and found.get("spec", {}).get("holderIdentity") == holder:
             spec = {**found["spec"], "holderIdentity": "", "renewTime": self._now(), "leaseDurationSeconds": 1}
             self._epoch(await self._write(found, spec))
 
     async def standing(self) -> Standing:
-        """What is written in it; the note is an annotation."""
+        """Return the Lease's holder, epoch and note."""
         found = await self._read() or {}
         annotations = found.get("metadata", {}).get("annotations") or {}
         return Standing(
@@ -74,7 +74,7 @@ class KubeLease:
         )
 
     async def write_note(self, holder: str, note: str) -> bool:
-        """Write a note beside the lease; False, and nothing is written, when it is another's."""
+        """Store a note on the Lease. Returns False, and writes nothing, if `holder` does not hold it."""
         while (found := await self._read()) is not None and found.get("spec", {}).get("holderIdentity") == holder:
             metadata = found["metadata"]
             noted = {**metadata, "annotations": {**(metadata.get("annotations") or {}), NOTE: note}}
@@ -83,7 +83,7 @@ class KubeLease:
         return False
 
     async def holder(self) -> str:
-        """Who is written in it. It may have run out."""
+        """Return the recorded holder, whose lease may have expired."""
         found = await self._read()
         return str((found or {}).get("spec", {}).get("holderIdentity") or "")
 
@@ -110,7 +110,7 @@ class KubeLease:
         return await self._api.request("PUT", self._path, {**found, "spec": spec})
 
     def _epoch(self, answer: Answer) -> int | None:
-        """The epoch in what was written; None when somebody else wrote first."""
+        """Return the epoch after a write, or None if the write conflicted."""
         if answer.status == CONFLICT:
             return None
         return transitions(self._checked(answer, FOUND, CREATED).body)
@@ -118,9 +118,13 @@ class KubeLease:
     def _checked(self, answer: Answer, *wanted: int) -> Answer:
         if answer.status in wanted:
             return answer
-        remedy = "; the service account needs get, create and update of leases" if answer.status == FORBIDDEN else ""
+        remedy = (
+            "; the service account needs permission to get, create and update leases"
+            if answer.status == FORBIDDEN
+            else ""
+        )
         message = str(answer.body.get("message", ""))[:200]
-        raise LeaseError(f"Lease {self.name}: the Kubernetes API answered {answer.status} {message}{remedy}")
+        raise LeaseError(f"Lease {self.name}: the Kubernetes API returned {answer.status} {message}{remedy}")
 
     def _spec(self, holder: str, seconds: float, epoch: int) -> dict[str, Any]:
         now = self._now()
@@ -133,15 +137,15 @@ class KubeLease:
         }
 
     def _now(self) -> str:
-        """The wall clock as Kubernetes' MicroTime."""
+        """Return the wall time as a Kubernetes MicroTime."""
         return datetime.fromtimestamp(self._clock.wall(), UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
 def transitions(found: dict[str, Any]) -> int:
-    """How often a Lease has been taken; another's program may have left that out."""
+    """Return the number of times a Lease has been acquired. Other programs may omit the field."""
     return int(found.get("spec", {}).get("leaseTransitions") or 0)
 
 
 def whole_seconds(seconds: float) -> int:
-    """Full seconds, rounded up: Kubernetes takes no parts, and shorter would let others in early."""
+    """Round up to whole seconds, as Kubernetes requires. Rounding down would let others take over early."""
     return max(1, int(-(-seconds // 1)))

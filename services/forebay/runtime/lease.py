@@ -1,7 +1,7 @@
-"""One holder at a time: a lease that is taken, kept by renewing, and given back.
+"""Leases for mutual exclusion: acquiring, renewing and releasing.
 
-Where it is recorded is a `LeaseRecord`: a lock file, or a Kubernetes Lease. Who holds it judges by its own monotonic
-clock and stops well before the record lets anyone else in, so that no two ever believe to hold it.
+A `LeaseRecord` stores the lease, in a lock file or a Kubernetes Lease. The holder tracks validity on its own monotonic
+clock and stops well before the record expires, so that two processes never both consider themselves the holder.
 """
 
 import asyncio
@@ -19,57 +19,57 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class Standing(NamedTuple):
-    """What a record says at one instant."""
+    """The state of a lease record at one instant."""
 
     holder: str = ""
-    """Who holds the lease, as last recorded; empty when nobody does. It may have run out."""
+    """The recorded holder, whose lease may have expired; empty if there is none."""
     epoch: int = 0
     note: str = ""
-    """What the holder has written beside it; it stays until another note is written, by whomever."""
+    """Text stored by a holder. It persists until any holder replaces it."""
 
 
 class LeaseRecord(Protocol):
-    """Where a lease is recorded. Every method raises `LeaseError` when the record cannot be read or written."""
+    """Storage for a lease. Every method raises `LeaseError` if the record cannot be read or written."""
 
     name: str
     """For logs and errors."""
 
     async def take(self, holder: str, seconds: float, patience: float = 0.0) -> int | None:
-        """Record the holder unless another holds it; the epoch, higher with each taking, or None.
+        """Acquire the lease and return its epoch, which increases with each acquisition; None if it is held.
 
-        patience: seconds for which it is left to others once it is free.
+        `patience` is the number of seconds to let others go first after the lease becomes free.
         """
         ...
 
     async def renew(self, holder: str, seconds: float) -> bool:
-        """Hold it for so many seconds more; False when it is another's by now."""
+        """Extend the lease by `seconds`. Returns False if it is no longer ours."""
         ...
 
     async def release(self, holder: str) -> None:
-        """Let others in at once, if the holder still has it."""
+        """Free the lease immediately, if `holder` still holds it."""
         ...
 
     async def holder(self) -> str:
-        """Who holds it, as last recorded; empty when nobody does."""
+        """Return the recorded holder, or an empty string."""
         ...
 
 
 @dataclass(frozen=True)
 class LeaseSettings:
-    """Times of a lease, in seconds."""
+    """Timing of a lease."""
 
     seconds: float = 15.0
-    """How long a holder that has vanished keeps others out."""
+    """Lease duration: the time for which a crashed holder blocks others."""
     safe_part: float = 2 / 3
-    """The part of it, counted from when a renewal was asked for, that the holder itself relies on."""
+    """Fraction of the duration that the holder relies on, counted from when it requested the renewal."""
     renewals: int = 6
-    """How often in that time it is renewed."""
+    """Number of renewals during that fraction."""
     retry: BackoffSettings = field(default_factory=lambda: BackoffSettings(first=1.0, longest=5.0))
-    """Between tries to acquire it."""
+    """Back-off between attempts to acquire the lease."""
 
 
 class LeaseDeadline:
-    """How long the holder may rely on what it has, by its own clock."""
+    """The local time until which the holder may rely on its lease."""
 
     def __init__(self, clock: Clock, seconds: float) -> None:
         self._clock = clock
@@ -77,35 +77,35 @@ class LeaseDeadline:
         self._end = clock.monotonic()
 
     def extend(self, requested_at: float) -> None:
-        """It was granted upon a request sent at that monotonic time; only the time since then is certain."""
+        """Extend the deadline from the monotonic time of the request, since the grant may have happened right then."""
         self._end = max(self._end, requested_at + self._seconds)
 
     def end(self) -> None:
-        """Nothing may be relied on from now."""
+        """Expire the deadline now."""
         self._end = self._clock.monotonic()
 
     def remaining(self) -> float:
-        """Seconds left; 0 when it is over."""
+        """Return the seconds left; 0 if expired."""
         return max(0.0, self._end - self._clock.monotonic())
 
 
 class Lease:
-    """A lease as its would-be holder sees it.
+    """Acquires a lease and renews it in the background.
 
-    `await acquire()`, then work as long as `held`, watching `lost`; then `await release()`. One at a time per object.
+    Call `acquire`, work while `held` is true and `lost` is not set, then call `release`. Not reentrant.
     """
 
     def __init__(
         self, record: LeaseRecord, holder: str, clock: Clock, random: Random, settings: LeaseSettings | None = None
     ) -> None:
-        """`holder` has to differ between any two processes that ever live at once, so let chance be part of it."""
+        """`holder` must be unique among concurrent processes, so include a random part."""
         self.holder = holder
         self.epoch = 0
-        """Of the last acquisition: whoever has seen a higher one must refuse us."""
+        """Fencing token of the last acquisition. Anyone who has seen a higher epoch must reject this holder."""
         self.lost = asyncio.Event()
-        """Set when the lease has ended before it was released. It is cleared by acquiring again."""
+        """Set if the lease ends before it is released. Cleared by the next acquisition."""
         self.patience = 0.0
-        """Seconds for which it is left to others once it is free."""
+        """Seconds to let others go first after the lease becomes free."""
         self._record = record
         self._clock = clock
         self._settings = settings or LeaseSettings()
@@ -115,18 +115,18 @@ class Lease:
 
     @property
     def held(self) -> bool:
-        """Whether it may be relied on at this moment; right also when the loop was stalled and `lost` is late."""
+        """Whether the lease is valid now. Accurate even if a stalled event loop has delayed `lost`."""
         return self._deadline.remaining() > 0
 
     async def acquire(self) -> int:
-        """Wait until it is ours, and keep it from then on; the epoch."""
+        """Wait until the lease is acquired, start renewing it, and return the epoch."""
         while not await self.try_acquire():
             await self._clock.sleep(self._backoff.fail())
         self._backoff.reset()
         return self.epoch
 
     async def try_acquire(self) -> bool:
-        """Take it if it is free, and keep it from then on."""
+        """Acquire the lease if it is free, and start renewing it. Returns whether that succeeded."""
         requested_at = self._clock.monotonic()
         try:
             epoch = await self._record.take(self.holder, self._settings.seconds, self.patience)
@@ -145,7 +145,7 @@ class Lease:
         return True
 
     async def release(self) -> None:
-        """Stop relying on it and let others in. Nothing happens when it is not ours."""
+        """Stop renewing and free the lease. Does nothing if it was not acquired."""
         renewer, self._renewer = self._renewer, None
         if renewer is None:
             return
@@ -155,7 +155,7 @@ class Lease:
         try:
             await self._record.release(self.holder)
         except LeaseError as error:
-            log.warning("lease left to run out", lease=self._record.name, problem=str(error))
+            log.warning("lease not released; it will expire", lease=self._record.name, problem=str(error))
 
     async def _renew_periodically(self) -> None:
         pause = self._settings.seconds * self._settings.safe_part / self._settings.renewals
@@ -164,19 +164,19 @@ class Lease:
                 await self._clock.sleep(min(pause, left))
                 await self._renew()
         except Exception:
-            log.exception("lease given up by an unexpected error", lease=self._record.name)
+            log.exception("lease abandoned after an unexpected error", lease=self._record.name)
             self._deadline.end()
         log.error("lease lost", lease=self._record.name, holder=self.holder, epoch=self.epoch)
         self.lost.set()
 
     async def _renew(self) -> None:
-        """Extend the tenure, or end it when the lease is another's; what is not known leaves it to run out."""
+        """Extend the deadline, or end it if the lease is lost. After an error, the deadline stays as it is."""
         requested_at = self._clock.monotonic()
         try:
             async with asyncio.timeout(self._deadline.remaining()):
                 renewed = await self._record.renew(self.holder, self._settings.seconds)
         except (LeaseError, TimeoutError) as error:
-            log.warning("lease not renewed", lease=self._record.name, problem=str(error) or "no answer in time")
+            log.warning("lease not renewed", lease=self._record.name, problem=str(error) or "timed out")
             return
         if renewed:
             self._deadline.extend(requested_at)

@@ -1,4 +1,4 @@
-"""The name under which a service holds leases: it goes with its data folder, over restarts."""
+"""A service's identity as a lease holder, stored in its data directory so that it survives restarts."""
 
 import secrets
 from pathlib import Path
@@ -8,7 +8,7 @@ OCTETS = 8
 
 
 def holder(directory: Path) -> str:
-    """Random hexadecimal digits of a folder that is locked; made where there are none, or a power loss took them."""
+    """Return a locked directory's random holder id, creating it if it is missing or was lost in a power failure."""
     file = directory / NAME
     if file.exists() and (text := file.read_text()):
         return text

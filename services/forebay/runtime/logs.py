@@ -1,4 +1,4 @@
-"""Logs: one JSON object a line, or colours on a terminal; whatever a library logs comes out the same way."""
+"""Configures structured logging, with secrets redacted: JSON lines, or colored text on a terminal."""
 
 import logging
 import re
@@ -31,9 +31,9 @@ USER_INFO = re.compile(r"(?<=://)[^/@\s]*:[^/@\s]*(?=@)")
 
 
 def configure_logs(level: Level = "info", form: Form = "auto", stream: TextIO | None = None) -> None:
-    """Send all logs of the process to a stream, by default standard error; `auto` means console on a terminal.
+    """Send all logs of the process, including those of libraries, to `stream` (default: standard error).
 
-    Called once by a program, never by a library.
+    The `auto` format is console output on a terminal and JSON otherwise. Call this once, from a program's entry point.
     """
     stream = stream or sys.stderr
     console = form == "console" or (form == "auto" and stream.isatty())
@@ -59,7 +59,7 @@ def configure_logs(level: Level = "info", form: Form = "auto", stream: TextIO | 
 
 
 def shared_processors() -> list[Processor]:
-    """What every entry gets, whoever logged it: bound values such as the request id, level, logger and time."""
+    """Return the processors that add the level, logger, time and bound values to every entry."""
     return [
         structlog.contextvars.merge_contextvars,
         structlog.stdlib.add_log_level,
@@ -71,7 +71,7 @@ def shared_processors() -> list[Processor]:
 
 
 def output_processors(console: bool) -> list[Processor]:
-    """How an entry becomes a line. Tracebacks become text before secrets are looked for."""
+    """Return the processors that render an entry. Tracebacks are formatted first, so they are redacted too."""
     render: Processor = structlog.dev.ConsoleRenderer() if console else structlog.processors.JSONRenderer(default=str)
     return [
         structlog.stdlib.ProcessorFormatter.remove_processors_meta,
@@ -82,14 +82,14 @@ def output_processors(console: bool) -> list[Processor]:
 
 
 def redact(_logger: object, _method: str, event: MutableMapping[str, Any]) -> MutableMapping[str, Any]:
-    """Mask what is named like a secret and the passwords inside URLs, at any depth."""
+    """Mask values with secret-like keys, and credentials in URLs, at any depth."""
     for key, value in event.items():
         event[key] = masked(key, value)
     return event
 
 
 def masked(key: object, value: Any) -> Any:
-    """A value that may be shown."""
+    """Return a value with its secrets masked."""
     if isinstance(key, str) and key.lower() in SECRET_KEYS:
         return MASK
     if isinstance(value, str):

@@ -1,4 +1,4 @@
-"""The metrics of one service, collected on its event loop so that one scrape shows one moment."""
+"""A service's Prometheus registry. Metrics are collected on the event loop, so each scrape is a consistent snapshot."""
 
 from collections.abc import Callable, Iterable
 
@@ -9,28 +9,28 @@ from prometheus_client.registry import Collector
 
 
 class LoopCollector(Collector):
-    """Asks a function at every scrape, and not before."""
+    """A collector that calls a function on every scrape."""
 
     def __init__(self, collect: Callable[[], Iterable[Metric]]) -> None:
         self._collect = collect
 
     def collect(self) -> Iterable[Metric]:
-        """The metrics of this moment."""
+        """Return the current metrics."""
         return self._collect()
 
     def describe(self) -> Iterable[Metric]:
-        """Nothing: a service is not asked before it has started."""
+        """Return nothing, so that registration does not collect from a service that has not started."""
         return ()
 
 
 def make_registry() -> CollectorRegistry:
-    """A registry with what there is to say about the process."""
+    """Create a registry with the standard process metrics."""
     registry = CollectorRegistry()
     ProcessCollector(registry=registry)
     return registry
 
 
 def rendered(registry: CollectorRegistry, accept: str) -> tuple[bytes, str]:
-    """A scrape and its content type, in the format that the header Accept asks for. Has to be called on the loop."""
+    """Return a scrape's body and content type for an Accept header. Must be called on the event loop."""
     encode, content_type = choose_encoder(accept)
     return encode(registry), content_type

@@ -1,4 +1,4 @@
-"""The plain HTTP port of a service: metrics for Prometheus and pages for probes, which bring no certificate."""
+"""A service's plain HTTP port for Prometheus and Kubernetes probes, which present no client certificate."""
 
 import os
 from collections.abc import Mapping
@@ -31,17 +31,14 @@ class MonitoringServer:
         self._runner = web.AppRunner(application, access_log=None, shutdown_timeout=2.0)
 
     async def start(self, address: Address) -> int:
-        """Listen; the port.
-
-        Raises `AddressError` when the address cannot be used.
-        """
+        """Start listening and return the port. Raises `AddressError` if the address cannot be bound."""
         await self._runner.setup()
         try:
             await self._site(address).start()
         except OSError as error:
             reason = os.strerror(error.errno) if error.errno and error.errno > 0 else str(error.strerror)
             raise AddressError(
-                f"cannot listen on {address} for metrics and probes: {reason}; give another, or end what holds it"
+                f"cannot listen on {address} for metrics and probes: {reason}; free the port or choose another"
             ) from error
         return int(self._runner.addresses[0][1])
 
@@ -51,20 +48,20 @@ class MonitoringServer:
         return web.TCPSite(self._runner, address.host, address.port)
 
     async def stop(self) -> None:
-        """Stop listening; requests in progress have two seconds."""
+        """Stop listening. Requests in progress get two seconds to finish."""
         await self._runner.cleanup()
 
     async def metrics(self, request: web.Request) -> web.Response:
-        """One moment's figures."""
+        """Serve the Prometheus metrics."""
         body, content_type = rendered(self._registry, request.headers.get("Accept", ""))
         return web.Response(body=body, headers={"Content-Type": content_type})
 
     async def healthz(self, request: web.Request) -> web.Response:
-        """The event loop turns; nothing else is asked, for a restart would mend nothing else."""
+        """Report that the event loop is responsive. A restart would fix nothing else, so nothing else is checked."""
         return web.Response(text="ok\n")
 
     async def readyz(self, request: web.Request) -> web.Response:
-        """200 when requests are taken, else 503; what is degraded is told and changes nothing."""
+        """Return 200 if the service is ready, or else 503. Degradations are listed but do not affect the status."""
         content = {
             "service": self._state.name,
             "ready": self._state.ready,

@@ -1,21 +1,21 @@
-"""Pieces of protobuf's encoding, for large messages most of whose octets are there already.
+"""Low-level protobuf encoding, for building large messages from parts that are already serialized.
 
-A serialised message may be put together from the octets of its fields in any order, and what is serialised by the
-generated classes may follow: their parsers merge it all.
+This avoids the parsing and copying that the generated classes would need. Protobuf parsers merge fields in any order,
+so the output can be concatenated with that of the generated classes.
 """
 
 from collections.abc import Iterable
 from functools import lru_cache
 
 VARINT, LENGTH_DELIMITED = 0, 2
-"""Wire types: a number, and so many octets."""
+"""Protobuf wire types."""
 
 _LAST = [bytes((low,)) for low in range(0x80)]
 _MORE = [bytes((low | 0x80,)) for low in range(0x80)]
 
 
 def varint(number: int) -> bytes:
-    """A number that is not below 0."""
+    """Encode a non-negative integer."""
     encoded = bytearray()
     while number > 0x7F:
         encoded.append(number & 0x7F | 0x80)
@@ -25,7 +25,7 @@ def varint(number: int) -> bytes:
 
 
 def varints(first: int, count: int, before: bytes = b"") -> list[bytes]:
-    """Consecutive numbers, each behind the octets `before`."""
+    """Encode `count` consecutive integers, each prefixed with `before`."""
     found: list[bytes] = []
     number, stop = first, first + count
     while number < stop:
@@ -41,18 +41,18 @@ def varints(first: int, count: int, before: bytes = b"") -> list[bytes]:
 
 
 def tag(field: int, wire_type: int) -> bytes:
-    """What the field of that number begins with."""
+    """Encode a field's tag."""
     return varint(field << 3 | wire_type)
 
 
 @lru_cache(maxsize=8192)
 def opening(field: int, length: int) -> bytes:
-    """What stands before the octets of a field that has so many."""
+    """Encode the tag and length that precede a length-delimited field."""
     return tag(field, LENGTH_DELIMITED) + varint(length)
 
 
 def repeated(field: int, contents: list[bytes]) -> bytes:
-    """A field that comes once for each of these."""
+    """Encode a repeated length-delimited field."""
     pieces = [b""] * (2 * len(contents))
     pieces[::2] = openings(field, map(len, contents))
     pieces[1::2] = contents
@@ -60,5 +60,5 @@ def repeated(field: int, contents: list[bytes]) -> bytes:
 
 
 def openings(field: int, lengths: Iterable[int]) -> list[bytes]:
-    """What stands before the octets of each of some fields of that number."""
+    """Encode the tag and length for each element of a repeated field."""
     return [opening(field, length) for length in lengths]

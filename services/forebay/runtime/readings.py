@@ -1,4 +1,4 @@
-"""What came of a resource, from how it was read."""
+"""Converts a parsed manifest to its `ResourceResult`."""
 
 from collections.abc import Sequence
 
@@ -8,7 +8,7 @@ from forebay.runtime.revisions import ResourceResult
 
 
 def result_of(reading: Reading, faults: Sequence[FieldViolation]) -> ResourceResult:
-    """The result of one resource, with what is wrong with it."""
+    """Build the result for a manifest and its violations."""
     return ResourceResult(
         kind=reading.kind,
         namespace=reading.namespace,

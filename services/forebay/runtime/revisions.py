@@ -1,4 +1,4 @@
-"""Which configuration is in force and what came of it."""
+"""The applied configuration revision and the result for each of its resources."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
@@ -7,18 +7,18 @@ from forebay.runtime.errors import FieldViolation
 
 
 class ResourceResult(NamedTuple):
-    """What came of one resource of a configuration."""
+    """The result of applying one resource."""
 
     kind: str
     namespace: str
     name: str
     uid: str = ""
     generation: int = 0
-    """The `metadata.generation` that this result is about."""
+    """The `metadata.generation` that this result refers to."""
     violations: tuple[FieldViolation, ...] = ()
-    """Why it is not in effect. Empty: it is."""
+    """The reasons that the resource was not applied; empty if it was."""
     warnings: tuple[str, ...] = ()
-    """What was left aside, such as fields that this version does not know."""
+    """Ignored content, such as fields that this version does not know."""
 
     @property
     def identity(self) -> tuple[str, str, str]:
@@ -35,24 +35,24 @@ class ResourceResult(NamedTuple):
 
     @property
     def applied(self) -> bool:
-        """Whether this generation is in effect; if not, the last good one is kept."""
+        """Whether this generation is in effect. If not, the last valid one stays in effect."""
         return not self.violations
 
 
 class Revisions:
-    """The revision in force and its results."""
+    """The applied revision and its results."""
 
     def __init__(self) -> None:
         self.current = 0
-        """0 before the first."""
+        """0 until a configuration is applied."""
         self.results: tuple[ResourceResult, ...] = ()
 
     def is_newer(self, revision: int) -> bool:
-        """Whether a revision is to be applied; lower ones come from a sender that was overtaken."""
+        """Return whether a revision should be applied. Older ones come from a delayed sender."""
         return revision > self.current
 
     def applied(self, revision: int, results: Sequence[ResourceResult]) -> None:
-        """A revision came into force."""
+        """Record that a revision was applied."""
         self.current, self.results = revision, tuple(results)
 
 

@@ -1,4 +1,4 @@
-"""Figures of gRPC calls for Prometheus."""
+"""Prometheus metrics for gRPC calls."""
 
 import time
 from collections.abc import Iterator
@@ -15,17 +15,17 @@ CODES = {code.value[0]: code.name for code in StatusCode}
 
 
 class RpcMetrics:
-    """Calls by method and status code, their seconds, and those in progress.
+    """Counts calls by method and status code, and tracks their duration and concurrency.
 
-    Only methods that exist are counted, so callers cannot invent label values.
+    Only existing methods are counted, so callers cannot create arbitrary label values.
     """
 
     def __init__(self, registry: CollectorRegistry) -> None:
-        self._calls = Counter("forebay_grpc_calls", "Calls that have ended.", ["method", "code"], registry=registry)
+        self._calls = Counter("forebay_grpc_calls", "Completed gRPC calls.", ["method", "code"], registry=registry)
         self._seconds = Histogram(
-            "forebay_grpc_call_seconds", "Duration of calls.", ["method"], registry=registry, buckets=BUCKETS
+            "forebay_grpc_call_seconds", "Duration of gRPC calls.", ["method"], registry=registry, buckets=BUCKETS
         )
-        self._open = Gauge("forebay_grpc_open_calls", "Calls in progress.", ["method"], registry=registry)
+        self._open = Gauge("forebay_grpc_open_calls", "gRPC calls in progress.", ["method"], registry=registry)
 
     @contextmanager
     def call(self, method: str, context: Context) -> Iterator[None]:
@@ -46,7 +46,7 @@ class RpcMetrics:
 
 
 def status_name(context: Context) -> str:
-    """The name of the status that a call ends with. grpc.aio keeps it as a code, as its number, or not at all."""
+    """Return the name of a call's status code, which grpc.aio stores as an enum, an integer or None."""
     code = context.code()
     if isinstance(code, StatusCode):
         return code.name

@@ -1,4 +1,4 @@
-"""A text that no log, error or traceback may show."""
+"""A string wrapper that keeps secrets out of logs, errors and tracebacks."""
 
 from hmac import compare_digest
 
@@ -6,9 +6,9 @@ MASK = "***"
 
 
 class Secret:
-    """Holds a secret text. It shows as `***` wherever it is printed, formatted or logged.
+    """A secret string that appears as `***` when printed, formatted or logged.
 
-    It is no `str` on purpose: joining, encoding or dumping a subclass would show it.
+    It deliberately does not subclass `str`, because joining, encoding or serializing a subclass would reveal it.
     """
 
     __slots__ = ("_text",)
@@ -17,7 +17,7 @@ class Secret:
         self._text = text
 
     def reveal(self) -> str:
-        """The text itself, for the one place that sends it."""
+        """Return the secret value."""
         return self._text
 
     def __str__(self) -> str:
@@ -36,4 +36,4 @@ class Secret:
         return bool(self._text)
 
     def __reduce__(self) -> str:
-        raise TypeError("a Secret is not pickled: send what reveal() gives over a safe channel")
+        raise TypeError("a Secret cannot be pickled: send the result of reveal() over a secure channel")

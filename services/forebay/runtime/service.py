@@ -1,4 +1,4 @@
-"""What a service is to the runtime that hosts it."""
+"""The interface that a service implements to be run by a `Host`."""
 
 from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
@@ -17,76 +17,75 @@ from forebay.runtime.tasks import Supervisor
 
 
 class Degradation(NamedTuple):
-    """Something that a service does without for now. It stays ready."""
+    """A problem that reduces a service's function but does not affect its readiness."""
 
     reason: str
-    """One word for programs, as `SpillUnavailable`."""
+    """Machine-readable cause, e.g. `SpillUnavailable`."""
     message: str
-    """What happened, what it means, and the next step."""
+    """The problem, its effect and the remedy."""
     kind: str = ""
-    """Kind of the resource that it is about, as `Spill`; empty: the service itself."""
+    """Kind of the affected resource, e.g. `Spill`; empty for the service itself."""
     name: str = ""
-    """Name of that resource, in the namespace of the service."""
+    """Name of that resource, in the service's namespace."""
 
 
 class Service(Protocol):
-    """One of Forebay's services. Everything is called on the event loop.
+    """A Forebay service. All methods are called on the event loop.
 
-    A host calls `register`, `start`, `apply` with the first configuration, and then says that the service is ready;
-    `apply` again with each newer configuration; in the end `quiesce` and `drain`. Methods with a body here may be left
-    out by those that derive from this class.
+    The host calls `register`, `start` and `apply`, and then reports readiness. It calls `apply` again for each newer
+    configuration, and `quiesce` and `drain` at shutdown. Subclasses may omit the methods that have a default here.
     """
 
     name: str
-    """As in `forebay serve NAME`."""
+    """The NAME in `forebay serve NAME`."""
     watched: Collection[str] = ()
-    """Methods that the operator calls to tell how the service is, as `package.Service/Method`."""
+    """Methods that the operator calls to read the service's status, as `package.Service/Method`."""
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
-        """Add the servicers; the full names of their services, for health and reflection.
+        """Add the servicers, and return the full names of their gRPC services for health checks and reflection.
 
-        Their methods are not called before the service is ready.
+        Their methods are not called until the service is ready.
         """
         ...
 
     async def start(self, tasks: Supervisor) -> None:
-        """Recover what is on disk and start to work; long-lived tasks belong to `tasks`.
+        """Recover state from disk and start working. Spawn long-lived tasks in `tasks`.
 
-        Waiting for Redis or a peer is not part of it: what is away is a degradation.
+        Do not wait for Redis or a peer: report an unavailable dependency as a degradation.
         """
         ...
 
     async def apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
-        """Make a configuration the one in force, touching only what differs; a result for each resource, in order.
+        """Apply a configuration, changing only what differs, and return one result per resource, in order.
 
-        What is wrong with one resource stands in its result and leaves the others alone.
+        An invalid resource is reported in its result and does not affect the others.
         """
         ...
 
     async def drain(self) -> None:
-        """Finish or hand back what is in flight and flush it; called when no gRPC call is left.
+        """Finish or hand back in-flight work, and flush it. Called after all gRPC calls have ended.
 
-        Called also when `start` has failed or was cut short.
+        It is also called if `start` failed or was interrupted.
         """
         ...
 
     def quiesce(self) -> None:
-        """Draining begins: take nothing new, and let long streams end, with UNAVAILABLE where work is left."""
+        """Begin shutting down: refuse new work, and end long streams, with UNAVAILABLE if they have work left."""
 
     def collect(self) -> Iterable[Metric]:
-        """The service's metrics, all of this moment."""
+        """Return a consistent snapshot of the service's metrics."""
         return ()
 
     def degradations(self) -> Sequence[Degradation]:
-        """What the service does without now."""
+        """Return the current degradations."""
         return ()
 
     def access(self) -> Sequence[AccessRule]:
-        """Who may call what; no rules: every certificate of our authority."""
+        """Return the access rules. An empty list allows every certificate from our CA."""
         return ()
 
     def pages(self) -> Mapping[str, Handler]:
-        """More pages of the HTTP port by path, for GET."""
+        """Return additional GET handlers for the HTTP port, by path."""
         return {}
 
 

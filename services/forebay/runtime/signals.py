@@ -1,4 +1,4 @@
-"""Signals of a process: SIGTERM and SIGINT end it, SIGHUP reads its configuration again."""
+"""Handles process signals: SIGTERM and SIGINT stop the services, and SIGHUP reloads the configuration."""
 
 import asyncio
 import signal
@@ -14,9 +14,9 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class Signals:
-    """Turns signals into events of the running loop for as long as it is entered.
+    """An async context manager that turns signals into events on the running loop.
 
-    Without this, SIGTERM would end the process with no `finally` run.
+    Without it, SIGTERM would end the process without running `finally` blocks.
     """
 
     def __init__(self, reload: Reload | None = None) -> None:
@@ -49,7 +49,7 @@ class Signals:
         self.stop.set()
 
     async def _reload_upon_hangup(self) -> None:
-        """Reload once for any number of signals that came meanwhile; a failure leaves all as it was."""
+        """Reload on SIGHUP, coalescing repeated signals. A failed reload changes nothing."""
         while True:
             await self._hangup.wait()
             self._hangup.clear()
@@ -59,4 +59,4 @@ class Signals:
             try:
                 await self._reload()
             except Exception:
-                log.exception("configuration not read again, the last one stays")
+                log.exception("reload failed; keeping the previous configuration")

@@ -1,4 +1,4 @@
-"""How far a service is in its life, and what it does without."""
+"""A service's lifecycle phase, readiness and degradations."""
 
 from enum import Enum
 
@@ -8,7 +8,7 @@ from forebay.runtime.service import Degradation, ResourceService, Service
 
 
 class Phase(Enum):
-    """Where in its life a service is."""
+    """The lifecycle phase of a service."""
 
     STARTING = "starting"
     READY = "ready"
@@ -16,7 +16,7 @@ class Phase(Enum):
 
 
 class ServiceState:
-    """What probes, GetStatus and metrics say of one service."""
+    """The state that probes, GetStatus and metrics report for one service."""
 
     def __init__(self, service: Service, folder: CertificateDirectory | None) -> None:
         self.name = service.name
@@ -26,21 +26,20 @@ class ServiceState:
 
     @property
     def ready(self) -> bool:
-        """Whether the service takes requests. What it depends on does not count."""
+        """Whether the service accepts requests. The health of its dependencies is not considered."""
         service = self._service
         return self.phase is Phase.READY and (not isinstance(service, ResourceService) or service.ready())
 
     def degradations(self) -> list[Degradation]:
-        """What the service, or its certificates, do without now."""
+        """Return the degradations of the service and its certificates."""
         found = list(self._service.degradations())
         if self.folder is not None and self.folder.problem:
-            message = (
-                f"{self.folder.problem}; the last good certificates stay until {self.folder.current.expires:%F %T} UTC"
-            )
+            expires = self.folder.current.expires
+            message = f"{self.folder.problem}; keeping the previous certificates, which expire at {expires:%F %T} UTC"
             found.append(Degradation("CertificatesUnreadable", message))
         return found
 
     def admit(self) -> None:
-        """Raise `UnavailableError` while the service starts. One that drains still takes what reaches it."""
+        """Raise `UnavailableError` while the service is starting. A draining service still accepts calls."""
         if self.phase is Phase.STARTING:
             raise UnavailableError(f"{self.name} is starting", reason="STARTING", retry_after=1.0)

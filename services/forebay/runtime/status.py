@@ -1,4 +1,4 @@
-"""Service errors as google.rpc.Status on the wire (AIP-193), and back into errors for clients."""
+"""Converts between `ServiceError` and google.rpc.Status with error details (AIP-193)."""
 
 from collections.abc import Callable
 from typing import Any
@@ -14,18 +14,18 @@ from forebay.runtime.errors import FieldViolation, Resource, ServiceError, Unava
 DOMAIN = "forebay.dev"
 DETAILS_KEY = "grpc-status-details-bin"
 MESSAGE_LIMIT = 1024
-"""Characters of a message that are sent: gRPC limits a call's metadata to 8 KiB, and details go there too."""
-INTERRUPTED = "the service went away in the midst of the call"
+"""Maximum characters of an error message. gRPC limits metadata, including the details, to 8 KiB."""
+INTERRUPTED = "the service shut down during the call"
 VIOLATIONS_LIMIT = 2048
-"""Octets of field violations that are sent, for the same reason; the message tells how many were left out."""
+"""Maximum bytes of field violations, for the same reason. The message says how many were omitted."""
 
 
 def to_status(error: ServiceError, request_id: str = "") -> status_pb2.Status:
-    """The status of an error: ErrorInfo always, and BadRequest, RetryInfo, ResourceInfo, RequestInfo where they fit."""
-    violations, left_out = bad_request(error)
+    """Convert an error to a status with ErrorInfo, plus BadRequest, RetryInfo, ResourceInfo or RequestInfo."""
+    violations, omitted = bad_request(error)
     message = truncate(error.message)
-    if left_out:
-        message += f" (and {left_out} more fields)"
+    if omitted:
+        message += f" (and {omitted} more fields)"
     status = status_pb2.Status(code=error.code.value[0], message=message)
     status.details.add().Pack(error_details_pb2.ErrorInfo(reason=error.reason, domain=DOMAIN, metadata=error.facts))
     if violations.field_violations:
@@ -43,12 +43,12 @@ def to_status(error: ServiceError, request_id: str = "") -> status_pb2.Status:
 
 
 def truncate(text: str) -> str:
-    """The text, its end replaced by an ellipsis when it is too long to send."""
+    """Shorten a message to `MESSAGE_LIMIT`, ending it with an ellipsis."""
     return text if len(text) <= MESSAGE_LIMIT else text[: MESSAGE_LIMIT - 1] + "…"
 
 
 def bad_request(error: ServiceError) -> tuple[error_details_pb2.BadRequest, int]:
-    """As many field violations as may be sent, and how many are left out."""
+    """Return the field violations that fit in the limit, and the number omitted."""
     detail = error_details_pb2.BadRequest()
     for index, (field, description) in enumerate(error.violations):
         if detail.ByteSize() + len(field) + len(description) > VIOLATIONS_LIMIT:
@@ -58,14 +58,11 @@ def bad_request(error: ServiceError) -> tuple[error_details_pb2.BadRequest, int]
 
 
 def from_rpc_error(call_error: AioRpcError) -> ServiceError:
-    """What a failed call means: the error that the service raised, or one made of the bare code and text.
-
-    Its message is for people: it says what failed, and holds the fields and the delay that came with it.
-    """
+    """Rebuild the `ServiceError` that a service raised, or create one from the bare status code and text."""
     status = details_of(call_error)
     code = call_error.code()
     if code is StatusCode.CANCELLED and not status.message:
-        # Whoever cancels a call gets no error: a server that ends has cut it off, as it may by UNAVAILABLE, too.
+        # A client that cancels sees no RPC error, so CANCELLED means that a stopping server ended the call.
         return UnavailableError(INTERRUPTED)
     message = status.message or call_error.details() or code.value[1]
     error = error_class(code)(message)
@@ -77,7 +74,7 @@ def from_rpc_error(call_error: AioRpcError) -> ServiceError:
 
 
 def describe(call_error: AioRpcError) -> str:
-    """A failed call in one text for people: code, message, fields, delay."""
+    """Format a failed call for display: status code, message, invalid fields and retry delay."""
     error = from_rpc_error(call_error)
     lines = [f"{call_error.code().name}: {error.message}"]
     lines += [f"  {field}: {description}" for field, description in error.violations]
@@ -87,7 +84,7 @@ def describe(call_error: AioRpcError) -> str:
 
 
 def error_class(code: StatusCode) -> type[ServiceError]:
-    """The error that stands for a status code; `ServiceError` itself for a code that no service here answers."""
+    """Return the error class for a status code, or `ServiceError` if there is no specific one."""
     for known in ServiceError.__subclasses__():
         if known.code is code:
             return known
@@ -95,7 +92,7 @@ def error_class(code: StatusCode) -> type[ServiceError]:
 
 
 def details_of(call_error: AioRpcError) -> status_pb2.Status:
-    """The google.rpc.Status in the trailing metadata; an empty one when there is none or it cannot be read."""
+    """Return the google.rpc.Status in the trailing metadata; an empty one if it is missing or corrupt."""
     for key, value in call_error.trailing_metadata() or ():
         if key == DETAILS_KEY and isinstance(value, bytes):
             try:
@@ -106,28 +103,28 @@ def details_of(call_error: AioRpcError) -> status_pb2.Status:
 
 
 def read_error_info(error: ServiceError, detail: any_pb2.Any) -> None:
-    """Take the reason and its facts over."""
+    """Copy the reason and metadata to the error."""
     info = error_details_pb2.ErrorInfo()
     detail.Unpack(info)
     error.reason, error.facts = info.reason, dict(info.metadata)
 
 
 def read_bad_request(error: ServiceError, detail: any_pb2.Any) -> None:
-    """Take the field violations over."""
+    """Copy the field violations to the error."""
     request = error_details_pb2.BadRequest()
     detail.Unpack(request)
     error.violations = tuple(FieldViolation(each.field, each.description) for each in request.field_violations)
 
 
 def read_retry_info(error: ServiceError, detail: any_pb2.Any) -> None:
-    """Take the delay over."""
+    """Copy the retry delay to the error."""
     info = error_details_pb2.RetryInfo()
     detail.Unpack(info)
     error.retry_after = info.retry_delay.ToNanoseconds() / 1e9
 
 
 def read_resource_info(error: ServiceError, detail: any_pb2.Any) -> None:
-    """Take the resource over."""
+    """Copy the resource to the error."""
     info = error_details_pb2.ResourceInfo()
     detail.Unpack(info)
     error.resource = Resource(info.resource_type, info.resource_name)

@@ -1,4 +1,4 @@
-"""The long-lived tasks of a service: named, watched, restarted or fatal, and ended together."""
+"""Supervises a service's background tasks: logs their failures, restarts them, and cancels them at shutdown."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -33,17 +33,20 @@ async def finished(work: Awaitable[T]) -> T:
 
 
 class Supervisor:
-    """Runs tasks until `close`. No exception of theirs is lost: it is logged, and what is fatal ends the service."""
+    """Runs tasks until `close`. Every exception is logged, and a fatal one stops the service."""
 
     def __init__(self, clock: Clock | None = None, random: Random | None = None) -> None:
         self._clock = clock or SystemClock()
-        self._random = random or Random()  # noqa: S311 spreads restarts, guards nothing
+        self._random = random or Random()  # noqa: S311 only used for jitter
         self._tasks: set[asyncio.Task[None]] = set()
         self._crashed = asyncio.Event()
         self._crash: TaskCrashedError | None = None
 
     def spawn(self, name: str, work: Work, restart: BackoffSettings | None = None) -> asyncio.Task[None]:
-        """Run `work()`. When it raises, it is run again after a back-off; without `restart` the service has failed."""
+        """Run `work()` as a task.
+
+        If it raises, restart it with the back-off `restart`; without one, the service fails.
+        """
         run = self._run_once(name, work) if restart is None else self._run_with_restart(name, work, restart)
         task = asyncio.get_running_loop().create_task(run, name=name)
         self._tasks.add(task)
@@ -56,7 +59,9 @@ class Supervisor:
         except Exception as error:
             log.exception("task crashed", task=name)
             if self._crash is None:
-                self._crash = TaskCrashedError(f"task {name} crashed by {type(error).__name__}; the log tells more")
+                self._crash = TaskCrashedError(
+                    f"task {name} crashed with {type(error).__name__}; see the log for details"
+                )
                 self._crash.__cause__ = error
             self._crashed.set()
 
@@ -68,24 +73,22 @@ class Supervisor:
                 return await work()
             except Exception as error:
                 if is_cancelled():
-                    log.exception("task crashed while it was ended", task=name)
+                    log.exception("task crashed during cancellation", task=name)
                     raise asyncio.CancelledError from error
                 if self._clock.monotonic() - started > restart.longest:
                     backoff.reset()
                 delay = backoff.fail()
-                log.exception(
-                    "task crashed, is run again", task=name, seconds=round(delay, 3), failures=backoff.failures
-                )
+                log.exception("task crashed; restarting", task=name, seconds=round(delay, 3), failures=backoff.failures)
             await self._clock.sleep(delay)
 
     async def crashed(self) -> TaskCrashedError:
-        """Wait until a task that the service cannot do without has crashed; the first such crash."""
+        """Wait until a task without `restart` crashes, and return the error for the first such crash."""
         await self._crashed.wait()
         assert self._crash is not None  # noqa: S101 set before the event
         return self._crash
 
     async def close(self) -> None:
-        """Cancel what still runs and wait until all of it has ended; tasks may spawn no others meanwhile."""
+        """Cancel all tasks and wait for them. They must not spawn new tasks in the meantime."""
         tasks = list(self._tasks)
         for task in tasks:
             task.cancel()

@@ -1,4 +1,4 @@
-"""Mutual TLS for gRPC servers and clients."""
+"""Builds mutual TLS credentials for gRPC servers and clients."""
 
 import grpc
 
@@ -6,9 +6,9 @@ from forebay.runtime.certificates import CertificateDirectory, Certificates
 
 
 def server_credentials(directory: CertificateDirectory) -> grpc.ServerCredentials:
-    """Credentials that ask each client for a certificate, and follow the folder without a restart.
+    """Return credentials that require client certificates and pick up renewed files without a restart.
 
-    grpc asks at every handshake, from threads of its own.
+    gRPC checks for new files at every handshake, from its own threads.
     """
 
     def renewed() -> grpc.ServerCertificateConfiguration | None:
@@ -22,10 +22,10 @@ def server_credentials(directory: CertificateDirectory) -> grpc.ServerCredential
 
 
 def server_configuration(certificates: Certificates) -> grpc.ServerCertificateConfiguration:
-    """Certificates in the form that grpc's servers take."""
+    """Convert certificates to a gRPC server configuration."""
     return grpc.ssl_server_certificate_configuration([(certificates.key, certificates.chain)], certificates.authorities)
 
 
 def channel_credentials(certificates: Certificates) -> grpc.ChannelCredentials:
-    """Certificates in the form that grpc's clients take."""
+    """Convert certificates to gRPC client credentials."""
     return grpc.ssl_channel_credentials(certificates.authorities, certificates.key, certificates.chain)

@@ -1,4 +1,4 @@
-"""OpenTelemetry traces of calls: off unless an endpoint is given, and installed by the extra `tracing`."""
+"""Optional OpenTelemetry tracing of gRPC calls. It needs an endpoint and the `tracing` extra."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
@@ -16,22 +16,22 @@ if TYPE_CHECKING:
 
 
 class Tracing:
-    """No traces."""
+    """The no-op implementation, used when tracing is off."""
 
     def call(self, method: str, context: Context) -> AbstractContextManager[None]:
-        """The span of one call that is served."""
+        """Return a context manager for the span of one incoming call."""
         return nullcontext()
 
     def client_interceptors(self) -> Sequence[grpc.aio.ClientInterceptor]:
-        """What makes calls of a channel carry the current trace on."""
+        """Return interceptors that propagate the current trace to outgoing calls."""
         return ()
 
     def close(self) -> None:
-        """Send what was not sent yet. Blocks for some seconds at worst."""
+        """Flush pending spans. May block for several seconds."""
 
 
 class OtelTracing(Tracing):
-    """Spans given to an OpenTelemetry provider. Health checks have none."""
+    """Records spans with an OpenTelemetry provider. Health checks are not traced."""
 
     def __init__(self, provider: "TracerProvider") -> None:
         self._provider = provider
@@ -66,20 +66,22 @@ class OtelTracing(Tracing):
 
 
 def make_tracing(endpoint: str, service: str) -> Tracing:
-    """Traces of a service for the OTLP collector at an endpoint, such as `http://collector:4317`; empty: none.
+    """Create the tracing for an OTLP endpoint such as `http://collector:4317`. An empty endpoint disables it.
 
-    Raises `TracingUnavailableError` when the extra is not installed.
+    Raises `TracingUnavailableError` if the `tracing` extra is not installed.
     """
     if not endpoint:
         return Tracing()
     try:
         return OtelTracing(otlp_provider(endpoint, service))
     except ImportError as error:
-        raise TracingUnavailableError(f"traces for {endpoint} need OpenTelemetry. {install_hint('tracing')}") from error
+        raise TracingUnavailableError(
+            f"sending traces to {endpoint} requires OpenTelemetry. {install_hint('tracing')}"
+        ) from error
 
 
 def otlp_provider(endpoint: str, service: str) -> "TracerProvider":
-    """A provider that sends spans in batches from a thread of its own."""
+    """Create a provider that exports spans in batches from a background thread."""
     from opentelemetry.exporter.otlp.proto.grpc.trace_exporter import OTLPSpanExporter
     from opentelemetry.sdk.resources import Resource
     from opentelemetry.sdk.trace import TracerProvider

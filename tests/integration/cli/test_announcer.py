@@ -101,7 +101,7 @@ async def test_up_runs_the_example(example):
         assert (swarm["info_hash"], swarm["complete"], swarm["incomplete"]) == (HASH, 1, 1)
         # Nobody listens on the ports of the trackers.
         await example.becomes({"over-http": "disabled", "over-udp": "disabled"})
-        assert "no connection" in (await example.announcer("forwarders")).out
+        assert "connection failed" in (await example.announcer("forwarders")).out
         queue = await example.json("queue")
         assert (queue["capacity"], queue["swarms"], queue["peers"]) == (10_000, 1, 2)
     assert running.process.returncode == 0
@@ -147,8 +147,8 @@ async def test_what_is_refused_or_wrong_fails(example):
         await running.logged("ready")
         refused = await example.announcer("announce", HASH, status=1)
         assert "the announce was refused: this torrent is not tracked here" in refused.err
-        assert "no 40 hexadecimal digits" in (await example.announcer("scrape", "abc", status=2)).err
-        assert "there is no forwarder" in (await example.announcer("forwarders", "--enable", "none", status=1)).err
+        assert "exactly 40 hexadecimal digits" in (await example.announcer("scrape", "abc", status=2)).err
+        assert "forwarder 'none' not found" in (await example.announcer("forwarders", "--enable", "none", status=1)).err
     assert (await example.announcer("queue", status=3)).out == ""
 
 

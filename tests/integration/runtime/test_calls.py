@@ -87,7 +87,7 @@ async def test_a_call_without_a_deadline_gets_the_default(service):
         with pytest.raises(AioRpcError) as caught:
             await client.unary()(b"sleep")
         assert caught.value.code() is grpc.StatusCode.DEADLINE_EXCEEDED
-        assert "not done within 0.1 s" in caught.value.details()
+        assert "did not finish within 0.1 s" in caught.value.details()
         assert service.events[-1] == "woken"
 
 

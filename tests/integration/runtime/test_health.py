@@ -105,7 +105,7 @@ async def test_a_drain_without_end_is_cut_off(service):
     service.drain = endless
     host = Host(service, HostSettings(drain=DrainSettings(total=0.2)))
     await host.start()
-    with pytest.raises(DrainTimeoutError, match=r"echo was not drained within 0\.2 s"):
+    with pytest.raises(DrainTimeoutError, match=r"echo did not shut down within 0\.2 s"):
         await host.stop()
 
 

@@ -144,7 +144,9 @@ async def test_a_broken_api_is_an_error_and_no_answer(server, lease):
 
 async def test_missing_rights_are_named(server, lease):
     server.forbidden = True
-    with pytest.raises(LeaseError, match="answered 403 leases is forbidden; the service account needs get, create"):
+    with pytest.raises(
+        LeaseError, match="returned 403 leases is forbidden; the service account needs permission to get"
+    ):
         await lease().take("pod-1", 15)
 
 

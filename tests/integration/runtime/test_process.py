@@ -132,4 +132,4 @@ async def test_a_crashed_task_ends_the_process_with_an_error():
         assert await program.process.wait() == 1
         program.reader = asyncio.create_task(asyncio.sleep(0))
     assert '"event": "drained"' in text
-    assert "TaskCrashedError: task poller crashed by ValueError" in text
+    assert "TaskCrashedError: task poller crashed with ValueError" in text

@@ -26,7 +26,7 @@ def test_a_list_has_an_info_hash_a_line():
     "word", ["abc", "g" * 40, "61" * 21, "é" * 40, "61 " * 13 + "6", "6" * 39, "٣" * 40], ids=lambda word: word[:4]
 )
 def test_what_is_no_info_hash_is_told_with_its_line(word):
-    with pytest.raises(AccessListError, match=r"line 2: .* is no info hash; give 40 hexadecimal digits"):
+    with pytest.raises(AccessListError, match=r"line 2: invalid info hash .*: must be 40 hexadecimal digits"):
         read_info_hashes(f"{LISTED.hex()}\n{word}\n")
 
 

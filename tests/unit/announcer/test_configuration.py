@@ -100,7 +100,7 @@ def test_the_url_of_its_spill_comes_from_a_secret():
 def test_a_spill_that_cannot_be_used_is_a_fault_of_its_own():
     selection = selected(spill(**FROM_SECRET), announcer(**WITH_SPILL), forwarder("a"))
     assert (selection.url, names(selection.forwarders)) == ("", ["a"])
-    problem = "there is no key url in a Secret redis: add it"
+    problem = "key url not found in Secret redis: create the Secret or add the key"
     assert faults(selection.results) == {("Spill", "main"): [("spec.urlFrom.secretRef", problem)]}
 
 

@@ -40,19 +40,19 @@ def test_every_event(event):
 
 def test_only_who_has_stopped_needs_no_port():
     assert read_announce(told(port=0, event=pb.EVENT_STOPPED), CALLER).port == 0
-    with pytest.raises(RequestError, match="port 0 is none"):
+    with pytest.raises(RequestError, match="invalid port 0"):
         read_announce(told(port=0), CALLER)
 
 
 @pytest.mark.parametrize(
     ("fields", "problem"),
     [
-        ({"info_hash": b"x"}, "info_hash has 1 octets; give 20"),
-        ({"peer_id": bytes(21)}, "peer_id has 21 octets; give 20"),
-        ({"key": bytes(33)}, "key has 33 octets; give at most 32"),
-        ({"event": 7}, "event 7 is unknown"),
-        ({"port": 65536}, "port 65536 is none; give 1 to 65535"),
-        ({"ip": "é.example"}, r"ip '\\xe9.example' is no address"),
+        ({"info_hash": b"x"}, "info_hash must be 20 bytes, not 1"),
+        ({"peer_id": bytes(21)}, "peer_id must be 20 bytes, not 21"),
+        ({"key": bytes(33)}, "key must be at most 32 bytes, not 33"),
+        ({"event": 7}, "unknown event 7"),
+        ({"port": 65536}, "invalid port 65536: must be between 1 and 65535"),
+        ({"ip": "é.example"}, r"invalid ip '\\xe9.example': must be an IPv4 or IPv6 address"),
     ],
     ids=["info hash", "peer id", "key", "event", "port", "ip"],
 )

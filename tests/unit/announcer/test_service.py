@@ -23,7 +23,7 @@ async def test_disabled_forwarders_with_their_reasons_and_suspended_ones_not(mak
     tracker = make_tracker(spec("one"), spec("two"))
     tracker.dispatcher.forwarders.get("one").disable(Cause.REJECTED, "HTTP 404")
     tracker.dispatcher.forwarders.get("two").suspend(9999.0, Cause.TOO_MANY_REQUESTS, "HTTP 429")
-    message = "it gets no announces (HTTP 404): mend it, then enable it or change its spec"
+    message = "the forwarder is disabled (HTTP 404): fix the cause, then enable it or change its spec"
     assert found(tracker) == [("ForwarderDisabled", "Forwarder", "one", message)]
 
 
@@ -35,14 +35,14 @@ async def test_a_spill_that_is_away(make_tracker):
     ((reason, *_, message),) = found(tracker, spillRef={"name": "main"})
     assert (reason, message) == (
         "SpillUnavailable",
-        "jobs cannot be kept in Redis (refused); a restart would forget those that wait",
+        "cannot store jobs in Redis (refused); a restart would lose pending jobs",
     )
 
 
 async def test_a_port_that_is_taken(make_tracker):
     tracker = make_tracker()
-    tracker.listeners.problems = {"http": "cannot listen on [::]:80; free it, or choose another"}
-    message = "cannot listen on [::]:80; free it, or choose another; it is tried again by itself"
+    tracker.listeners.problems = {"http": "cannot listen on [::]:80; free the port or choose another"}
+    message = "cannot listen on [::]:80; free the port or choose another (retrying automatically)"
     assert found(tracker) == [("NotListening", "", "", message)]
 
 
@@ -50,6 +50,6 @@ async def test_a_disk_that_cannot_be_written(make_tracker):
     tracker = make_tracker()
     tracker.blocked.problem, tracker.swarms.problem = "no room for forwarders", "no room for swarms"
     assert [(reason, message) for reason, *_, message in found(tracker)] == [
-        ("SnapshotFailed", "no room for forwarders; a restart would try them again"),
-        ("SnapshotFailed", "no room for swarms; a restart would forget peers"),
+        ("SnapshotFailed", "no room for forwarders; a restart would enable them again"),
+        ("SnapshotFailed", "no room for swarms; a restart would lose peers"),
     ]

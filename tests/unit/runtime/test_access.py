@@ -56,7 +56,7 @@ def test_without_rules_every_certificate_is_good():
 
 
 def test_a_certificate_that_names_nobody_is_not():
-    with pytest.raises(UnauthenticatedError, match="names nobody"):
+    with pytest.raises(UnauthenticatedError, match="has no identity"):
         Authorizer(tuple).check(secure(), PAUSE)
 
 

@@ -41,7 +41,7 @@ async def test_a_small_one_does_not_overtake_a_large_one():
 
 
 async def test_what_can_never_fit_is_refused():
-    with pytest.raises(ResourceExhaustedError, match="11 octets at once are more than the limit of 10"):
+    with pytest.raises(ResourceExhaustedError, match="11 bytes exceeds the limit of 10"):
         await ByteBudget(10).acquire(11)
 
 

@@ -44,7 +44,7 @@ def test_half_replaced_files_are_read_again_until_they_fit(folder):
     old = certificates.current
     mount(folder, {"tls.crt": chain, "tls.key": old.key, "ca.crt": AUTHORITY.pem})
     assert not certificates.refresh()
-    assert "tls.key is not the key of tls.crt" in certificates.problem
+    assert "tls.key does not match tls.crt" in certificates.problem
     mount(folder, {"tls.crt": chain, "tls.key": key, "ca.crt": AUTHORITY.pem})
     assert certificates.refresh()
     assert certificates.problem == ""
@@ -54,7 +54,7 @@ def test_half_replaced_files_are_read_again_until_they_fit(folder):
 @pytest.mark.parametrize("name", ["tls.crt", "tls.key", "ca.crt"])
 def test_a_file_that_is_no_pem_is_refused(folder, name):
     (folder / "..data" / name).write_bytes(b"hello")
-    with pytest.raises(CertificateError, match="a file is no PEM"):
+    with pytest.raises(CertificateError, match="invalid PEM file"):
         CertificateDirectory(folder)
 
 

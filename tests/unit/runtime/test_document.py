@@ -42,17 +42,17 @@ def test_the_same_content_gives_the_same_octets():
 @pytest.mark.parametrize(
     ("data", "field"),
     [
-        pytest.param(b"", "document is cut short", id="empty"),
-        pytest.param(b"plain", "document is not compressed", id="not-zlib"),
-        pytest.param(packed({})[:-2], "document is cut short", id="truncated"),
-        pytest.param(packed({}) + b"x", "document is cut short, or has more", id="trailing"),
+        pytest.param(b"", "document is truncated", id="empty"),
+        pytest.param(b"plain", "document is not zlib-compressed", id="not-zlib"),
+        pytest.param(packed({})[:-2], "document is truncated", id="truncated"),
+        pytest.param(packed({}) + b"x", "document is truncated or has trailing data", id="trailing"),
         pytest.param(zlib.compress(b"{"), "document is not JSON", id="not-json"),
         pytest.param(zlib.compress(b"[" * 100_000), "document is not JSON", id="nested-without-end"),
-        pytest.param(packed([]), "document has to be a JSON object", id="no-object"),
-        pytest.param(packed({"manifests": {}}), r"document.manifests has", id="manifests-no-list"),
-        pytest.param(packed({"manifests": [1]}), r"document.manifests has", id="manifest-no-object"),
-        pytest.param(packed({"secrets": []}), r"document.secrets has", id="secrets-no-object"),
-        pytest.param(packed({"secrets": {"a/b": 1}}), r"document.secrets\[a/b\] has", id="secret-no-object"),
+        pytest.param(packed([]), "document must be a JSON object", id="no-object"),
+        pytest.param(packed({"manifests": {}}), r"document.manifests must", id="manifests-no-list"),
+        pytest.param(packed({"manifests": [1]}), r"document.manifests must", id="manifest-no-object"),
+        pytest.param(packed({"secrets": []}), r"document.secrets must", id="secrets-no-object"),
+        pytest.param(packed({"secrets": {"a/b": 1}}), r"document.secrets\[a/b\] must", id="secret-no-object"),
         pytest.param(packed({"secrets": {"a/b": {"k": "!"}}}), r"secrets\[a/b\].k has", id="no-base64"),
         pytest.param(packed({"secrets": {"a/b": {"k": "/w=="}}}), r"secrets\[a/b\].k has", id="no-utf-8"),
     ],
@@ -65,13 +65,13 @@ def test_what_cannot_be_read_is_named(data, field):
 
 
 def test_revisions_begin_at_1():
-    with pytest.raises(InvalidArgumentError, match="begin at 1"):
+    with pytest.raises(InvalidArgumentError, match="at least 1"):
         documents.decode(0, packed({}))
 
 
 def test_a_small_document_cannot_fill_the_memory():
     bomb = zlib.compress(b" " * (documents.INFLATED_LIMIT + 1))
-    with pytest.raises(InvalidArgumentError, match="larger than"):
+    with pytest.raises(InvalidArgumentError, match="exceeds"):
         documents.decode(1, bomb)
 
 
@@ -91,7 +91,7 @@ def test_printing_a_document_shows_no_secret():
 @pytest.mark.parametrize("octets", [15, 65])
 def test_a_key_that_is_too_short_or_too_long_is_told_with_its_field(octets):
     document = ConfigDocument(1, secrets={"ns/keys": {"key": Secret("x" * octets)}})
-    with pytest.raises(FieldError, match=f"the value has {octets} octets; give 16 to 64") as refused:
+    with pytest.raises(FieldError, match=f"the key must be 16 to 64 bytes, not {octets}") as refused:
         document.referenced_key("ns", "keys", "key", "spec.key")
     assert refused.value.violation.field == "spec.key"
 

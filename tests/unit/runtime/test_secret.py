@@ -35,7 +35,7 @@ def test_equality_is_of_the_texts():
 
 
 def test_it_is_not_pickled():
-    with pytest.raises(TypeError, match="not pickled"):
+    with pytest.raises(TypeError, match="cannot be pickled"):
         pickle.dumps(SECRET)
 
 

@@ -50,7 +50,7 @@ def test_an_error_without_text_says_what_its_code_means():
 def test_a_call_that_a_server_ended_with_itself_is_as_one_that_did_not_reach_it():
     back = from_rpc_error(AioRpcError(grpc.StatusCode.CANCELLED, Metadata(), Metadata(), "CANCELLED"))
     assert isinstance(back, errors.UnavailableError)
-    assert back.message == "the service went away in the midst of the call"
+    assert back.message == "the service shut down during the call"
 
 
 def test_garbled_details_are_left_aside():

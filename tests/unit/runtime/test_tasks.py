@@ -18,7 +18,7 @@ async def test_a_crash_without_restart_fails_the_service():
     tasks.spawn("poller", boom)
     crash = await tasks.crashed()
     assert isinstance(crash, TaskCrashedError)
-    assert "poller crashed by ValueError" in str(crash)
+    assert "poller crashed with ValueError" in str(crash)
     assert isinstance(crash.__cause__, ValueError)
     await tasks.close()
 

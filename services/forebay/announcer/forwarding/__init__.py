@@ -1,1 +1,1 @@
-"""Announces go on to other trackers: a bounded queue, a schedule of retries, and workers that carry the jobs out."""
+"""Forwards announces to upstream trackers through a bounded job queue, a retry schedule and a worker pool."""

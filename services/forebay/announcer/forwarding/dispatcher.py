@@ -1,7 +1,7 @@
-"""The dispatcher: decides which announces go on to which forwarders, when, and what follows from the answers.
+"""Decides which announces go to which forwarders and when, and handles the results.
 
-It does no I/O and has no clock: `now` is monotonic seconds. Whoever drives it calls `tick` every `TICK` seconds,
-`scale` every second, and lets workers `take` jobs and tell `finish_job`.
+The dispatcher does no I/O and has no clock: `now` is always monotonic seconds. Its driver calls `tick` every `TICK`
+seconds and `scale` every second. Workers call `take` and `finish_job`.
 """
 
 from __future__ import annotations
@@ -31,20 +31,20 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.settings import ForwardingSettings
 
 TICK = 5.0
-"""Seconds from one look at the schedule to the next."""
+"""Seconds between checks of the retry schedule."""
 MAX_JOB_AGE = 3 * 3600.0
-"""Seconds after which a request is not sent again: its client may be long gone, or announces anew."""
+"""Seconds after which a job is discarded: by then its client has left or has announced again."""
 
 
 class Assignment(NamedTuple):
-    """What a worker is given."""
+    """A job handed to a worker, with the forwarder to send it to."""
 
     job: Job
     spec: ForwarderSpec
 
 
 class Dispatcher:
-    """Queue, schedule, limits and forwarders, tied together."""
+    """Coordinates the job queue, the retry schedule, load limits and forwarder states."""
 
     def __init__(self, settings: ForwardingSettings, random: Random, now: float) -> None:
         self.settings = settings
@@ -52,9 +52,9 @@ class Dispatcher:
         self.eligibility = EligibilityTable()
         self.forwarders = ForwarderRegistry(self.eligibility.invalidate)
         self.overflow: Overflow = NoOverflow()
-        """Where jobs wait for which the queue has no room."""
+        """Holds jobs that do not fit in the queue."""
         self.wake: Callable[[], None] = lambda: None
-        """Is called when jobs came into the queue, for workers to look."""
+        """Called after jobs are queued, to wake idle workers."""
         self._scaler = WorkerScaler(settings)
         self._random = random
         self._bucket = _bucket(settings, now)
@@ -66,7 +66,7 @@ class Dispatcher:
         now: float,
         paused: Iterable[ForwarderSpec] = (),
     ) -> None:
-        """Take these from now on. Jobs follow their forwarder by name, and are detached while it is absent."""
+        """Apply new settings. Jobs follow their forwarder by name, and are detached while it is absent."""
         removed = self.forwarders.configure(specs, paused)
         withdrawn = []
         if removed:
@@ -90,17 +90,17 @@ class Dispatcher:
             self.jobs.observer.job_removed(job.pending_key)
 
     def enable(self, name: str) -> bool:
-        """Give announces to a forwarder again that was disabled or suspended; False when there is no such."""
+        """Enable a disabled or suspended forwarder. Returns False if it does not exist."""
         forwarder = self.forwarders.get(name)
         if forwarder is not None:
             forwarder.enable()
         return forwarder is not None
 
     def handle_announce(self, announce: Announce, knows: Callable[[Announce], bool], now: float) -> Refusal | None:
-        """Pass an announce on to the forwarders that are to have it.
+        """Queue an announce for the eligible forwarders, or refuse it.
 
-        `knows`: whether its client has announced the torrent before, which is asked only where it matters: a first
-        announce alone may be refused, and then no forwarder gets it.
+        Only a client's first announce of a torrent can be refused, and then no forwarder receives it. `knows` returns
+        whether the client has announced the torrent before, and is called only when that matters.
         """
         if self.jobs.detached.forwarders:
             for job in self.jobs.detached.supersede(announce):
@@ -130,16 +130,16 @@ class Dispatcher:
                 self.jobs.counters.cancelled += 1
 
     def _is_relevant(self, announce: Announce, name: str) -> bool:
-        """False for the stop of a client that the forwarder never heard of."""
+        """Return False for a stop event from a client that the forwarder does not know."""
         if announce.event is not Event.STOPPED:
             return True
         forwarder = self.forwarders.get(name)
         return forwarder is not None and self.eligibility.knows(announce.info_hash, announce.peer_id, forwarder)
 
     def _eligible(self, announce: Announce, pending: AbstractSet[str], now: float) -> Sequence[ForwarderState]:
-        """Whoever is due and has no job of this client pending.
+        """Return the forwarders that are due and have no pending job for this client.
 
-        An event also, and a stop only, goes to those that know the client, due or not.
+        `completed` and `paused` also go to those that know the client, due or not. `stopped` goes only to those.
         """
         forwarders = self.forwarders.all()
         if announce.event in (Event.NONE, Event.STARTED):
@@ -169,7 +169,7 @@ class Dispatcher:
             number = fitting
         if not number:
             return None
-        # A sample is in random order, too: it stands for shuffling all of them and taking the first.
+        # sample() returns a random order, so the jobs that fit in the queue are a random subset too.
         jobs = [Job(announce, forwarder.name, now) for forwarder in self._random.sample(eligible, number)]
         for job in jobs[:fitting]:
             self.jobs.enqueue(job)
@@ -180,11 +180,11 @@ class Dispatcher:
 
     @property
     def _free_slots(self) -> int:
-        """How many new jobs may go into the queue: none while others that came first wait outside."""
+        """Queue slots available to new jobs: 0 while older jobs wait in the overflow."""
         return self.jobs.queue.free_slots if self.overflow.is_empty or not self.overflow.is_open else 0
 
     def requeue_overflow(self, job: Job, now: float) -> bool:
-        """Queue a job that waited outside; False when there is no room. One that nobody wants any more is dropped."""
+        """Queue a job from the overflow, or discard it if it is obsolete. Returns False if the queue is full."""
         if not self.jobs.queue.free_slots:
             return False
         if job.pending_key in self.jobs.pending:
@@ -217,16 +217,16 @@ class Dispatcher:
         return True
 
     def _is_wanted(self, job: Job, now: float) -> bool:
-        """Whether its forwarder is still to have a job that has waited."""
+        """Return whether a delayed job should still be sent."""
         forwarder, announce = self.forwarders.get(job.forwarder), job.announce
         if forwarder is None or forwarder.blocked_until > now or now - job.created > MAX_JOB_AGE:
             return False
-        # An event was news to the forwarder when the job was made, and it may have been forgotten since that it is.
+        # An event was relevant when its job was created, even if the eligibility table has since forgotten why.
         is_event = announce.event not in (Event.NONE, Event.STARTED)
         return is_event or self.eligibility.next_announce(announce.info_hash, forwarder) <= now
 
     def tick(self, now: float) -> None:
-        """Queue the scheduled jobs whose time has come; what finds the queue full is put off."""
+        """Queue the scheduled jobs that are due, deferring those that do not fit, and expire old state."""
         for job in self.jobs.schedule.pop_due(now):
             if self._may_run(job, now):
                 self.jobs.enqueue_scheduled(job, now)
@@ -236,7 +236,7 @@ class Dispatcher:
         self.eligibility.expire(now)
 
     def take(self, now: float) -> Assignment | None:
-        """The next job for a worker; none when none is ready."""
+        """Return the next job for a worker, or None if none is ready."""
         while (job := self.jobs.take(now)) is not None:
             forwarder = self.forwarders.get(job.forwarder)
             if forwarder is not None and self._may_run(job, now):
@@ -245,7 +245,7 @@ class Dispatcher:
         return None
 
     def _may_run(self, job: Job, now: float) -> bool:
-        """Whether its forwarder takes it now. A retry waits until a suspension is over; other jobs are dropped."""
+        """Return whether the forwarder is unblocked. If not, a retry waits out a suspension; other jobs are dropped."""
         forwarder = self.forwarders.get(job.forwarder)
         if forwarder is not None and forwarder.blocked_until <= now:
             return True
@@ -257,7 +257,7 @@ class Dispatcher:
         return False
 
     def finish_job(self, job: Job, outcome: Outcome, now: float) -> None:
-        """A worker has carried the job out. If it failed under a spec that has changed since, it starts again."""
+        """Record a job's outcome. A job that failed under a spec that has since changed is restarted."""
         in_flight = self.jobs.pop_in_flight(job)
         if self.forwarders.get(job.forwarder) is not in_flight.forwarder:
             self.jobs.drop(job)
@@ -302,10 +302,10 @@ class Dispatcher:
             self.jobs.drop(in_flight.job)
 
     def _retry(self, in_flight: InFlightJob, failure: UpstreamFailure, decision: FailureDecision, now: float) -> None:
-        """Schedule the same request again, or the event that its client told of meanwhile."""
+        """Schedule the same request again, or the event that its client has sent in the meantime."""
         job = in_flight.job._replace(
             announce=in_flight.follow_up or in_flight.job.announce,
-            # A repetition that the tracker asked for is no failed try.
+            # A retry that the tracker requested does not count as a failed attempt.
             attempt=in_flight.job.attempt + (failure.wait is None),
         )
         if now - job.created > MAX_JOB_AGE:
@@ -318,7 +318,7 @@ class Dispatcher:
             self.jobs.reschedule(job, now + decision.seconds)
 
     def scale(self, workers: int, now: float) -> int:
-        """1: start a worker; -1: tell one to leave; 0: neither. `workers` leaves out those that were told to leave."""
+        """Return 1 to start a worker, -1 to retire one, or 0. `workers` excludes those already retiring."""
         return self._scaler.step(self.jobs.queue, workers, now)
 
 
@@ -329,9 +329,9 @@ def _bucket(settings: ForwardingSettings, now: float) -> TokenBucket:
 def _apply_penalty(
     decision: FailureDecision, failure: UpstreamFailure, forwarder: ForwarderState, threshold: int, now: float
 ) -> None:
-    """Disable or suspend it where that was decided, or count the failure.
+    """Disable or suspend the forwarder, or count the failure, as decided.
 
-    `threshold`: failures in a row that disable it; 0: never.
+    `threshold` consecutive failures disable it; 0 means never.
     """
     if decision.action is FailureAction.DISABLE:
         forwarder.disable(failure.cause, failure.reason)
@@ -345,5 +345,5 @@ def _apply_penalty(
 def _count_failure(failure: UpstreamFailure, forwarder: ForwarderState, threshold: int) -> None:
     forwarder.failures += 1
     if 0 < threshold <= forwarder.failures:
-        reason = f"{forwarder.failures} requests in a row failed; the last: {failure.reason}"
+        reason = f"{forwarder.failures} consecutive requests failed; last error: {failure.reason}"
         forwarder.disable(Cause.TOO_MANY_FAILURES, reason)

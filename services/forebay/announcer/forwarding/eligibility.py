@@ -1,6 +1,6 @@
-"""Who may be told of a torrent, and when: the time of the next announce by torrent and forwarder.
+"""Tracks when each torrent is next due at each forwarder.
 
-It also remembers which forwarders know which client, since those alone are told that it stopped or completed.
+It also tracks which forwarders know each client, because they receive its `stopped` and `completed` events.
 """
 
 from __future__ import annotations
@@ -20,21 +20,21 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.forwarders import ForwarderState
 
 RETENTION = 2 * MAX_INTERVAL
-"""Seconds that a client or a torrent is remembered after its last announce. By then any tracker has forgotten it."""
+"""Seconds to remember a client or torrent after its last announce. By then any tracker has forgotten it."""
 
 
 _NO_VERSION = -1
 
 
 class DueForwarders(NamedTuple):
-    """Forwarders that may be told of a torrent now."""
+    """The forwarders to which a torrent may be announced now."""
 
     forwarders: Sequence[ForwarderState] = ()
     names: frozenset[str] = frozenset()
 
     def without(self, names: AbstractSet[str]) -> Sequence[ForwarderState]:
-        """All but those of these names."""
-        # While jobs wait, most announces find all of them named.
+        """Return the forwarders that are not in `names`."""
+        # Fast path: under load, every due forwarder usually has a pending job already.
         if self.names <= names:
             return ()
         return [forwarder for forwarder in self.forwarders if forwarder.name not in names]
@@ -44,7 +44,7 @@ _NONE_DUE = DueForwarders()
 
 
 class _TorrentState:
-    """One torrent: times by the forwarders' slots, and for each client a bit for each slot that knows it."""
+    """One torrent's due times by forwarder slot, and per client a bitmask of the slots that know it."""
 
     __slots__ = ("clients", "due", "recompute_at", "times", "touched", "version")
 
@@ -53,10 +53,10 @@ class _TorrentState:
         self.clients: dict[bytes, tuple[int, float]] = {}
         self.touched = 0.0
         self.due = _NONE_DUE
-        """Who was due at the last look, and is until `recompute_at`, if nothing changed since."""
+        """Cached result, valid until `recompute_at` or until the forwarders change."""
         self.recompute_at = 0.0
         self.version = _NO_VERSION
-        """Of what state of the forwarders the last look was."""
+        """Version of the forwarder states that `due` was computed from."""
 
     def next_announce(self, slot: int) -> float:
         return self.times[slot] if slot < len(self.times) else 0.0
@@ -86,7 +86,7 @@ class _TorrentState:
         return not any(slots >> slot & 1 for slots, _ in self.clients.values())
 
     def forget_clients(self, before: float) -> None:
-        # Those told last stand last.
+        # Clients are ordered by their last announce, oldest first.
         while self.clients and self.clients[oldest := next(iter(self.clients))][1] < before:
             del self.clients[oldest]
 
@@ -98,7 +98,7 @@ class _TorrentState:
 
 
 class EligibilityTable:
-    """The table of all torrents that a forwarder was told of. Times are monotonic seconds."""
+    """The forwarding state of every torrent. Times are monotonic seconds."""
 
     def __init__(self) -> None:
         self._torrents: OrderedDict[bytes, _TorrentState] = OrderedDict()
@@ -109,9 +109,9 @@ class EligibilityTable:
         return len(self._torrents)
 
     def due(self, info_hash: bytes, forwarders: Iterable[ForwarderState], now: float) -> DueForwarders:
-        """The forwarders that are neither disabled nor suspended and whose time has come, or that never heard of it.
+        """Return the unblocked forwarders that are due for a torrent or have never seen it.
 
-        Most announces find that nothing has changed since the last one.
+        The result is cached, because it rarely changes between announces.
         """
         torrent = self._torrents.get(info_hash, self._unknown)
         if torrent.version != self._version or torrent.recompute_at <= now:
@@ -125,7 +125,7 @@ class EligibilityTable:
     def informed(
         self, info_hash: bytes, peer_id: bytes, forwarders: Iterable[ForwarderState], now: float
     ) -> list[ForwarderState]:
-        """The forwarders that are neither disabled nor suspended and that were told of this client."""
+        """Return the unblocked forwarders that know this client."""
         torrent = self._torrents.get(info_hash)
         if torrent is None or peer_id not in torrent.clients:
             return []
@@ -136,49 +136,49 @@ class EligibilityTable:
         ]
 
     def knows(self, info_hash: bytes, peer_id: bytes, forwarder: ForwarderState) -> bool:
-        """Whether the forwarder was told of this client, and not that it stopped."""
+        """Return whether the forwarder has received an announce from this client, and no stop since."""
         torrent = self._torrents.get(info_hash)
         return torrent is not None and torrent.knows(peer_id, forwarder.slot)
 
     def next_announce(self, info_hash: bytes, forwarder: ForwarderState) -> float:
-        """When the forwarder may be told of the torrent again; 0: at once."""
+        """Return when the torrent is next due at the forwarder; 0 means immediately."""
         torrent = self._torrents.get(info_hash)
         return 0.0 if torrent is None else torrent.next_announce(forwarder.slot)
 
     def record_announce(
         self, info_hash: bytes, peer_id: bytes, forwarder: ForwarderState, next_announce: float, now: float
     ) -> None:
-        """The forwarder answered an announce of this client."""
+        """Record that the forwarder accepted an announce from this client."""
         torrent = self._touch(info_hash, now)
         torrent.set_next(forwarder.slot, next_announce)
         torrent.add_client(peer_id, forwarder.slot, now)
         torrent.forget_clients(now - RETENTION)
 
     def stopped(self, info_hash: bytes, peer_id: bytes, forwarder: ForwarderState, now: float) -> None:
-        """The forwarder answered that this client stopped. One that knows no other client is due at once."""
+        """Record that the forwarder accepted a stop. If it knows no other client, it becomes due immediately."""
         torrent = self._touch(info_hash, now)
         torrent.remove_client(peer_id, forwarder.slot)
         if torrent.has_no_clients(forwarder.slot):
             torrent.set_next(forwarder.slot, 0.0)
 
     def defer(self, info_hash: bytes, forwarder: ForwarderState, until: float, now: float) -> None:
-        """The forwarder is told nothing of the torrent before that."""
+        """Make the torrent due at the forwarder no earlier than `until`."""
         torrent = self._touch(info_hash, now)
         torrent.set_next(forwarder.slot, max(until, torrent.next_announce(forwarder.slot)))
 
     def invalidate(self) -> None:
-        """Forwarders came, went, or were disabled, suspended or enabled: others may be due than at the last look."""
+        """Discard cached results after a forwarder was added, removed, disabled, suspended or enabled."""
         self._version += 1
 
     def forget_slots(self, slots: Iterable[int]) -> None:
-        """The forwarders of these slots are gone; the slots may be given to others."""
+        """Clear the slots of removed forwarders so that they can be reused."""
         removed = list(slots)
         for torrent in self._torrents.values():
             for slot in removed:
                 torrent.forget_slot(slot)
 
     def expire(self, now: float, limit: int = 1000) -> None:
-        """Forget torrents that were not announced for long, at most `limit` of them at once."""
+        """Remove up to `limit` torrents that have not been announced for `RETENTION` seconds."""
         oldest = list(islice(self._torrents.items(), limit))
         for info_hash, torrent in oldest:
             if torrent.touched >= now - RETENTION:

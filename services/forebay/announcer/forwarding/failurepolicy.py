@@ -1,4 +1,4 @@
-"""What follows from a failed request: the failure policy."""
+"""Decides whether a failed upstream request is retried, abandoned, or blocks its forwarder."""
 
 from __future__ import annotations
 
@@ -14,30 +14,26 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.settings import ForwardingSettings
 
 DISABLING = frozenset({Cause.NAME_UNKNOWN, Cause.CONNECTION_REFUSED, Cause.NO_ROUTE, Cause.REJECTED, Cause.RETRY_NEVER})
-"""Causes that time does not mend."""
+"""Causes that waiting will not fix."""
 MIN_SUSPENSION = 10.0
-"""Seconds, where the tracker says itself how long it wants to be left alone."""
+"""Lower bound, in seconds, for a suspension that the tracker requests."""
 MAX_SUSPENSION = 3600.0
-"""Seconds, likewise."""
+"""Upper bound, in seconds, for a suspension that the tracker requests."""
 FAILURE_COOLDOWN = 60.0
-"""Seconds until the torrent of a request that failed for good may be announced to that forwarder again."""
+"""Seconds before a torrent is announced to a forwarder again after all attempts failed."""
 
 
 @dataclass(frozen=True, slots=True)
 class PolicyOverrides:
-    """What of the settings is otherwise for one forwarder; None: as they say. Times are in seconds."""
+    """One forwarder's overrides of the `ForwardingSettings` fields with the same names. None inherits."""
 
     suspension: float | None = None
-    """How long it rests that asks for fewer requests, unless it says itself how long."""
     attempts: int | None = None
-    """Times a request is sent before it has failed."""
     retry_base: float | None = None
-    """The n-th repetition waits this long times 2 ** n."""
     fail_threshold: int | None = None
-    """Failed requests in a row that disable it; 0: never."""
 
     def apply_to(self, settings: ForwardingSettings) -> ForwardingSettings:
-        """The settings, with its own in their place."""
+        """Return the settings with these overrides applied."""
         overrides = {field.name: value for field in fields(self) if (value := getattr(self, field.name)) is not None}
         return replace(settings, **overrides) if overrides else settings
 
@@ -46,29 +42,29 @@ NO_OVERRIDES = PolicyOverrides()
 
 
 class FailureAction(Enum):
-    """What happens next."""
+    """The reaction to a failed request."""
 
     DISABLE = auto()
-    """The forwarder gets nothing more until it is enabled by a call or its spec changes."""
+    """Send the forwarder nothing until it is enabled or its spec changes."""
     SUSPEND = auto()
-    """The forwarder gets nothing for some time."""
+    """Send the forwarder nothing for a while."""
     RETRY = auto()
-    """The same request is sent again after some time."""
+    """Send the same request again after a delay."""
     COMPLETE = auto()
-    """The job is done, and the torrent is left alone for some time."""
+    """Finish the job, and do not announce the torrent to the forwarder for a while."""
     GIVE_UP = auto()
-    """The job has failed, which counts, and the torrent is left alone for some time."""
+    """Like `COMPLETE`, but count a failure against the forwarder."""
 
 
 class FailureDecision(NamedTuple):
-    """A step and its time in seconds."""
+    """An action and its delay in seconds."""
 
     action: FailureAction
     seconds: float = 0
 
 
 def decide(failure: UpstreamFailure, attempt: int, settings: ForwardingSettings) -> FailureDecision:
-    """What follows when the `attempt`-th try, counted from 1, ended like this."""
+    """Choose the reaction to a failure. `attempt` counts from 1."""
     if failure.cause in DISABLING:
         return FailureDecision(FailureAction.DISABLE)
     if failure.cause is Cause.TOO_MANY_REQUESTS:

@@ -1,4 +1,4 @@
-"""The forwarders: their states by name, and what a change of the configuration makes of them."""
+"""The state of each forwarder, and the registry that carries it across configuration changes."""
 
 from __future__ import annotations
 
@@ -14,19 +14,19 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.outcome import Cause
 
 NO_SLOT = -1
-"""The slot of a forwarder that was never anything but paused."""
+"""Slot of a forwarder that has only ever been paused."""
 _WEIGHT = 0.02
-"""What one more response time weighs in their mean."""
+"""Weight of a new response time in the moving average."""
 
 
 class ForwarderRegistry:
-    """One state for each forwarder. A changed spec begins a new one: another tracker, enabled and never told.
+    """Forwarder states by name. A changed spec counts as a different tracker and gets a fresh state.
 
-    A paused one is no forwarder for the time being, but what blocks it, and why, is there again when it goes on.
+    A paused forwarder is hidden, but any suspension or disablement still applies when it is resumed.
     """
 
     def __init__(self, changed: Callable[[], None]) -> None:
-        """`changed` is called when there are others, or one is disabled, suspended or enabled."""
+        """`changed` is called when a forwarder is added, removed, disabled, suspended or enabled."""
         self._changed = changed
         self._states: dict[str, ForwarderState] = {}
         self._paused: dict[str, ForwarderState] = {}
@@ -35,20 +35,20 @@ class ForwarderRegistry:
         return len(self._states)
 
     def get(self, name: str) -> ForwarderState | None:
-        """The state of a forwarder; none where there is no such."""
+        """Return a forwarder's state, or None if it is unknown or paused."""
         return self._states.get(name)
 
     def all(self) -> ValuesView[ForwarderState]:
-        """The states of all but the paused."""
+        """Return the states of the unpaused forwarders."""
         return self._states.values()
 
     def with_paused(self) -> Iterator[ForwarderState]:
-        """The states of all."""
+        """Yield all states, including those of paused forwarders."""
         yield from self._states.values()
         yield from self._paused.values()
 
     def configure(self, specs: Iterable[ForwarderSpec], paused: Iterable[ForwarderSpec] = ()) -> list[ForwarderState]:
-        """Take these from now on; the states of those that are gone, changed or paused."""
+        """Replace the set of forwarders. Returns the states of those that were removed, changed or paused."""
         wanted = {spec.name: spec for spec in specs}
         before = {state.name: state for state in self.with_paused()}
         removed = [state for state in self._states.values() if wanted.get(state.name) != state.spec]
@@ -58,14 +58,14 @@ class ForwarderRegistry:
         for spec in wanted.values():
             if spec.name not in self._states:
                 state = self._state(spec, before)
-                # It may have had one before it was paused, which is another's by now.
+                # The slot that it had before a pause may have been reassigned.
                 state.slot = self._free_slot()
                 self._states[spec.name] = state
         self._changed()
         return removed
 
     def _state(self, spec: ForwarderSpec, before: Mapping[str, ForwarderState]) -> ForwarderState:
-        """The state that there was under this spec, or a new one."""
+        """Return the existing state if the spec is unchanged, or else a new one."""
         state = before.get(spec.name)
         return state if state is not None and state.spec == spec else ForwarderState(spec, NO_SLOT, self._changed)
 
@@ -75,29 +75,29 @@ class ForwarderRegistry:
 
 
 class ForwarderCondition(StrEnum):
-    """Whether a forwarder gets announces."""
+    """Indicates whether a forwarder receives announces."""
 
     ENABLED = "ENABLED"
     SUSPENDED = "SUSPENDED"
-    """Not until some time has passed."""
+    """Blocked until a deadline."""
     DISABLED = "DISABLED"
-    """Not until a call or a change of its spec."""
+    """Blocked until it is enabled or its spec changes."""
 
 
 class ResponseTimes:
-    """Figures of a forwarder's answers. Times are in seconds."""
+    """Statistics of a forwarder's successful responses. Times are in seconds."""
 
     def __init__(self) -> None:
         self.mean: float | None = None
-        """Exponential mean of the times from request to answer; none: there was no answer yet."""
+        """Exponential moving average of the response time; None before the first response."""
         self.samples = 0
         self.last_interval: float | None = None
-        """The interval of the last answer."""
+        """Announce interval in the last response."""
         self.last_answer: float | None = None
-        """When it came."""
+        """Monotonic time of the last response."""
 
     def add(self, seconds: float, interval: float, now: float) -> None:
-        """Count an answer that took so long."""
+        """Record a response that took `seconds`."""
         self.mean = seconds if self.mean is None else self.mean + _WEIGHT * (seconds - self.mean)
         self.samples += 1
         self.last_interval = interval
@@ -105,49 +105,49 @@ class ResponseTimes:
 
 
 class ForwarderState:
-    """What is known of one forwarder, under one spec of it. `slot` is its number in the table of torrents."""
+    """The state of one forwarder under one spec. `slot` is its index in the eligibility table."""
 
     def __init__(self, spec: ForwarderSpec, slot: int, changed: Callable[[], None]) -> None:
-        """`changed` is called when it is disabled, suspended or enabled."""
+        """`changed` is called when the forwarder is disabled, suspended or enabled."""
         self.spec = spec
         self.name = spec.name
         self.slot = slot
         self.blocked_until = -math.inf
-        """It gets nothing before that; infinite: disabled."""
+        """End of the current suspension; infinite if disabled."""
         self.cause: Cause | None = None
-        """Why it was disabled or suspended last."""
+        """Machine-readable cause of the last suspension or disablement."""
         self.reason = ""
-        """The same for people."""
+        """Human-readable form of `cause`."""
         self.failures = 0
-        """Failed requests in a row."""
+        """Consecutive failed requests."""
         self.times = ResponseTimes()
         self._changed = changed
 
     @property
     def disabled(self) -> bool:
-        """Whether nothing but a call or a change of its spec brings it back."""
+        """Whether the forwarder is blocked until it is enabled or its spec changes."""
         return self.blocked_until == math.inf
 
     def condition(self, now: float) -> ForwarderCondition:
-        """Whether it gets announces now."""
+        """Return the condition at `now`."""
         if self.disabled:
             return ForwarderCondition.DISABLED
         return ForwarderCondition.SUSPENDED if self.blocked_until > now else ForwarderCondition.ENABLED
 
     def disable(self, cause: Cause, reason: str) -> None:
-        """It gets nothing more until `enable`. The first reason stays."""
+        """Block the forwarder until `enable` is called. If it is already disabled, the first reason is kept."""
         if not self.disabled:
             self.blocked_until, self.cause, self.reason = math.inf, cause, reason
             self._changed()
 
     def suspend(self, until: float, cause: Cause, reason: str) -> None:
-        """It gets nothing until then; what blocks it for longer already stays."""
+        """Block the forwarder until `until`, unless it is already blocked for longer."""
         if until > self.blocked_until:
             self.blocked_until, self.cause, self.reason = until, cause, reason
             self._changed()
 
     def enable(self) -> None:
-        """It gets announces again, with no failure counted."""
+        """Unblock the forwarder and reset its failure count."""
         self.blocked_until, self.cause, self.reason = -math.inf, None, ""
         self.failures = 0
         self._changed()

@@ -1,4 +1,4 @@
-"""A retracker's forwarders.yml, read into Forwarder manifests."""
+"""Converts a retracker `forwarders.yml` file to Forwarder manifests."""
 
 from __future__ import annotations
 
@@ -17,15 +17,14 @@ SCHEMES = ("http", "https", "udp")
 
 _KEYS = ("uri", "name", "ip", "host")
 _MAX_LABEL_LENGTH = 55
-"""Below what RFC 1123 allows, so that a number fits behind it; the same for the whole name."""
+"""Like the name limit, this is below the RFC 1123 limit to leave space for a numeric suffix."""
 _MAX_NAME_LENGTH = 240
 
 
 def read_forwarders(text: str, announcer: str) -> list[dict[str, Any]]:
-    """Manifests of all entries {uri, name, ip, host}, in their order, for this Announcer.
+    """Return a Forwarder manifest for each entry, in file order. Raises `ForwardersFileError`.
 
-    A manifest is named after its entry's name, else after the host of its uri; names are made valid and unique. Entries
-    that are alike in everything become one. Raises `ForwardersFileError` with the entry and the remedy.
+    A manifest takes its entry's name, or else the host of its URI, made valid and unique. Identical entries are merged.
     """
     forwarders: dict[str, dict[str, Any]] = {}
     seen: set[frozenset[tuple[str, str]]] = set()
@@ -44,22 +43,22 @@ def _entries(text: str) -> list[object]:
     try:
         entries = yaml.safe_load(text)
     except yaml.YAMLError as error:
-        raise ForwardersFileError(f"no YAML: {error}") from error
+        raise ForwardersFileError(f"invalid YAML: {error}") from error
     if entries is None:
         return []
     if not isinstance(entries, list):
-        raise ForwardersFileError("no list; give one entry for each tracker, as `- uri: http://…/announce`")
+        raise ForwardersFileError("expected a list with one entry per tracker, e.g. `- uri: http://…/announce`")
     return entries
 
 
 def _entry(number: int, raw: object) -> dict[str, str]:
-    """The fields that are told. Raises `ForwardersFileError`."""
+    """Validate an entry and return its non-empty fields. Raises `ForwardersFileError`."""
     if not isinstance(raw, dict):
-        raise ForwardersFileError(f"entry {number}: is no map; give `uri: http://…/announce`")
+        raise ForwardersFileError(f"entry {number}: expected a mapping, e.g. `uri: http://…/announce`")
     if unknown := next((key for key in raw if key not in _KEYS), None):
-        raise ForwardersFileError(f"entry {number}: {unknown!r} is unknown; there are {', '.join(_KEYS)}")
+        raise ForwardersFileError(f"entry {number}: unknown key {unknown!r}; valid keys are {', '.join(_KEYS)}")
     if wrong := next((key for key, value in raw.items() if isinstance(value, dict | list)), None):
-        raise ForwardersFileError(f"entry {number}: {wrong} is no text")
+        raise ForwardersFileError(f"entry {number}: {wrong} must be a string")
     entry = {key: str(value).strip() for key, value in raw.items() if value is not None}
     entry = {key: value for key, value in entry.items() if value}
     _check_uri(number, entry.get("uri", ""))
@@ -69,8 +68,8 @@ def _entry(number: int, raw: object) -> dict[str, str]:
 
 def _check_uri(number: int, uri: str) -> None:
     if not _is_tracker(uri):
-        remedy = f"give {', '.join(SCHEMES)} with a host, and udp with a port"
-        raise ForwardersFileError(f"entry {number}: uri {uri!r} is no tracker's address; {remedy}")
+        remedy = f"must have a host and one of the schemes {', '.join(SCHEMES)}; udp also needs a port"
+        raise ForwardersFileError(f"entry {number}: invalid uri {uri!r}: {remedy}")
 
 
 def _is_tracker(uri: str) -> bool:
@@ -87,11 +86,11 @@ def _check_ip(number: int, ip: str | None) -> None:
     try:
         ipaddress.ip_address(ip or "0.0.0.0")  # noqa: S104 nothing is bound to it
     except ValueError as error:
-        raise ForwardersFileError(f"entry {number}: ip {ip!r} is no IP address") from error
+        raise ForwardersFileError(f"entry {number}: invalid ip {ip!r}: must be an IPv4 or IPv6 address") from error
 
 
 def _name(entry: dict[str, str]) -> str:
-    """A name of RFC 1123 that resembles the entry's."""
+    """Derive a valid RFC 1123 name from an entry."""
     wanted = entry.get("name") or urlsplit(entry["uri"]).hostname or ""
     labels = re.sub(r"[^a-z0-9.]+", "-", wanted.lower()).split(".")
     fitting = [label.strip("-")[:_MAX_LABEL_LENGTH].rstrip("-") for label in labels]
@@ -99,7 +98,7 @@ def _name(entry: dict[str, str]) -> str:
 
 
 def _unique(name: str, taken: dict[str, dict[str, Any]]) -> str:
-    """The name, or the first of name-2, name-3, … that is not taken."""
+    """Return the first of name, name-2, name-3, … that is not taken."""
     candidates = chain([name], (f"{name}-{number}" for number in count(2)))
     return next(candidate for candidate in candidates if candidate not in taken)
 

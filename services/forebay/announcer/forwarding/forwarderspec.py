@@ -1,4 +1,4 @@
-"""One upstream tracker as its resource tells it."""
+"""The settings of one upstream tracker, taken from its Forwarder resource."""
 
 from dataclasses import dataclass
 
@@ -7,17 +7,20 @@ from forebay.announcer.forwarding.failurepolicy import NO_OVERRIDES, PolicyOverr
 
 @dataclass(frozen=True, slots=True)
 class ForwarderSpec:
-    """Where announces go, and how. Two that differ in anything are different trackers."""
+    """Identifies an upstream tracker. Specs that differ in any field count as different trackers.
+
+    The field names, including those of `PolicyOverrides`, are part of a persisted digest and must not change.
+    """
 
     name: str
-    """Of its own among the forwarders of an announcer."""
+    """Unique among an announcer's forwarders."""
     url: str
-    """http, https or udp, with its path and query as the tracker gave it."""
+    """Announce URL (http, https or udp), including any path and query."""
     host: str = ""
-    """The Host header where it is not the URL's; the URL's host is what is connected to."""
+    """Overrides the Host header. The connection still goes to the URL's host."""
     ip: str = ""
-    """The address that the tracker is told to give to peers; empty: the one that it sees."""
+    """Address for the tracker to advertise to peers; if empty, it uses the source address."""
     timeout: float = 30
-    """Seconds for a request from its start to the end of the answer."""
+    """Seconds allowed for a whole request, including the response."""
     own: PolicyOverrides = NO_OVERRIDES
-    """What of the failure policy is otherwise for it."""
+    """Overrides of the announcer's failure policy."""

@@ -1,40 +1,40 @@
-"""The interval until a tracker is announced to again, kept within reason whatever the tracker says."""
+"""Parses and clamps the delays that upstream trackers request: `interval`, `min interval` and `retry in` (BEP 31)."""
 
 import math
 
 MIN_INTERVAL = 300.0
-"""Seconds: a tracker is not asked more often about a torrent."""
+"""Minimum seconds between announces of a torrent to one tracker."""
 MAX_INTERVAL = 3 * 3600.0
-"""Seconds: nor more seldom."""
+"""Maximum seconds between announces of a torrent to one tracker."""
 DEFAULT_INTERVAL = 1800.0
-"""Seconds where the tracker says nothing, or no number."""
+"""Seconds to use if the tracker gives no numeric interval."""
 JITTER = 0.05
-"""The part of an interval by which a client may come early, and is due all the same."""
+"""Fraction of the interval by which an announce may be early and still be forwarded."""
 MAX_JITTER = 60.0
-"""Seconds, likewise, however long the interval is."""
+"""Upper bound of that tolerance, in seconds."""
 NEVER = math.inf
-"""The tracker wants never to be asked again."""
+"""The wait for `retry in` = `never`."""
 MAX_SCHEDULED_WAIT = 600.0
-"""Seconds from which on the wait is left to the client's next announces: nothing is scheduled."""
+"""For waits of this many seconds or more, no retry is scheduled; a later announce takes its place."""
 MAX_WAIT = 7 * 86_400.0
-"""Seconds that no wait exceeds, short of `NEVER`: a week is beyond any sense, and a tracker's slip must end."""
+"""Cap on finite waits, in seconds, so that a tracker's mistake eventually expires."""
 _MAX_DIGITS = 20
 
 
 def announce_interval(interval: object, min_interval: object = None) -> float:
-    """Seconds to the next announce, from the values of `interval` and `min interval` of an answer."""
+    """Return the seconds until the next announce, given a response's `interval` and `min interval`."""
     wanted = DEFAULT_INTERVAL if not _is_number(interval) else interval
     if _is_number(min_interval):
         wanted = max(wanted, min_interval)  # type: ignore[call-overload]
-    # Compared before it becomes a float: a whole number in an answer may be longer than any float.
+    # Clamp before converting: a bencoded integer can be too large for a float.
     return float(min(MAX_INTERVAL, max(MIN_INTERVAL, wanted)))  # type: ignore[call-overload]
 
 
 def due_after(interval: float) -> float:
-    """Seconds from an answer with this interval to when the torrent is due.
+    """Return the seconds after a response at which the torrent is due again.
 
-    Timers of clients differ: one that has the same interval from us, and comes a second early, would else wait for a
-    whole one more.
+    This is slightly less than the interval. Otherwise a client that uses the same interval and announces a second early
+    would have to wait for a whole extra interval.
     """
     return interval - min(MAX_JITTER, JITTER * interval)
 
@@ -44,9 +44,9 @@ def _is_number(value: object) -> bool:
 
 
 def retry_wait(value: object) -> float | None:
-    """Seconds to wait, from the value of `retry in`: minutes as a number or as text, or the text `never`.
+    """Convert a `retry in` value to seconds. It may be minutes, as an integer or string, or `never`.
 
-    None where it is missing or makes no sense, such as 0, -1 or `abc`.
+    Returns None if it is missing or invalid, such as 0, -1 or `abc`.
     """
     if value == b"never":
         return NEVER

@@ -1,4 +1,4 @@
-"""A job: one client's announce for one forwarder."""
+"""A forwarding job: one client's announce, addressed to one forwarder."""
 
 from __future__ import annotations
 
@@ -8,24 +8,23 @@ if TYPE_CHECKING:
     from forebay.announcer.announce import Announce
 
 PendingKey = tuple[bytes, str, bytes]
-"""Info hash, forwarder and peer id: a client has one job for a forwarder."""
+"""Info hash, forwarder name and peer id. There is at most one pending job per key."""
 ScheduleKey = tuple[bytes, str]
-"""Info hash and forwarder: of a torrent, whoever announced it, one retry is enough."""
+"""Info hash and forwarder name. One scheduled retry per key is enough, whichever client announced."""
 
 
 class Job(NamedTuple):
-    """What a worker carries out. Times are monotonic seconds."""
+    """A unit of work for a worker. Times are monotonic seconds."""
 
     announce: Announce
-    """The request. A retry sends the same again, peer id and all."""
+    """The request. A retry resends it unchanged, including the peer id."""
     forwarder: str
-    """The name of the forwarder."""
+    """Name of the forwarder."""
     created: float
-    """When it was made."""
     scheduled: float | None = None
-    """When it may run; none: at once."""
+    """Earliest time to run; None means immediately."""
     attempt: int = 1
-    """The how-manieth try it is, repetitions that the tracker asked for left out."""
+    """Attempt number, not counting retries that the tracker requested."""
 
     def restarted(self) -> Job:
         """Return the job without its back-off, which does not apply to a changed forwarder."""
@@ -33,10 +32,10 @@ class Job(NamedTuple):
 
     @property
     def pending_key(self) -> PendingKey:
-        """What it is known by while it is queued, scheduled or carried out."""
+        """The job's key while it is queued, scheduled or in flight."""
         return self.announce.info_hash, self.forwarder, self.announce.peer_id
 
     @property
     def schedule_key(self) -> ScheduleKey:
-        """What it is known by in the schedule."""
+        """The job's key in the retry schedule."""
         return self.announce.info_hash, self.forwarder

@@ -1,4 +1,4 @@
-"""What a dispatcher tells of its jobs to whoever keeps them over a restart, and where jobs go that find no room."""
+"""Interfaces through which the dispatcher persists jobs and offloads those that do not fit in the queue."""
 
 from __future__ import annotations
 
@@ -9,64 +9,64 @@ if TYPE_CHECKING:
 
 
 class JobObserver(Protocol):
-    """Is told of each change; it must be quick and raise nothing."""
+    """Receives every change to a job. Methods must be fast and must not raise."""
 
     def job_updated(self, job: Job) -> None:
-        """A job is queued, scheduled or in flight like this now."""
+        """Record the current state of a queued, scheduled or in-flight job."""
         ...
 
     def job_removed(self, key: PendingKey) -> None:
-        """There is no more to do about the job with this key."""
+        """Record that the job with this key is finished or dropped."""
         ...
 
     async def sync(self) -> None:
-        """Return once all that was told is safe, or cannot be made safe now."""
+        """Wait until all changes so far are persisted, or cannot be persisted at present."""
         ...
 
 
 class Overflow(Protocol):
-    """Jobs that wait outside for room in the queue, first in, first out."""
+    """A FIFO store for jobs that do not fit in the queue."""
 
     @property
     def is_open(self) -> bool:
-        """Whether it takes jobs now."""
+        """Whether it currently accepts jobs."""
         ...
 
     @property
     def is_empty(self) -> bool:
-        """Whether none waits."""
+        """Whether it holds no jobs."""
         ...
 
     def put(self, job: Job) -> None:
-        """Let a job wait, unless the same is known to wait there already."""
+        """Add a job, unless it is a known duplicate."""
         ...
 
     def stopped(self, info_hash: bytes, peer_id: bytes, now: float) -> None:
-        """A client has stopped: what it has waiting there is not to be sent."""
+        """Record that a client has stopped, so that its stored jobs are not sent."""
         ...
 
 
 class NullObserver:
-    """A watcher that keeps nothing."""
+    """The observer used when jobs are not persisted."""
 
     def job_updated(self, job: Job) -> None:
-        """Forget it."""
+        """Do nothing."""
 
     def job_removed(self, key: PendingKey) -> None:
-        """Forget it."""
+        """Do nothing."""
 
     async def sync(self) -> None:
-        """Nothing is ever to be made safe."""
+        """Return immediately."""
 
 
 class NoOverflow:
-    """Takes no jobs."""
+    """An overflow that is always closed and empty."""
 
     is_open = False
     is_empty = True
 
     def put(self, job: Job) -> None:
-        """Never called, since it is not open."""
+        """Do nothing. A closed overflow is never given jobs."""
 
     def stopped(self, info_hash: bytes, peer_id: bytes, now: float) -> None:
-        """Nothing waits here."""
+        """Do nothing."""

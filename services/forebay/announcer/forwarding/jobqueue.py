@@ -1,4 +1,4 @@
-"""The job queue: jobs that are ready for a worker, first in, first out, and bounded."""
+"""A bounded FIFO queue of jobs that are ready for a worker."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ if TYPE_CHECKING:
 
 
 class JobQueue:
-    """At most `capacity` jobs, each with a key of its own. Any of them can be taken out or changed in its place.
+    """Up to `capacity` jobs with unique keys. Any job can be removed or replaced in place.
 
-    Where the capacity shrinks, jobs beyond it stay, and no more come in until they are gone.
+    If the capacity is reduced, excess jobs stay and new ones are refused until the queue has drained enough.
     """
 
     def __init__(self, capacity: int) -> None:
@@ -22,53 +22,53 @@ class JobQueue:
         self._jobs: OrderedDict[PendingKey, Job] = OrderedDict()
 
     def __iter__(self) -> Iterator[Job]:
-        """All jobs, the oldest first."""
+        """Iterate over the jobs, oldest first."""
         return iter(self._jobs.values())
 
     @property
     def depth(self) -> int:
-        """How many jobs wait."""
+        """Number of queued jobs."""
         return len(self._jobs)
 
     @property
     def free_slots(self) -> int:
-        """How many more jobs fit."""
+        """Number of additional jobs that fit."""
         return max(0, self.capacity - self.depth)
 
     @property
     def fill(self) -> float:
-        """The part of the capacity in use, in per cent."""
+        """Depth as a percentage of capacity."""
         return self.depth * 100 / self.capacity
 
     def reaches(self, threshold: int) -> bool:
-        """Whether it is filled to `threshold` per cent or more; whole numbers, so that the boundary is exact."""
+        """Return whether the queue is at least `threshold` percent full, using exact integer arithmetic."""
         return self.depth * 100 >= threshold * self.capacity
 
     def put(self, job: Job) -> bool:
-        """Add a job at the end; False when there is no room."""
+        """Append a job. Returns False if the queue is full."""
         if not self.free_slots:
             return False
         self._jobs[job.pending_key] = job
         return True
 
     def take(self) -> Job | None:
-        """The oldest job, taken out; none when it is empty."""
+        """Remove and return the oldest job, or None if the queue is empty."""
         return self._jobs.popitem(last=False)[1] if self._jobs else None
 
     def get(self, key: PendingKey) -> Job | None:
-        """The job with this key."""
+        """Return the job with this key, if any."""
         return self._jobs.get(key)
 
     def replace(self, job: Job) -> None:
-        """Put another job of the same key in the place of the one that waits."""
+        """Replace the queued job that has the same key, keeping its position."""
         self._jobs[job.pending_key] = job
 
     def remove(self, key: PendingKey) -> None:
-        """Take out the job with this key."""
+        """Remove the job with this key."""
         del self._jobs[key]
 
     def remove_if(self, matches: Callable[[Job], bool]) -> list[Job]:
-        """Take out all jobs that match."""
+        """Remove and return the matching jobs."""
         removed = [job for job in self._jobs.values() if matches(job)]
         for job in removed:
             self.remove(job.pending_key)

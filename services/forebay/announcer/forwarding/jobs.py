@@ -1,4 +1,7 @@
-"""All jobs: each is queued, scheduled or in flight, and pending all the while."""
+"""Tracks every forwarding job as it moves between the queue, the retry schedule and the workers.
+
+A job is pending while it is queued, scheduled or in flight. It is detached while its forwarder is paused or absent.
+"""
 
 from __future__ import annotations
 
@@ -20,34 +23,34 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.settings import ForwardingSettings
 
 DEFER_SECONDS = 10.0
-"""Seconds that a scheduled job is put off which finds the queue full."""
+"""Delay for a scheduled job that finds the queue full."""
 _NONE: frozenset[str] = frozenset()
 
 
 @dataclass(slots=True)
 class QueueCounters:
-    """What happened since the start."""
+    """Cumulative counts since the process started."""
 
     dropped_full: int = 0
-    """Jobs dropped for want of room."""
+    """Jobs dropped because the queue or the retry schedule was full."""
     refused_full: int = 0
-    """First announces refused for want of room."""
+    """First announces refused because the queue was full."""
     rate_limited: int = 0
     """First announces refused by the rate limit."""
     throttled: int = 0
-    """Forwarders that the throttle left out of announces."""
+    """Forwarders skipped because of throttling."""
     parked: int = 0
-    """Times that a scheduled job found the queue full and was put off."""
+    """Times a scheduled job was deferred because the queue was full."""
     duplicates: int = 0
-    """Retries dropped since their torrent and forwarder had one scheduled already."""
+    """Retries dropped because one was already scheduled for the same torrent and forwarder."""
     cancelled: int = 0
-    """Jobs taken back since their client stopped before they were carried out."""
+    """Jobs cancelled because their client stopped before they ran."""
     discarded: int = 0
-    """Waiting jobs that were too old, no longer due, for a blocked forwarder, or without room when restored."""
+    """Waiting jobs that were expired, no longer due, for a blocked forwarder, or over capacity when restored."""
 
 
 class InFlightJob:
-    """A job that a worker carries out."""
+    """A job that a worker is executing."""
 
     __slots__ = ("follow_up", "forwarder", "job", "started")
 
@@ -56,47 +59,47 @@ class InFlightJob:
         self.forwarder = forwarder
         self.started = now
         self.follow_up: Announce | None = None
-        """An event that its client told of meanwhile, and that has to go the same way."""
+        """An event that the client has sent in the meantime, to be forwarded next."""
 
     @property
     def current(self) -> Job:
-        """What would have to be sent if nothing came of the request."""
+        """The job to resend if this request has no effect."""
         return self.job if self.follow_up is None else self.job._replace(announce=self.follow_up)
 
     def set_follow_up(self, announce: Announce) -> None:
-        """The client told of an event. That it started is news only to who is just told that it stopped."""
+        """Record a newer event. `started` matters only if the request in flight is `stopped`."""
         relevant = announce.event is not Event.STARTED or self.job.announce.event is Event.STOPPED
         self.follow_up = announce if relevant else None
 
 
 class JobTable:
-    """Moves jobs between queue, schedule and workers, so that what is pending is right at any time."""
+    """Moves jobs between queue, schedule and workers, and keeps the pending index consistent with them."""
 
     def __init__(self, settings: ForwardingSettings) -> None:
         self.queue = JobQueue(settings.queue_size)
         self.schedule = RetrySchedule(settings.schedule_size)
         self.pending = PendingIndex()
         self.detached = DetachedJobs()
-        """Not pending, but kept by the watcher like the others."""
+        """Not pending, but reported to the observer like other jobs."""
         self.counters = QueueCounters()
         self.observer: JobObserver = NullObserver()
-        """Is told of all that becomes of jobs."""
+        """Notified of every change to a job."""
         self._in_flight: dict[PendingKey, InFlightJob] = {}
 
     def __iter__(self) -> Iterator[Job]:
-        """All jobs: those in flight, queued and scheduled."""
+        """Iterate over the in-flight, queued and scheduled jobs."""
         for in_flight in self._in_flight.values():
             yield in_flight.current
         yield from self.queue
         yield from self.schedule
 
     def resize(self, settings: ForwardingSettings) -> None:
-        """Take other bounds from now on."""
+        """Apply new capacities."""
         self.queue.capacity = settings.queue_size
         self.schedule.capacity = settings.schedule_size
 
     def enqueue(self, job: Job) -> bool:
-        """Queue a new job; False when there is no room."""
+        """Queue a new job. Returns False if the queue is full."""
         if not self.queue.put(job):
             return False
         self.pending.mark(job.pending_key)
@@ -104,9 +107,9 @@ class JobTable:
         return True
 
     def restore(self, job: Job, now: float) -> bool:
-        """Take back a job of before a restart; False when another has its key, or there is no room.
+        """Add a persisted job, deferring it if the queue is full.
 
-        Where only the queue is full, it is put off.
+        Returns False if its key is taken or it does not fit in the schedule either.
         """
         if job.pending_key in self.pending:
             return False
@@ -118,7 +121,7 @@ class JobTable:
         return True
 
     def take(self, now: float) -> Job | None:
-        """The next job that may run, out of the queue; those that came too early go back to the schedule."""
+        """Dequeue the next runnable job. Jobs that are not due yet go back to the schedule."""
         while (job := self.queue.take()) is not None:
             if job.scheduled is None or job.scheduled <= now:
                 return job
@@ -126,21 +129,21 @@ class JobTable:
         return None
 
     def mark_in_flight(self, job: Job, forwarder: ForwarderState, now: float) -> None:
-        """A worker carries it out from now on."""
+        """Record that a worker has started the job."""
         self._in_flight[job.pending_key] = InFlightJob(job, forwarder, now)
 
     def pop_in_flight(self, job: Job) -> InFlightJob:
-        """The worker is done with it. The job is pending until it is dropped or scheduled."""
+        """Record that the worker has finished. The job stays pending until it is dropped or rescheduled."""
         return self._in_flight.pop(job.pending_key)
 
     def drop(self, job: Job) -> None:
-        """There is no more to do about this job, which is neither queued nor scheduled."""
+        """Forget a job that is neither queued nor scheduled."""
         self._forget(job.pending_key)
 
     def reschedule(self, job: Job, at: float) -> None:
-        """Let a job, which is neither queued nor scheduled, wait for this time.
+        """Schedule a job that is neither queued nor scheduled.
 
-        It is dropped when another about its torrent and forwarder waits already, or when too many wait.
+        It is dropped if the schedule is full or already has a job for the same torrent and forwarder.
         """
         later = job._replace(scheduled=at)
         if self.schedule.full:
@@ -150,18 +153,18 @@ class JobTable:
             self.observer.job_updated(later)
         else:
             self.counters.duplicates += 1
-            # The other may be this client's own, restored after a restart: then the key is that one's.
+            # After a restart, the scheduled job may be this client's own. Its key must then stay pending.
             if self.schedule.get(job.pending_key) is None:
                 self.drop(job)
 
     def enqueue_scheduled(self, job: Job, now: float) -> None:
-        """Queue a job whose time has come. Where the queue is full, it is put off."""
+        """Queue a scheduled job that is due, or defer it if the queue is full."""
         if not self.queue.put(job):
             self.counters.parked += 1
             self.reschedule(job, now + DEFER_SECONDS)
 
     def supersede(self, key: PendingKey, announce: Announce) -> None:
-        """Send this in place of a request that still waits, or after the one that is in flight."""
+        """Replace a waiting job's announce, or send the announce after the job that is in flight."""
         if in_flight := self._in_flight.get(key):
             in_flight.set_follow_up(announce)
             self.observer.job_updated(in_flight.current)
@@ -171,7 +174,7 @@ class JobTable:
             self._replace(self.schedule, job._replace(announce=announce))
 
     def cancel(self, key: PendingKey) -> bool:
-        """Take back a job that still waits; False when it is in flight."""
+        """Cancel a waiting job. Returns False if it is in flight."""
         if key in self._in_flight:
             return False
         container = self.queue if self.queue.get(key) else self.schedule
@@ -180,7 +183,7 @@ class JobTable:
         return True
 
     def withdraw(self, forwarders: Container[str]) -> list[Job]:
-        """Take out and return all jobs that wait for these forwarders."""
+        """Remove and return the queued and scheduled jobs of these forwarders."""
         containers = (self.queue, self.schedule)
         jobs = [job for container in containers for job in container.remove_if(lambda job: job.forwarder in forwarders)]
         for job in jobs:
@@ -204,27 +207,27 @@ class JobTable:
 
 
 class PendingIndex:
-    """The keys of all jobs, grouped by client and torrent: an announce asks about all its forwarders at once."""
+    """The keys of all pending jobs, grouped by torrent and client so that an announce needs one lookup."""
 
     def __init__(self) -> None:
         self._forwarders: dict[tuple[bytes, bytes], set[str]] = {}
         self.count = 0
-        """How many jobs there are."""
+        """Number of pending jobs."""
 
     def __contains__(self, key: PendingKey) -> bool:
         return key[1] in self.forwarders(key[0], key[2])
 
     def forwarders(self, info_hash: bytes, peer_id: bytes) -> AbstractSet[str]:
-        """The forwarders for which this client has a job about this torrent."""
+        """Return the forwarders for which this client has a pending job for this torrent."""
         return self._forwarders.get((info_hash, peer_id), _NONE)
 
     def mark(self, key: PendingKey) -> None:
-        """There is a job with this key now, and was none."""
+        """Add a key that is not in the index."""
         self._forwarders.setdefault((key[0], key[2]), set()).add(key[1])
         self.count += 1
 
     def unmark(self, key: PendingKey) -> None:
-        """The job with this key is gone."""
+        """Remove a key."""
         client = key[0], key[2]
         forwarders = self._forwarders[client]
         forwarders.remove(key[1])
@@ -234,7 +237,7 @@ class PendingIndex:
 
 
 class DetachedJobs:
-    """At most one job per client, torrent and forwarder. They take no room in the queue or the schedule."""
+    """Jobs of paused or absent forwarders, one per key. They take no space in the queue or the schedule."""
 
     def __init__(self) -> None:
         self._jobs: dict[PendingKey, Job] = {}

@@ -1,4 +1,4 @@
-"""The throttle: how many forwarders an announce may go to."""
+"""Reactions to a filling job queue: throttling, rate limiting, worker scaling and refusing announces."""
 
 from __future__ import annotations
 
@@ -12,21 +12,21 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.settings import ForwardingSettings
 
 SCALE_DOWN = 40
-"""Fill of the queue, in per cent, below which workers leave."""
+"""Queue fill, in percent, below which workers are retired."""
 SCALE_INTERVAL = 1.0
-"""Seconds from one change to the next, at least."""
+"""Minimum seconds between changes to the number of workers."""
 
 
 class ForwarderQuota(NamedTuple):
-    """How many of the eligible forwarders an announce goes to."""
+    """The number of eligible forwarders that receive an announce."""
 
     forwarders: int
     throttled: int
-    """How many fewer they are for the throttle; those that the maximum leaves out are not among them."""
+    """Forwarders skipped because of throttling, not counting those above `max_forwarders`."""
 
 
 def quota(eligible: int, queue: JobQueue, settings: ForwardingSettings) -> ForwarderQuota:
-    """The share of an announce that has `eligible` forwarders: the smaller of the limits that hold now."""
+    """Apply `max_forwarders` and throttling to an announce with `eligible` forwarders."""
     allowed = min(eligible, settings.max_forwarders)
     if not throttles(queue, settings):
         return ForwarderQuota(allowed, 0)
@@ -35,12 +35,12 @@ def quota(eligible: int, queue: JobQueue, settings: ForwardingSettings) -> Forwa
 
 
 def throttles(queue: JobQueue, settings: ForwardingSettings) -> bool:
-    """Whether announces go to fewer forwarders now."""
+    """Return whether throttling is active."""
     return settings.throttle_top > 0 and queue.reaches(settings.throttle_threshold)
 
 
 class TokenBucket:
-    """Up to `burst` tokens, of which `rate` come back in a second. It starts full."""
+    """A rate limiter that holds up to `burst` tokens and refills `rate` per second. It starts full."""
 
     def __init__(self, rate: float, burst: int, now: float) -> None:
         self._rate = rate
@@ -49,7 +49,7 @@ class TokenBucket:
         self._filled = now
 
     def take(self, now: float) -> bool:
-        """Take a token; False when there is none."""
+        """Take a token. Returns False if none is available."""
         self._tokens = min(self._burst, self._tokens + max(0.0, now - self._filled) * self._rate)
         self._filled = now
         if self._tokens < 1:
@@ -59,14 +59,14 @@ class TokenBucket:
 
 
 class WorkerScaler:
-    """Decides about one worker at a time."""
+    """Adds or retires one worker at a time, depending on how full the queue is."""
 
     def __init__(self, settings: ForwardingSettings) -> None:
         self.settings = settings
         self._changed = float("-inf")
 
     def step(self, queue: JobQueue, workers: int, now: float) -> int:
-        """1: start a worker; -1: tell one to leave; 0: neither. `workers` leaves out those that were told to leave."""
+        """Return 1 to start a worker, -1 to retire one, or 0. `workers` excludes those already retiring."""
         if now - self._changed < SCALE_INTERVAL:
             return 0
         change = self._wanted(queue, workers)
@@ -85,7 +85,7 @@ class WorkerScaler:
 
 
 class RefusalReason(StrEnum):
-    """Why an announce is refused."""
+    """The reason that an announce is refused."""
 
     QUEUE_FULL = "QUEUE_FULL"
     RATE_LIMITED = "RATE_LIMITED"
@@ -93,7 +93,7 @@ class RefusalReason(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Refusal:
-    """The client is told to come back: `failure reason` with `retry in` over HTTP, an error packet over UDP."""
+    """A request that the client retry later: `retry in` over HTTP, or an error packet over UDP."""
 
     reason: RefusalReason
     retry_after: float
@@ -101,5 +101,5 @@ class Refusal:
 
     @property
     def retry_in(self) -> int:
-        """The same in whole minutes, as BEP 31 has it; at least 1."""
+        """The delay in whole minutes, at least 1, as BEP 31 requires."""
         return max(1, math.ceil(self.retry_after / 60))

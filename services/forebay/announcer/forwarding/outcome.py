@@ -1,68 +1,65 @@
-"""What came of a request to an upstream tracker: its answer, or a failure with its cause."""
+"""The result of a request to an upstream tracker: a response or a failure."""
 
 from dataclasses import dataclass
 from enum import StrEnum
 
 
 class Cause(StrEnum):
-    """Why a request failed, or why a forwarder is disabled or suspended."""
+    """The reason that a request failed, or that a forwarder is disabled or suspended."""
 
     NAME_UNKNOWN = "NAME_UNKNOWN"
-    """There is no such host."""
+    """The host name does not exist."""
     NAME_SERVER_AWAY = "NAME_SERVER_AWAY"
-    """Nobody could be asked for the address of its host."""
+    """DNS is temporarily unavailable."""
     CONNECTION_REFUSED = "CONNECTION_REFUSED"
-    """Nobody listens there."""
     NO_ROUTE = "NO_ROUTE"
-    """No way leads there."""
+    """The host or network is unreachable."""
     REJECTED = "REJECTED"
-    """HTTP 400, 403 or 404: it does not want us, or is none."""
+    """HTTP 400, 403 or 404: the server rejects us or is not a tracker."""
     RETRY_NEVER = "RETRY_NEVER"
-    """It said `retry in` never."""
+    """The tracker returned `retry in` = `never`."""
     TOO_MANY_REQUESTS = "TOO_MANY_REQUESTS"
     """HTTP 429."""
     SERVER_ERROR = "SERVER_ERROR"
-    """Any other HTTP status that is no success."""
+    """Any other unsuccessful HTTP status."""
     CONNECTION_LOST = "CONNECTION_LOST"
-    """The connection could not be made or broke, for any other reason."""
+    """Any other failure to connect, or a broken connection."""
     TIMEOUT = "TIMEOUT"
-    """It took too long."""
     BAD_ANSWER = "BAD_ANSWER"
-    """What it said is no tracker's answer."""
+    """The response is not a valid tracker response."""
     FAILURE_REASON = "FAILURE_REASON"
-    """It said why it failed."""
+    """The tracker returned an error message."""
     INTERNAL = "INTERNAL"
-    """A fault of ours; the log tells more."""
+    """A bug in the announcer; see the log."""
     TOO_MANY_FAILURES = "TOO_MANY_FAILURES"
-    """So many requests in a row failed that it was disabled."""
+    """The threshold of consecutive failures was reached."""
 
 
 @dataclass(frozen=True, slots=True)
 class UpstreamResponse:
-    """A tracker's answer. Peers are compact: 4 or 16 octets of address and 2 of port each."""
+    """A successful tracker response. Each compact peer is a 4- or 16-byte address and a 2-byte port."""
 
     interval: float
-    """Seconds to the next announce, within reason."""
+    """Seconds until the next announce, after clamping."""
     peers: bytes = b""
-    """IPv4 peers, 6 octets each."""
+    """IPv4 peers, 6 bytes each."""
     peers6: bytes = b""
-    """IPv6 peers, 18 octets each."""
+    """IPv6 peers, 18 bytes each."""
     complete: int | None = None
-    """Seeders; none: not told."""
+    """Number of seeders, if reported."""
     incomplete: int | None = None
-    """Leechers; none: not told."""
+    """Number of leechers, if reported."""
 
 
 @dataclass(frozen=True, slots=True)
 class UpstreamFailure:
-    """A request that failed."""
+    """A failed request."""
 
     cause: Cause
-    """Why, for programs."""
     reason: str
-    """Why, for people; the tracker's own words where it said something."""
+    """Human-readable description; the tracker's own message if it sent one."""
     wait: float | None = None
-    """Seconds that the tracker wants to be left alone; infinite: for ever; none: not told."""
+    """Delay that the tracker requested, in seconds, if any. Infinite means never retry."""
 
 
 Outcome = UpstreamResponse | UpstreamFailure

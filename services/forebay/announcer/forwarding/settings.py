@@ -1,49 +1,49 @@
-"""How announces are forwarded: sizes, thresholds, rates and the failure policy."""
+"""Settings for forwarding: queue size, workers, load limits and the failure policy."""
 
 from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
 class ForwardingSettings:
-    """The parameters of queue, schedule and workers. Times are in seconds, thresholds in per cent of the queue."""
+    """Forwarding parameters. Times are in seconds; fill thresholds are percentages of `queue_size`."""
 
     queue_size: int = 10_000
-    """Most jobs that wait for a worker."""
+    """Maximum number of jobs waiting for a worker."""
     workers: int = 10
-    """Workers that always run."""
+    """Minimum number of workers."""
     max_workers: int | None = None
-    """Most workers; none: twice `workers`."""
+    """Maximum number of workers; None means twice `workers`."""
     scale_threshold: int = 60
-    """Fill at which another worker starts; below `SCALE_DOWN` one leaves."""
+    """Fill at which workers are added. They are retired below `SCALE_DOWN`."""
     rate_limit_threshold: int = 80
-    """Fill at which first announces need a token."""
+    """Fill at which first announces are rate limited."""
     rate_limit_per_second: float = 100
-    """Tokens that come back in a second."""
+    """First announces allowed per second while rate limiting."""
     rate_limit_burst: int = 200
-    """Most tokens."""
+    """Size of the rate limiter's token bucket."""
     throttle_threshold: int = 60
-    """Fill at which an announce goes to `throttle_top` forwarders only."""
+    """Fill at which throttling starts."""
     throttle_top: int = 20
-    """Forwarders of an announce while throttling; 0 turns throttling off."""
+    """Maximum forwarders per announce while throttling; 0 disables throttling."""
     max_forwarders: int = 100
-    """Forwarders of an announce at any time."""
+    """Maximum forwarders per announce at any time."""
     retry_period: float = 300
-    """When a refused client is told to come back."""
+    """Retry delay sent to refused clients."""
     suspension: float = 300
-    """How long a forwarder rests that asks for fewer requests, unless it says itself how long."""
+    """Suspension after HTTP 429 without Retry-After."""
     attempts: int = 5
-    """Times a request is sent before it has failed."""
+    """Attempts before a request counts as failed."""
     retry_base: float = 0.5
-    """The n-th repetition waits this long times 2 ** n."""
+    """Retry n waits `retry_base * 2**n`."""
     fail_threshold: int = 10
-    """Failed requests in a row that disable a forwarder; 0: never."""
+    """Consecutive failed requests that disable a forwarder; 0 means never."""
 
     @property
     def worker_limit(self) -> int:
-        """Most workers, told or not; never fewer than those that always run."""
+        """The effective maximum number of workers, never less than `workers`."""
         return 2 * self.workers if self.max_workers is None else max(self.workers, self.max_workers)
 
     @property
     def schedule_size(self) -> int:
-        """Most jobs that wait for their time: the schedule has to end somewhere too."""
+        """Maximum number of jobs in the retry schedule."""
         return 10 * self.queue_size

@@ -1,4 +1,4 @@
-"""What queue and forwarders tell about themselves."""
+"""Read-only snapshots of the job queue and the forwarders, for gRPC, metrics and `/stats`."""
 
 from __future__ import annotations
 
@@ -16,74 +16,66 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.outcome import Cause
 
 UPCOMING = 10
-"""Scheduled jobs that are shown."""
+"""Number of scheduled jobs in a `QueueStatus`."""
 
 
 @dataclass(frozen=True, slots=True)
 class ScheduledJob:
-    """A job that waits for its time."""
+    """A job in the retry schedule."""
 
     info_hash: bytes
     forwarder: str
     peer_id: bytes
     time_to_execution: float
-    """Seconds; below 0 when it is due and the next tick will take it."""
+    """Seconds; negative if the job is due and waits for the next tick."""
 
 
 @dataclass(frozen=True, slots=True)
 class QueueStatus:
-    """The queue, the schedule and the workers."""
+    """The state of the queue, the retry schedule and the workers."""
 
     depth: int
-    """Jobs that wait for a worker."""
+    """Jobs waiting for a worker."""
     capacity: int
-    """Most of them."""
     fill: float
-    """The part of the capacity in use, in per cent."""
+    """Depth as a percentage of capacity."""
     workers: int
-    """Workers that run."""
     max_workers: int
-    """Most of them."""
     pending: int
-    """Jobs queued, scheduled and carried out."""
+    """Jobs that are queued, scheduled or in flight."""
     scheduled: int
-    """Jobs that wait for their time."""
+    """Jobs in the retry schedule."""
     next_scheduled: tuple[ScheduledJob, ...]
-    """The next ten of them, the earliest first."""
+    """The next `UPCOMING` scheduled jobs, earliest first."""
     throttling: bool
-    """Whether announces go to fewer forwarders now, for the queue is long."""
     counters: QueueCounters
-    """What happened since the start."""
 
 
 @dataclass(frozen=True, slots=True)
 class ForwarderStatus:
-    """One forwarder."""
+    """The state of one forwarder. Times are in seconds, and None before the first response."""
 
     name: str
     url: str
     condition: ForwarderCondition
-    """Whether it gets announces."""
     cause: Cause | None
-    """Why not, for programs."""
+    """Machine-readable reason for being blocked; None if enabled."""
     reason: str
-    """Why not, for people."""
+    """Human-readable form of `cause`."""
     suspended_for: float
-    """Seconds until it gets announces again; 0 unless it is suspended."""
+    """Remaining suspension; 0 unless suspended."""
     failures: int
-    """Failed requests in a row."""
+    """Consecutive failed requests."""
     mean_response: float | None
-    """Mean time of an answer in seconds; none: there was no answer yet."""
     samples: int
-    """Answers so far."""
+    """Number of successful responses."""
     last_interval: float | None
-    """Seconds to the next announce, by the last answer."""
+    """Announce interval in the last response."""
     since_last_answer: float | None
-    """Seconds since the last answer."""
 
 
 def queue_status(dispatcher: Dispatcher, workers: int, now: float) -> QueueStatus:
-    """The queue, the schedule and the workers, of which `workers` run. `now` is monotonic seconds."""
+    """Return the queue status at the monotonic time `now`, given the number of running workers."""
     jobs = dispatcher.jobs
     return QueueStatus(
         depth=jobs.queue.depth,
@@ -105,7 +97,7 @@ def _scheduled(job: Job, now: float) -> ScheduledJob:
 
 
 def forwarder_statuses(dispatcher: Dispatcher, now: float) -> list[ForwarderStatus]:
-    """All forwarders, the disabled and suspended ones with their reasons. `now` is monotonic seconds."""
+    """Return the status of every unpaused forwarder at the monotonic time `now`."""
     return [_forwarder(state, now) for state in dispatcher.forwarders.all()]
 
 

@@ -1,4 +1,4 @@
-"""The relay: workers that carry out a dispatcher's jobs, and the timers that drive it."""
+"""The asyncio workers that execute the dispatcher's jobs, and the timers that drive the dispatcher."""
 
 from __future__ import annotations
 
@@ -26,15 +26,15 @@ if TYPE_CHECKING:
     from forebay.runtime.clock import Clock
 
     Send = Callable[[ForwarderSpec, Announce], Awaitable[Outcome]]
-    """Asks an upstream tracker; failures are outcomes, not exceptions."""
+    """Sends an announce upstream. Failures are returned, not raised."""
     OnResponse = Callable[[Announce, str, UpstreamResponse], None]
-    """Is told of each answer: the request, the forwarder's name, the answer."""
+    """Called with the request, the forwarder's name and each successful response."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class WorkerPool:
-    """Runs workers between `workers` and `worker_limit` of the settings; no request outlives its worker."""
+    """Runs between `workers` and `worker_limit` workers. No request outlives its worker."""
 
     def __init__(self, dispatcher: Dispatcher, send: Send, on_response: OnResponse, clock: Clock) -> None:
         self._dispatcher = dispatcher
@@ -48,14 +48,14 @@ class WorkerPool:
         self._request_finished = asyncio.Event()
         self._stopping = False
         self.workers = 0
-        """Workers that run."""
+        """Number of running workers."""
 
     def status(self) -> QueueStatus:
-        """The queue, the schedule and the workers."""
+        """Return the status of the queue, the retry schedule and the workers."""
         return queue_status(self._dispatcher, self.workers, self._clock.monotonic())
 
     async def finish(self, grace: float) -> None:
-        """Begin no more requests, and wait so many seconds at most for those in flight."""
+        """Stop starting requests, and wait up to `grace` seconds for those in flight."""
         self._stopping = True
         with suppress(TimeoutError):
             async with asyncio.timeout(grace):
@@ -64,7 +64,7 @@ class WorkerPool:
                     await self._request_finished.wait()
 
     async def run(self) -> None:
-        """Forward until cancelled; by then all workers and their requests have ended."""
+        """Forward until cancelled. All workers and their requests end before this returns."""
         async with asyncio.TaskGroup() as group:
             for _ in range(self._dispatcher.settings.workers):
                 self._start(group)
@@ -105,7 +105,7 @@ class WorkerPool:
             self.workers -= 1
 
     def _should_retire(self) -> bool:
-        """Whether this worker is the one to leave."""
+        """Claim a pending retirement, and return whether the calling worker should exit."""
         if not self._retiring:
             return False
         self._retiring -= 1
@@ -134,7 +134,7 @@ class WorkerPool:
         self._dispatcher.finish_job(job, outcome, self._clock.monotonic())
         if isinstance(outcome, UpstreamResponse):
             self._on_response(job.announce, spec.name, outcome)
-        # Else a restart would carry out again not only what is in flight then, but also what has just ended.
+        # Otherwise a restart would repeat recently finished jobs as well as those in flight.
         await self._dispatcher.jobs.observer.sync()
 
     async def _request(self, spec: ForwarderSpec, announce: Announce) -> Outcome:
@@ -142,7 +142,7 @@ class WorkerPool:
             async with asyncio.timeout(spec.timeout):
                 return await self._send(spec, announce)
         except TimeoutError:
-            return UpstreamFailure(Cause.TIMEOUT, f"no answer within {spec.timeout:g} s")
+            return UpstreamFailure(Cause.TIMEOUT, f"no response within {spec.timeout:g} s")
         except Exception:
-            log.exception("request crashed", forwarder=spec.name)
-            return UpstreamFailure(Cause.INTERNAL, "a fault of ours; the log tells more")
+            log.exception("unexpected error in upstream request", forwarder=spec.name)
+            return UpstreamFailure(Cause.INTERNAL, "internal error; see the announcer's log")

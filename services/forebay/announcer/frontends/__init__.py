@@ -1,1 +1,1 @@
-"""The fronts: where clients come in, over HTTP and over UDP, and the desk behind both."""
+"""The client-facing HTTP, UDP and gRPC frontends, and the announce handler that they share."""

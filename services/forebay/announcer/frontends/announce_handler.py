@@ -1,4 +1,4 @@
-"""The desk: what both fronts do with an announce or a scrape, once it is read."""
+"""Protocol-independent handling of parsed announces and scrapes."""
 
 from __future__ import annotations
 
@@ -18,56 +18,56 @@ if TYPE_CHECKING:
     from forebay.announcer.swarms.swarmtable import SwarmTable
 
 BOTH_FAMILIES = 4 + 16
-"""What the octets of an IPv4 and an IPv6 address add up to: less one's, it is the other's."""
+"""Sum of the IPv4 and IPv6 address lengths. Subtracting one family's length gives the other's."""
 
 
 class Refusal(Protocol):
-    """An announce cannot be passed on now."""
+    """Indicates that an announce cannot be forwarded at present."""
 
     @property
     def retry_after(self) -> float:
-        """Seconds after which the client may try again."""
+        """Seconds until the client may retry."""
         ...
 
 
 class Forward(Protocol):
-    """Passes announces on to other trackers."""
+    """Callback that forwards announces to upstream trackers."""
 
     def __call__(self, announce: Announce, knows: Callable[[Announce], bool], now: float, /) -> Refusal | None:
-        """`knows`: whether the client has announced this torrent before. A first announce alone may be refused."""
+        """Forward an announce. It may be refused only if `knows` returns False, that is, for a first announce."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class AnnounceSettings:
-    """What clients are told."""
+    """Settings for announce responses."""
 
     interval: int = 1800
-    """Seconds from one announce of a client to the next."""
+    """Seconds between a client's announces."""
     min_interval: int = 900
-    """Seconds that a client has to let pass at least; told over HTTP only."""
+    """Minimum seconds between a client's announces. HTTP only."""
     numwant: int = 50
-    """Peers for a client that does not say how many it wants."""
+    """Number of peers to return if the client does not specify one."""
     max_numwant: int = 200
-    """Peers for a client that wants more."""
+    """Maximum number of peers to return."""
     tracker_id: bytes = b""
-    """What clients shall send back with their next announces; told over HTTP only; empty: nothing."""
+    """Value for clients to send back in later announces; omitted if empty. HTTP only."""
 
 
 class AnnounceHandler:
-    """Enters clients in the table, if the access list permits the torrent, and passes their announces on."""
+    """Checks the access list, forwards announces and registers clients in the swarm table."""
 
     def __init__(
         self, table: SwarmTable, access: AccessList, settings: AnnounceSettings, forward: Forward | None = None
     ) -> None:
-        """`forward`: None where there is no other tracker."""
+        """If `forward` is None, nothing is forwarded."""
         self.table = table
         self.access = access
         self.settings = settings
         self._forward = forward
 
     def register(self, announce: Announce, now: float) -> tuple[Swarm, int]:
-        """Take an announce; the swarm, and the client's place among the peers of its family, -1 when it has stopped.
+        """Record an announce, and return the swarm and the client's index in its peer list (-1 if it stopped).
 
         Raises `RefusedError`.
         """
@@ -76,12 +76,12 @@ class AnnounceHandler:
         if self._forward is not None:
             refusal = self._forward(announce, self.table.knows, now)
             if refusal is not None:
-                # It is not entered: its next announce shall be its first again.
+                # Do not register the client, so that its retry counts as a first announce again.
                 raise RefusedError("the tracker is busy", refusal.retry_after)
         return self.table.announce(announce, now)
 
     def numwant(self, announce: Announce) -> int:
-        """How many peers the client gets, if there are so many."""
+        """Return the maximum number of peers for this announce."""
         if announce.event is STOPPED:
             return 0
         numwant, settings = announce.numwant, self.settings
@@ -90,7 +90,7 @@ class AnnounceHandler:
         return numwant if numwant < settings.max_numwant else settings.max_numwant
 
     def peer_infos(self, announce: Announce, swarm: Swarm, index: int) -> list[PeerInfo]:
-        """The peers that the client at this place gets, those of its own family first."""
+        """Select peers for the client at `index`, those of its own address family first."""
         count, family, seeder, random = (
             self.numwant(announce),
             len(announce.address),
@@ -101,19 +101,17 @@ class AnnounceHandler:
         return found + swarm.peer_infos(BOTH_FAMILIES - family, -1, seeder, count - len(found), random)
 
     def scrape(self, info_hashes: Iterable[bytes]) -> list[SwarmStats]:
-        """The sizes of swarms; zeros for those that are unknown, or not permitted."""
+        """Return each swarm's statistics, or zeros if it is not tracked."""
         return [self.table.stats(info_hash) for info_hash in info_hashes]
 
 
 @dataclass(slots=True)
 class RequestCounters:
-    """Counts since the start."""
+    """One frontend's cumulative request counts."""
 
     announces: int = 0
-    """Announces that were carried out."""
     scrapes: int = 0
-    """Scrapes that were answered."""
     failures: int = 0
-    """Requests that were answered with a failure."""
+    """Requests answered with a failure."""
     ignored: int = 0
-    """Packets that were not answered, and connections that were not taken."""
+    """UDP responses that could not be sent, and HTTP connections that were not accepted."""

@@ -1,4 +1,4 @@
-"""The desk for callers over gRPC: announces as messages, answers as messages."""
+"""Handles announces that arrive over gRPC."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ if TYPE_CHECKING:
 
 
 class GrpcHandler:
-    """Answers announces, each by itself. Addresses are of 4 or 16 octets, times monotonic seconds."""
+    """Handles each announce of a batch independently. Addresses are packed; times are monotonic seconds."""
 
     def __init__(self, handler: AnnounceHandler) -> None:
         self.counters = RequestCounters()
         self._handler = handler
 
     def announce(self, request: pb.ClientAnnounce, caller: bytes, now: float) -> pb.AnnounceAnswer:
-        """The answer to an announce, or the reason of its failure."""
+        """Return the response to an announce. Errors are reported in its `failure` field."""
         try:
             answer = self._announce(request, caller, now)
         except (RequestError, RefusedError) as error:

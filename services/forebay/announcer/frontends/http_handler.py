@@ -1,4 +1,4 @@
-"""The site: what is behind each path that clients ask for over HTTP."""
+"""Handles the tracker's HTTP endpoints: `/announce`, `/scrape` and status pages."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ if TYPE_CHECKING:
 
 
 class HttpHandler:
-    """Answers announces and scrapes, and shows the pages that it was given."""
+    """Builds the response bodies for announces, scrapes and additional pages."""
 
     def __init__(self, handler: AnnounceHandler, pages: Mapping[bytes, Callable[[bytes], Page]]) -> None:
-        """`pages`: by their paths; each takes the query."""
+        """`pages` maps a path to a function that takes the query string."""
         self.counters = RequestCounters()
         self._handler = handler
         self._pages = pages
@@ -31,7 +31,7 @@ class HttpHandler:
         self._encoder = _encoder(handler.settings)
 
     def announce(self, query: bytes, address: bytes, now: float) -> bytes:
-        """The answer to an announce, or the reason of its failure."""
+        """Return the bencoded response to an announce, which may be a failure."""
         try:
             response = self._announce(read_announce(query, address), now)
         except RequestError as error:
@@ -42,7 +42,7 @@ class HttpHandler:
         return response
 
     def scrape(self, query: bytes) -> bytes:
-        """The answer to a scrape, or the reason of its failure."""
+        """Return the bencoded response to a scrape, which may be a failure."""
         try:
             info_hashes = read_scrape(query)
         except RequestError as error:
@@ -51,7 +51,7 @@ class HttpHandler:
         return scrape_response(dict(zip(info_hashes, self._handler.scrape(info_hashes), strict=True)))
 
     def get_page(self, path: bytes, query: bytes) -> Page:
-        """Any other page."""
+        """Return the page at any other path, or 404."""
         render = self._pages.get(path)
         return render(query) if render is not None else Page(b"not found\n", status=HTTPStatus.NOT_FOUND)
 

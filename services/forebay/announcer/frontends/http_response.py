@@ -1,11 +1,11 @@
-"""Answers over HTTP/1.1 as octets."""
+"""Serializes the tracker's HTTP/1.1 responses."""
 
 from http import HTTPStatus
 from typing import NamedTuple
 
 
 class Page(NamedTuple):
-    """What a client is shown."""
+    """A response body with its content type and status."""
 
     body: bytes
     content_type: bytes = b"text/plain"
@@ -16,15 +16,15 @@ _OK_TEMPLATE = b"HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 
 
 
 def keep_alive_response(page: Page | bytes) -> bytes:
-    """An answer after which the connection stays, as it does in HTTP/1.1 when nobody says otherwise.
+    """Serialize a response without a Connection header, which keeps an HTTP/1.1 connection open.
 
-    Octets alone are a tracker's answer, which is what a front gives all day long.
+    Plain bytes are a bencoded tracker response and take a fast path.
     """
     return _OK_TEMPLATE % (len(page), page) if isinstance(page, bytes) else _response(page, b"")
 
 
 def response(page: Page | bytes, connection: bytes) -> bytes:
-    """An answer that says what becomes of the connection: `close` or `keep-alive`."""
+    """Serialize a response with a Connection header: `close` or `keep-alive`."""
     return _response(Page(page) if isinstance(page, bytes) else page, b"Connection: %b\r\n" % connection)
 
 

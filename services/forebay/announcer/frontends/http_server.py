@@ -1,4 +1,8 @@
-"""The front for HTTP: connections, kept alive, within limits. What they say is a `HttpServerProtocol`."""
+"""The tracker's HTTP server: accepts keep-alive connections and enforces connection and idle limits.
+
+It uses asyncio protocols directly, not aiohttp, because announces are the hot path. They are GET requests without a
+body, so `HttpServerProtocol` can answer them synchronously, with no task or request object for each.
+"""
 
 from __future__ import annotations
 
@@ -19,16 +23,16 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class HttpLimits:
-    """How much clients may ask of the front."""
+    """Limits on client connections."""
 
     max_connections: int = 20_000
-    """Connections at a time; more are closed as they come."""
+    """Further connections are closed immediately."""
     idle: float = 60.0
-    """Seconds without a whole request, after which a connection is closed."""
+    """Seconds without a complete request after which a connection is closed."""
 
 
 class HttpServer:
-    """Listens for clients."""
+    """Listens for HTTP clients and closes idle connections."""
 
     def __init__(self, handler: HttpHandler, proxies: TrustedProxies, limits: HttpLimits, clock: Clock) -> None:
         self.handler = handler
@@ -40,10 +44,7 @@ class HttpServer:
         self._reaper: asyncio.Task[None] | None = None
 
     async def start(self, address: Address) -> int:
-        """Listen; the port.
-
-        Raises `AddressError` when the address cannot be used.
-        """
+        """Start listening and return the port. Raises `AddressError` if the address cannot be bound."""
         loop = asyncio.get_running_loop()
         try:
             if sock := dualstack_socket(address.host, address.port):
@@ -53,12 +54,12 @@ class HttpServer:
                     lambda: HttpConnection(self), address.host, address.port, backlog=1024
                 )
         except OSError as error:
-            raise AddressError(f"cannot listen on {address} for announces over HTTP: {error.strerror}") from error
+            raise AddressError(f"cannot listen on {address} for HTTP announces: {error.strerror}") from error
         self._reaper = asyncio.create_task(self._close_idle())
         return int(self._server.sockets[0].getsockname()[1])
 
     async def stop(self) -> None:
-        """Stop listening, and close all connections; answers that were given are sent."""
+        """Stop listening, and close all connections after flushing their responses."""
         if self._server is not None:
             self._server.close()
         if self._reaper is not None:
@@ -76,11 +77,11 @@ class HttpServer:
 
 
 class HttpConnection(asyncio.Protocol):
-    """One connection."""
+    """Connects one client socket to an `HttpServerProtocol`."""
 
     def __init__(self, server: HttpServer) -> None:
         self.last_active = 0.0
-        """When its last request was whole; monotonic seconds."""
+        """Monotonic time of the last complete request."""
         self._server = server
         self._clock = server.clock
         self._transport: asyncio.Transport
@@ -89,7 +90,7 @@ class HttpConnection(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:  # noqa: D102
         server = self._server
         self._transport = cast("asyncio.Transport", transport)
-        peer = transport.get_extra_info("peername")  # none when it is gone already
+        peer = transport.get_extra_info("peername")  # None if the client has already disconnected
         if peer is None or len(server.connections) >= server.limits.max_connections:
             server.handler.counters.ignored += 1
             self._transport.abort()
@@ -108,20 +109,20 @@ class HttpConnection(asyncio.Protocol):
             self._transport.close()
 
     def pause_writing(self) -> None:
-        """The client does not read: it is not read from, either."""
+        """Apply backpressure: stop reading from a client that does not read its responses."""
         self._transport.pause_reading()
 
     def resume_writing(self) -> None:
-        """It has read."""
+        """Resume reading."""
         self._transport.resume_reading()
 
     def connection_lost(self, exc: Exception | None) -> None:  # noqa: D102
         self._server.connections.discard(self)
 
     def close(self) -> None:
-        """Close it once what was written is sent."""
+        """Close the connection after flushing it."""
         self._transport.close()
 
     def abort(self) -> None:
-        """Close it at once."""
+        """Close the connection immediately."""
         self._transport.abort()

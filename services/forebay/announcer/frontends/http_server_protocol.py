@@ -1,4 +1,4 @@
-"""A conversation: the requests of one connection over HTTP, and the answers to them. No I/O here."""
+"""A minimal HTTP/1.1 request parser and router for one tracker connection. It does no I/O."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 _END = b"\r\n\r\n"
 MAX_HEAD_BYTES = 8192
-"""Octets of a head."""
+"""Maximum size of the request line and headers."""
 _METHOD = b"GET "
 _VERSION = b" HTTP/1."
 _LINE = re.compile(rb"[A-Z]+ [^\r\n]+ HTTP/[0-9.]+")
@@ -24,14 +24,14 @@ _VERSIONS = (b" HTTP/1.1", b" HTTP/1.0")
 
 
 class HttpServerProtocol:
-    """Takes octets as they come; requests may be in pieces, or many in one."""
+    """Turns received bytes into response bytes. Requests may be fragmented or pipelined."""
 
     __slots__ = ("_address", "_buffer", "_cached_lines", "_handler", "_headers", "_proxies", "_source", "should_close")
 
     def __init__(self, handler: HttpHandler, proxies: TrustedProxies, source: bytes) -> None:
-        """`source`: the address that the connection comes from, of 4 or 16 octets."""
+        """`source` is the packed address of the connection's peer."""
         self.should_close = False
-        """The connection is to be closed once the answers are out."""
+        """Whether to close the connection after sending the responses."""
         self._handler = handler
         self._proxies = proxies if proxies.trusts(source) else None
         self._source = source
@@ -41,7 +41,7 @@ class HttpServerProtocol:
         self._buffer = b""
 
     def receive(self, data: bytes, now: float) -> bytes:
-        """Answer all requests that are whole now."""
+        """Consume data, and return the responses to all requests that it completes."""
         if self._buffer:
             data = self._buffer + data
         responses, at = [], 0
@@ -55,7 +55,7 @@ class HttpServerProtocol:
 
     def _respond(self, head: bytes, now: float) -> bytes:
         target, lines = split_head(head)
-        # The header lines of a client are the same from request to request, as a rule: they are read once.
+        # A client normally repeats the same headers in every request, so they are parsed only when they change.
         if lines != self._cached_lines or len(head) > MAX_HEAD_BYTES or b"\n" in target:
             try:
                 status = self._read(head, lines)
@@ -70,7 +70,7 @@ class HttpServerProtocol:
         return response(page, b"close" if self.should_close else b"keep-alive")
 
     def _read(self, head: bytes, lines: bytes) -> HTTPStatus | None:
-        """Look at a head all through; what is wrong with it. Raises `RequestError`."""
+        """Validate and cache a request head. Returns an error status, if any. Raises `RequestError`."""
         headers = read_headers(lines)
         status = head_error(head) or (HTTPStatus.BAD_REQUEST if headers.body else None)
         if status is not None:
@@ -90,32 +90,32 @@ class HttpServerProtocol:
         return self._handler.get_page(path, query)
 
     def _reject(self, status: HTTPStatus, body: bytes = b"") -> bytes:
-        """The last answer: after what was no request nobody knows where the next one begins."""
+        """Return a final response: after an invalid request, the start of the next one is unknown."""
         self.should_close = True
         return response(Page(body or status.phrase.encode() + b"\n", status=status), b"close")
 
 
 class RequestHeaders(NamedTuple):
-    """What version and header lines say."""
+    """The relevant parts of a request's version and headers."""
 
     keep_alive: bool
-    """The connection stays after the answer."""
+    """Whether the connection stays open after the response."""
     explicit: bool
-    """The client has said so, as one of HTTP/1.0 has to, and waits to be told."""
+    """Whether the client sent `Connection: keep-alive`, as HTTP/1.0 requires, and expects it in the response."""
     body: bool
-    """A body follows."""
+    """Whether a body follows."""
     forwarded: bytes
-    """X-Forwarded-For, its lines joined by commas; empty: none."""
+    """All X-Forwarded-For values, joined by commas."""
 
 
 def split_head(head: bytes) -> tuple[bytes, bytes]:
-    """The target of a GET, and the version with the header lines behind it; the latter is empty when it is none."""
+    """Split a GET request into its target and the rest (version and headers). Both are empty for other input."""
     at = head.find(_VERSION)
     return (head[len(_METHOD) : at], head[at:]) if at > 0 and head.startswith(_METHOD) else (b"", b"")
 
 
 def head_error(head: bytes) -> HTTPStatus | None:
-    """What is wrong with a head; None for nothing."""
+    """Return the error status for an invalid request head, or None."""
     line = head.partition(b"\r\n")[0]
     if len(head) > MAX_HEAD_BYTES:
         return HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE
@@ -127,7 +127,7 @@ def head_error(head: bytes) -> HTTPStatus | None:
 
 
 def read_headers(data: bytes) -> RequestHeaders:
-    """Read what `split_head` has found behind the target. Whatever the lines are, they mean something."""
+    """Parse the second result of `split_head`. Accepts any input."""
     version, *lines = data.split(b"\r\n")
     tokens: list[bytes] = []
     forwarded: list[bytes] = []

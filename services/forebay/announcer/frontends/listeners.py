@@ -1,4 +1,4 @@
-"""The listeners: the fronts for HTTP and UDP on the addresses that are wanted, moved when those change."""
+"""Binds the HTTP and UDP servers, rebinds them when their addresses change, and retries failed binds."""
 
 from __future__ import annotations
 
@@ -27,22 +27,21 @@ if TYPE_CHECKING:
     from forebay.runtime import Address, Clock
 
 SECRET_BYTES = 32
-"""Octets of the key of connection ids."""
+"""Length of the key that signs UDP connection ids."""
 BIND_BACKOFF = BackoffSettings(first=1.0, longest=30.0)
-"""When a place that cannot be used is tried again."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class ListenAddresses(NamedTuple):
-    """Where clients announce; None: not by this protocol."""
+    """The listen address of each protocol; None disables it."""
 
     http: Address | None
     udp: Address | None
 
 
 class _ListenConfig(NamedTuple):
-    """What was asked for last."""
+    """The most recently requested configuration."""
 
     addresses: ListenAddresses
     proxies: TrustedProxies
@@ -50,36 +49,36 @@ class _ListenConfig(NamedTuple):
 
 
 class Listeners:
-    """Both fronts over one desk. Their counts go on when they move."""
+    """Manages the HTTP and UDP servers. Request counters survive a rebind."""
 
     def __init__(self, handler: AnnounceHandler, pages: Mapping[bytes, Callable[[bytes], Page]], clock: Clock) -> None:
-        """`pages`: what is shown over HTTP beside announces and scrapes, by path; each takes the query."""
+        """`pages` maps additional HTTP paths to functions that take the query string."""
         self.http_handler = HttpHandler(handler, pages)
         self.udp_handler = UdpHandler(handler, ConnectionIds(token_bytes(SECRET_BYTES)))
         self.http_port: int | None = None
-        """Where HTTP is served; None when it is not."""
+        """None while HTTP is not served."""
         self.udp_port: int | None = None
-        """Where UDP is served; None when it is not."""
+        """None while UDP is not served."""
         self.problems: dict[str, str] = {}
-        """By protocol, what is wrong with a place that cannot be used."""
+        """Current bind errors by protocol."""
         self._clock = clock
         self._http: HttpServer | None = None
         self._udp: UdpServer | None = None
         self._addresses = ListenAddresses(None, None)
         self._config: _ListenConfig
-        self._backoff = Backoff(BIND_BACKOFF, clock, Random())  # noqa: S311 spreads tries, guards nothing
+        self._backoff = Backoff(BIND_BACKOFF, clock, Random())  # noqa: S311 only used for jitter
         self._lock = asyncio.Lock()
         self._needs_retry = asyncio.Event()
 
     @property
     def connections(self) -> int:
-        """Connections of HTTP that are open."""
+        """Number of open HTTP connections."""
         return len(self._http.connections) if self._http else 0
 
     async def listen(self, addresses: ListenAddresses, proxies: TrustedProxies, limits: HttpLimits) -> dict[str, str]:
-        """Listen there from now on; by protocol, what is wrong with a place that cannot be used.
+        """Apply a listener configuration, and return bind errors by protocol.
 
-        Connections that were made before keep the proxies that were trusted then.
+        Existing connections keep the trusted proxies that they started with.
         """
         async with self._lock:
             self._config = _ListenConfig(addresses, proxies, limits)
@@ -88,7 +87,7 @@ class Listeners:
             return self.problems
 
     async def run(self) -> NoReturn:
-        """Try places again that cannot be used, as long as there are any."""
+        """Retry failed binds until cancelled."""
         while True:
             await self._needs_retry.wait()
             await self._clock.sleep(self._backoff.fail())
@@ -102,7 +101,7 @@ class Listeners:
             try:
                 await listen(config)
             except AddressError as error:
-                problems[protocol] = f"{error}; free it, or choose another"
+                problems[protocol] = f"{error}; free the port or choose another"
         self._addresses = config.addresses
         self._set_problems(problems)
 
@@ -125,7 +124,7 @@ class Listeners:
             server = HttpServer(self.http_handler, proxies, limits, self._clock)
             self.http_port = await server.start(addresses.http)
             self._http = server
-            log.info("announces are taken", protocol="http", address=addresses.http.host, port=self.http_port)
+            log.info("listening for announces", protocol="http", address=addresses.http.host, port=self.http_port)
 
     async def _listen_udp(self, config: _ListenConfig) -> None:
         addresses = config.addresses
@@ -138,10 +137,10 @@ class Listeners:
             server = UdpServer(self.udp_handler, self._clock)
             self.udp_port = await server.start(addresses.udp)
             self._udp = server
-            log.info("announces are taken", protocol="udp", address=addresses.udp.host, port=self.udp_port)
+            log.info("listening for announces", protocol="udp", address=addresses.udp.host, port=self.udp_port)
 
     async def stop(self) -> None:
-        """Stop listening, and try no more to."""
+        """Stop listening and retrying."""
         async with self._lock:
             self._set_problems({})
             if self._http:

@@ -1,4 +1,4 @@
-"""Trusted proxies, and the client behind them (X-Forwarded-For)."""
+"""Determines a client's address from the X-Forwarded-For header of a trusted proxy."""
 
 from __future__ import annotations
 
@@ -14,29 +14,27 @@ if TYPE_CHECKING:
     Network = IPv4Network | IPv6Network
 
 MAX_ADDRESS_LENGTH = 60
-"""Characters of an address with a port."""
+"""Maximum characters of an address, including its port."""
 
 
 class TrustedProxies:
-    """Networks whose word for the address of a client is taken."""
+    """The networks whose X-Forwarded-For headers are trusted."""
 
     def __init__(self, networks: Iterable[Network] = ()) -> None:
         self._networks = tuple(networks)
 
     def trusts(self, address: bytes) -> bool:
-        """Whether an address, of 4 or 16 octets, is a trusted proxy's."""
+        """Return whether a packed address belongs to a trusted proxy."""
         if not self._networks:
             return False
         proxy = ip_address(address)
         return any(proxy in network for network in self._networks)
 
     def client(self, proxy: bytes, forwarded: bytes) -> bytes:
-        """The client's address: the last one of the header that is no trusted proxy's own.
+        """Return the rightmost address in X-Forwarded-For that is not a trusted proxy.
 
-        `proxy` is the trusted one that the request came from; `forwarded` the header, its lines joined by commas.
-        What stands left of the client's address is the client's own word.
-
-        Raises `RequestError` when the header has something else than an address there.
+        `proxy` is the trusted source of the request, and `forwarded` the comma-separated header values. Entries further
+        left come from the client and could be forged. Raises `RequestError` if an entry that is read is not an address.
         """
         address = proxy
         for entry in reversed(forwarded.split(b",")):
@@ -47,7 +45,7 @@ class TrustedProxies:
 
 
 def _read(entry: bytes) -> bytes:
-    """An address, with a port or without."""
+    """Parse an address with an optional port."""
     text = entry.decode("latin-1")[:MAX_ADDRESS_LENGTH]
     if text.startswith("["):
         text = text[1:].partition("]")[0]
@@ -56,4 +54,4 @@ def _read(entry: bytes) -> bytes:
     try:
         return packed(text)
     except ValueError:
-        raise RequestError("the proxy's X-Forwarded-For has no address") from None
+        raise RequestError("invalid address in X-Forwarded-For") from None

@@ -1,4 +1,4 @@
-"""The page `/stats`: what the tracker does now, for people as HTML that needs no scripts, for programs as JSON."""
+"""The tracker's `/stats` page, as HTML or JSON. It never shows the passkeys in forwarder URLs."""
 
 from __future__ import annotations
 
@@ -26,17 +26,17 @@ if TYPE_CHECKING:
 
 PATH = b"/stats"
 CACHE_SECONDS = 1.0
-"""Seconds that a page is shown to whoever asks: many who look cost no more than one."""
+"""Lifetime of a rendered page, so that many viewers cost no more than one."""
 MAX_FORWARDERS = 500
-"""Forwarders that are shown; those that get nothing come first."""
+"""Maximum number of forwarders shown. Blocked ones come first."""
 PAUSED = "PAUSED"
-"""Beside the conditions that a forwarder has by itself: its spec says so."""
+"""The condition shown for a forwarder with `spec.pause` set."""
 Json = dict[str, Any]
 _DISPLAY_ORDER = [ForwarderCondition.DISABLED, ForwarderCondition.SUSPENDED, ForwarderCondition.ENABLED]
 
 
 class StatsPage:
-    """Answers requests for the page; `get_status` is asked at most once a second."""
+    """Serves `/stats`, calling `get_status` at most once per second."""
 
     def __init__(self, get_status: Callable[[], TrackerStatus], clock: Clock) -> None:
         self._get_status = get_status
@@ -46,10 +46,10 @@ class StatsPage:
         self._expires = float("-inf")
 
     def __call__(self, query: bytes) -> Page:
-        """The page for a query: `format` may be `html` or `json`."""
+        """Return the page for a query string, in which `format` may be `html` or `json`."""
         page_format = parse_qs(query.decode("latin-1")).get("format", ["html"])[-1]
         if page_format not in _WRITERS:
-            return Page(b"format is html or json\n", status=HTTPStatus.BAD_REQUEST)
+            return Page(b"format must be html or json\n", status=HTTPStatus.BAD_REQUEST)
         now = self._clock.monotonic()
         if now >= self._expires:
             self._stats, self._pages, self._expires = stats_json(self._get_status()), {}, now + CACHE_SECONDS
@@ -72,28 +72,37 @@ _WRITERS = {"html": _html, "json": _json}
 
 def _queue(stats: Json) -> Table:
     rows = [
-        ["jobs that wait for a worker", stats["queue_depth"]],
-        ["most that may wait", stats["queue_capacity"]],
+        ["queued jobs", stats["queue_depth"]],
+        ["capacity", stats["queue_capacity"]],
         ["fill", f"{stats['queue_fill_pct']:g} %"],
         ["workers", stats["active_workers"]],
-        ["most workers", stats["max_workers"]],
-        ["jobs queued, scheduled and carried out", stats["pending_jobs"]],
-        ["jobs that wait for their time", stats["scheduled_jobs"]],
-        ["jobs that wait in Redis", stats["spilled_jobs"]],
-        ["announces go to fewer forwarders", "yes" if stats["throttling"] else "no"],
-        ["jobs dropped for want of room", stats["dropped_full"]],
-        ["first announces refused for want of room", stats["refused_full"]],
+        ["maximum workers", stats["max_workers"]],
+        ["jobs queued, scheduled or in flight", stats["pending_jobs"]],
+        ["scheduled jobs", stats["scheduled_jobs"]],
+        ["overflow jobs in Redis", stats["spilled_jobs"]],
+        ["throttling", "yes" if stats["throttling"] else "no"],
+        ["jobs dropped, queue full", stats["dropped_full"]],
+        ["first announces refused, queue full", stats["refused_full"]],
         ["first announces refused by the rate limit", stats["rate_limited"]],
-        ["forwarders left out by the throttle", stats["throttled_forwarders"]],
-        ["scheduled jobs put off, the queue being full", stats["parked"]],
+        ["forwarders skipped by throttling", stats["throttled_forwarders"]],
+        ["scheduled jobs deferred, queue full", stats["parked"]],
         ["retries dropped as duplicates", stats["duplicates"]],
-        ["jobs taken back since their client stopped", stats["cancelled"]],
+        ["jobs cancelled, client stopped", stats["cancelled"]],
     ]
     return Table("Queue", ("", ">"), rows)
 
 
 def _forwarders(stats: Json) -> Table:
-    heads = ("forwarder", "tracker", "condition", "reason", ">failures", ">answers", ">mean ms", ">last answer, s ago")
+    heads = (
+        "forwarder",
+        "tracker",
+        "condition",
+        "reason",
+        ">failures",
+        ">responses",
+        ">mean ms",
+        ">last response, s ago",
+    )
     rows = [
         [
             each["name"],
@@ -112,7 +121,7 @@ def _forwarders(stats: Json) -> Table:
 
 def _reason(forwarder: Json) -> str:
     seconds = forwarder["suspended_seconds"]
-    return f"{forwarder['reason']}, for {seconds:.0f} s more" if seconds else forwarder["reason"]
+    return f"{forwarder['reason']}, {seconds:.0f} s remaining" if seconds else forwarder["reason"]
 
 
 def _scheduled(stats: Json) -> Table:
@@ -135,7 +144,7 @@ def _requests(stats: Json) -> Table:
 
 
 def _largest(stats: Json) -> Table:
-    heads = ("#info hash", ">peers here", ">told by others", ">seeders", ">leechers", ">completed")
+    heads = ("#info hash", ">local peers", ">upstream peers", ">seeders", ">leechers", ">completed")
     names = ("local_unique", "forwarder_unique", "complete", "incomplete", "downloaded")
     rows = [[info_hash, *(swarm[name] for name in names)] for info_hash, swarm in stats["hash_peer_stats"].items()]
     return Table("Largest swarms", heads, rows)
@@ -146,29 +155,29 @@ def _or_blank(value: float | None) -> str:
 
 
 class TrackerStatus(NamedTuple):
-    """What the tracker knows now."""
+    """A snapshot of everything that `/stats` shows."""
 
     spec: AnnouncerSpec
     queue: QueueStatus
     spilled: int
-    """Jobs that wait in Redis for room."""
+    """Overflow jobs waiting in Redis."""
     forwarders: Sequence[ForwarderStatus]
     paused: Sequence[ForwarderSpec]
     peers: int
-    """Peers of all swarms."""
+    """Peers in all swarms."""
     swarms: int
     largest: Sequence[tuple[bytes, Swarm]]
-    """The largest swarms by info hash, the largest first."""
+    """The largest swarms with their info hashes, largest first."""
     request_counters: Mapping[str, RequestCounters]
-    """What each front has done, by its protocol."""
+    """By protocol."""
     connections: int
-    """Connections of HTTP that are open."""
+    """Open HTTP connections."""
 
 
 def stats_json(status: TrackerStatus) -> Json:
-    """Everything, ready to be written as JSON. Times are in seconds but where a name says otherwise."""
+    """Return the JSON form of the page. Times are in seconds unless a key says otherwise."""
     queue, counters = status.queue, status.queue.counters
-    # Whoever knows an info hash may fetch the torrent: which ones are allowed is no news for everybody.
+    # An info hash is enough to fetch a torrent, so the hashes on an allow list are not published.
     is_private = status.spec.torrents.mode is Listing.ALLOW
     ordered = sorted(status.forwarders, key=lambda each: (_DISPLAY_ORDER.index(each.condition), each.name))
     return {

@@ -1,7 +1,7 @@
-"""What is answered to a packet of UDP. No I/O here.
+"""Handles UDP tracker packets (BEP 15). It does no I/O.
 
-Whoever has not proved that it receives what is sent to its address is sent nothing that is larger than its request: the
-address may be another's.
+To prevent amplification attacks, a response is never larger than the request until the sender has proved its address
+with a connection id.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _MIN_BYTES = {ANNOUNCE: MIN_ANNOUNCE_BYTES, SCRAPE: MIN_SCRAPE_BYTES}
 
 
 class UdpHandler:
-    """Answers packets. Addresses are of 4 or 16 octets, times monotonic seconds."""
+    """Builds the response to each packet. Addresses are packed; times are monotonic seconds."""
 
     def __init__(self, handler: AnnounceHandler, ids: ConnectionIds) -> None:
         self.counters = RequestCounters()
@@ -43,7 +43,7 @@ class UdpHandler:
         self._ids = ids
 
     def handle(self, packet: bytes, address: bytes, now: float) -> bytes | None:
-        """The answer to a packet; None for what is no request, and may be anything."""
+        """Return the response to a packet, or None if it is not a tracker request."""
         if len(packet) < REQUEST.size:
             return None
         connection_id, action, transaction = REQUEST.unpack_from(packet)
@@ -55,7 +55,7 @@ class UdpHandler:
             return None
         if not self._ids.is_valid(connection_id, address, now):
             self.counters.failures += 1
-            return error_response(transaction, "connect anew")
+            return error_response(transaction, "reconnect")
         if action == SCRAPE:
             self.counters.scrapes += 1
             return scrape_response(transaction, self._handler.scrape(read_scrape(packet)))

@@ -1,4 +1,4 @@
-"""The front for UDP: packets in, packets out. What is answered is the `UdpHandler`'s."""
+"""The tracker's UDP server: reads packets and sends the responses of a `UdpHandler`."""
 
 from __future__ import annotations
 
@@ -16,17 +16,17 @@ if TYPE_CHECKING:
     from forebay.runtime import Address, Clock
 
 RECEIVE_BUFFER_BYTES = 4 << 20
-"""Octets of packets that the system keeps for us while we are busy; it may grant less."""
+"""Requested socket buffer size. The kernel may grant less."""
 MAX_PACKET_BYTES = 2048
-"""Octets of a packet that are read."""
+"""Longer packets are truncated."""
 READ_BATCH = 100
-"""Packets that are answered in a row, about a millisecond's work, before others have their turn."""
+"""Packets handled before yielding to the event loop; about a millisecond of work."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class UdpServer:
-    """Listens for packets. It reads its socket itself: the transport of an event loop costs more than an answer."""
+    """Reads its socket directly, because an asyncio transport costs more per packet than handling the request."""
 
     def __init__(self, handler: UdpHandler, clock: Clock) -> None:
         self.handler = handler
@@ -34,14 +34,11 @@ class UdpServer:
         self._socket: socket.socket | None = None
 
     async def start(self, address: Address) -> int:
-        """Listen; the port. `::` takes IPv4, too.
-
-        Raises `AddressError` when the address cannot be used.
-        """
+        """Start listening and return the port. `::` also accepts IPv4. Raises `AddressError` if binding fails."""
         try:
             sock = await _socket(address)
         except OSError as error:
-            raise AddressError(f"cannot listen on {address} for announces over UDP: {error.strerror}") from error
+            raise AddressError(f"cannot listen on {address} for UDP announces: {error.strerror}") from error
         self._socket = sock
         asyncio.get_running_loop().add_reader(sock, self._read, sock)
         return int(sock.getsockname()[1])
@@ -54,21 +51,21 @@ class UdpServer:
             self._socket = None
 
     def _read(self, source: socket.socket) -> None:
-        """Answer packets that have come."""
+        """Handle a batch of received packets."""
         now = self._clock.monotonic()
         for _ in range(READ_BATCH):
             try:
                 packet, sender = source.recvfrom(MAX_PACKET_BYTES)
-            except OSError:  # none is left, as a rule
+            except OSError:  # normally, no more packets
                 return
             try:
                 response = self.handler.handle(packet, packed(sender[0]), now)
                 if response is not None:
                     source.sendto(response, sender)
-            except OSError:  # the system does not take it: it is lost, as packets may be
+            except OSError:  # the response is lost, which UDP clients must tolerate
                 self.handler.counters.ignored += 1
-            except Exception:  # a fault of ours must not end the front, as an exception here would
-                log.exception("announcer.udp_fault")
+            except Exception:  # a bug triggered by one packet must not stop the server
+                log.exception("unexpected error while handling a UDP packet")
 
 
 async def _socket(address: Address) -> socket.socket:

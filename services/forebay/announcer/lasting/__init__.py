@@ -1,5 +1,5 @@
-"""What outlives the process: jobs in Redis, swarms and blocked forwarders on disk.
+"""Persistence: jobs are stored in Redis, swarms and blocked forwarders on disk.
 
-`ForwarderKeeper` and `SwarmKeeper` are loaded before the fronts open; a `JobKeeper`, where there is a Spill, loads by
-itself in the background.
+`ForwarderStore` and `SwarmStore` load before the listeners open. `JobStore` exists only with a Spill, and loads in the
+background.
 """

@@ -1,4 +1,4 @@
-"""Which rows of the timetable are not as the jobs are: what has to be written next."""
+"""Buffers job changes that have not been written to Redis yet."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.job import Job, PendingKey
 
 Batch = dict["PendingKey", "Job | None"]
-"""Jobs to put, and keys of those to strike."""
+"""Jobs to write by key; None deletes the row."""
 
 
 class ChangeBuffer:
-    """At most one change for each key: what came and went between two writes is never written."""
+    """Holds the latest change per key. A job that is created and removed between two writes is never written."""
 
     def __init__(self) -> None:
         self._unwritten: Batch = {}
         self._rows: set[PendingKey] = set()
-        """Keys that have, or may have, a row."""
+        """Keys that have, or may have, a row in Redis."""
 
     def __len__(self) -> int:
         return len(self._unwritten)
@@ -29,26 +29,26 @@ class ChangeBuffer:
         return key in self._unwritten
 
     def job_updated(self, job: Job) -> None:
-        """A job is like this now."""
+        """Buffer a job's current state."""
         self._unwritten[job.pending_key] = job
 
     def job_removed(self, key: PendingKey) -> None:
-        """There is no such job any more."""
+        """Buffer a job's removal, or drop its unwritten state if it has no row."""
         if key in self._rows:
             self._unwritten[key] = None
         else:
             self._unwritten.pop(key, None)
 
     def found(self, key: PendingKey) -> None:
-        """There is a row with this key."""
+        """Record that Redis has a row with this key."""
         self._rows.add(key)
 
     def delete_row(self, key: PendingKey) -> None:
-        """Its row, which is there, has to go."""
+        """Buffer the deletion of an existing row."""
         self._unwritten[key] = None
 
     def take(self, limit: int) -> Batch:
-        """The next changes to write, the oldest first."""
+        """Remove and return up to `limit` changes, oldest first."""
         batch = dict(islice(self._unwritten.items(), limit))
         for key, job in batch.items():
             del self._unwritten[key]
@@ -57,11 +57,11 @@ class ChangeBuffer:
         return batch
 
     def written(self, batch: Batch) -> None:
-        """These are as they were to be."""
+        """Record that a batch was written."""
         self._rows.difference_update(key for key, job in batch.items() if job is None)
 
     def failed(self, batch: Batch) -> None:
-        """It is not known whether these were written: they are written again, unless they have changed since."""
+        """Put back a batch whose write may have failed. Newer changes to the same keys take precedence."""
         self._unwritten = batch | self._unwritten
 
     def count_missing(self, rows: set[PendingKey]) -> int:
@@ -69,7 +69,7 @@ class ChangeBuffer:
         return len(self._rows - rows - self._unwritten.keys())
 
     def reconcile(self, rows: set[PendingKey], jobs: Iterable[Job]) -> None:
-        """These rows are all there are, and these are the jobs that there have to be."""
+        """Buffer the changes needed, given all the rows in Redis and all the jobs that should be there."""
         for job in jobs:
             if job.pending_key not in rows:
                 self._unwritten[job.pending_key] = job

@@ -1,4 +1,4 @@
-"""What names a forwarder under one spec of it, over restarts and over releases."""
+"""A digest that identifies a forwarder's spec across restarts and releases."""
 
 from __future__ import annotations
 
@@ -12,19 +12,18 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
 
 SIZE = 8
-"""Octets of a digest."""
+"""Digest length in bytes."""
 NO_DIGEST = bytes(SIZE)
-"""Stands for a forwarder that is gone."""
+"""Placeholder for a forwarder that is not configured."""
 
 
 @lru_cache(16384)
 def spec_digest(spec: ForwarderSpec) -> bytes:
-    """`SIZE` octets that differ for any two specs. A field that a later release adds changes none where it is unset."""
+    """Return a spec's digest. Fields with default values are omitted, so adding a field keeps existing digests."""
     return sha256(json.dumps(_non_default_fields(spec), sort_keys=True).encode()).digest()[:SIZE]
 
 
 def _non_default_fields(settings: Any) -> dict[str, Any]:
-    """The fields that have other values than they would have by themselves."""
     values = {field.name: (getattr(settings, field.name), field.default) for field in fields(settings)}
     return {
         name: _non_default_fields(value) if is_dataclass(value) else value

@@ -1,4 +1,4 @@
-"""Keeps on disk which forwarders are disabled or suspended, so that a restart does not bring them back."""
+"""Persists disabled and suspended forwarders on disk, so that a restart does not enable them."""
 
 from __future__ import annotations
 
@@ -23,30 +23,30 @@ if TYPE_CHECKING:
 NAME = "forwarders.json"
 VERSION = 1
 SAVE_INTERVAL = 1.0
-"""Seconds from one look at the forwarders to the next."""
+"""Seconds between checks for changes."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class BlockedForwarder(NamedTuple):
-    """Why a forwarder gets nothing, and until when."""
+    """One entry of the file. The field names are its JSON keys."""
 
     digest: str
-    """Of its spec, so that a change of it ends the block."""
+    """Digest of the spec, so that changing the spec unblocks the forwarder."""
     name: str
-    """For people who read the file."""
+    """Informational only."""
     cause: str
     reason: str
     until: float | None
-    """Seconds since the epoch; None: until it is enabled."""
+    """End of the suspension in Unix time; None if disabled."""
 
 
 class ForwarderStore:
-    """One for a dispatcher. `load` comes once its forwarders are configured, and before announces are passed on."""
+    """Saves and restores blocked forwarders. Call `load` after configuring them and before forwarding."""
 
     def __init__(self, dispatcher: Dispatcher, directory: Path, clock: Clock) -> None:
         self.problem = ""
-        """Why the last change could not be written; empty when it was."""
+        """Error of the last write; empty if it succeeded."""
         self._dispatcher = dispatcher
         self._disk = RealDisk(directory)
         self._path = directory / NAME
@@ -55,14 +55,14 @@ class ForwarderStore:
         self._lock = asyncio.Lock()
 
     def load(self) -> int:
-        """Block the forwarders that were blocked, unless their specs have changed; how many."""
+        """Block the saved forwarders whose specs are unchanged, and return their number."""
         try:
             blocks = _parse(self._path.read_bytes())
         except FileNotFoundError:
             return 0
         except (OSError, ValueError) as error:
             log.error(
-                "which forwarders are disabled cannot be read; all are tried again",
+                "cannot read the blocked forwarders; all forwarders are enabled",
                 path=str(self._path),
                 problem=str(error),
             )
@@ -75,13 +75,13 @@ class ForwarderStore:
         return len(self._written)
 
     async def run(self) -> NoReturn:
-        """Write what has changed, within a second."""
+        """Save changes once per second until cancelled."""
         while True:
             await self._clock.sleep(SAVE_INTERVAL)
             await self.save()
 
     async def save(self) -> None:
-        """Write what has changed now."""
+        """Write the file if anything has changed."""
         async with self._lock:
             blocks = self._blocks()
             if blocks == self._written:
@@ -91,8 +91,8 @@ class ForwarderStore:
                 await asyncio.to_thread(replace, self._disk, NAME, json.dumps(content, indent=1).encode())
             except OSError as error:
                 if not self.problem:
-                    log.error("disabled forwarders could not be written", path=str(self._path), problem=str(error))
-                self.problem = f"disabled forwarders could not be written: {error}"
+                    log.error("cannot save the blocked forwarders", path=str(self._path), problem=str(error))
+                self.problem = f"cannot save the blocked forwarders: {error}"
             else:
                 self._written, self.problem = blocks, ""
 
@@ -105,7 +105,7 @@ class ForwarderStore:
                 state.suspend(self._clock.monotonic() + wait, Cause(block.cause), block.reason)
 
     def _blocks(self) -> list[BlockedForwarder]:
-        """Those that are in force; a suspension's end is rounded, so that it stays the same while the clocks drift."""
+        """Return the current entries. Deadlines are rounded so that clock drift does not count as a change."""
         now, wall = self._clock.monotonic(), self._clock.wall()
         return [
             BlockedForwarder(
@@ -121,17 +121,17 @@ class ForwarderStore:
 
 
 def _parse(content: bytes) -> list[BlockedForwarder]:
-    """The blocks of a file. Raises `ValueError`."""
+    """Parse the file's content. Raises `ValueError`."""
     document: Any = json.loads(content)
     try:
         if document["version"] != VERSION:
-            raise ValueError(f"its format version is {document['version']}, this release reads {VERSION}")
+            raise ValueError(f"unsupported format version {document['version']}; this release reads {VERSION}")
         blocks = [
             BlockedForwarder(**{name: entry[name] for name in BlockedForwarder._fields})
             for entry in document["forwarders"]
         ]
     except (KeyError, TypeError) as error:
-        raise ValueError(f"it lacks what is wanted: {error!r}") from error
+        raise ValueError(f"missing or invalid field: {error!r}") from error
     for block in blocks:
         Cause(block.cause)
     return blocks

@@ -1,6 +1,6 @@
-"""Keeps a dispatcher's jobs in Redis, so that they are there after a restart.
+"""Persists a dispatcher's jobs in Redis so that they survive a restart.
 
-Queued, scheduled and running jobs are rows of a timetable; those for which the queue has no room wait in a stream.
+Queued, scheduled and in-flight jobs are rows of a timetable. Jobs that do not fit in the queue go to a stream.
 """
 
 from __future__ import annotations
@@ -26,24 +26,24 @@ if TYPE_CHECKING:
 
 OWNER = "jobs"
 BATCH = 1000
-"""Most changes written at once: they take some 5 ms to make, and clients wait so long."""
+"""Maximum changes per write. Encoding a full batch blocks the event loop for about 5 ms."""
 FLUSH_INTERVAL = 0.01
-"""Seconds between two rounds of writing; what comes and goes within one is never written."""
+"""Seconds between flushes. A job that starts and finishes within one interval is never written."""
 IDLE_FACTOR = 2
-"""Times as long as a round took, others have the machine; then comes the next one if workers wait for it."""
+"""While workers wait for a flush, pause for only this multiple of the previous flush's duration."""
 LEASE_CHECK_INTERVAL = 1.0
-"""Seconds after which it is looked whether the lease is still held, though there is nothing to write."""
+"""Seconds between lease checks when there is nothing to write."""
 RETRY_DELAY = 0.5
-"""Seconds until Redis is tried again."""
+"""Seconds to wait after a Redis error."""
 SHUTDOWN_TIMEOUT = 5.0
-"""Seconds that the last writing may take."""
-LOADING = "jobs of before are not loaded yet: another process has the lease on them, or had it until lately"
+"""Seconds allowed for the final flush."""
+LOADING = "stored jobs are not loaded yet: another process holds their lease, or held it recently"
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class JobStore:
-    """One for a dispatcher, made within a running event loop. It is the dispatcher's watcher and its overflow."""
+    """Acts as a dispatcher's job observer and provides its overflow. Requires a running event loop."""
 
     def __init__(self, dispatcher: Dispatcher, spill: Spill, clock: Clock, *, overflow: bool) -> None:
         self._dispatcher = dispatcher
@@ -57,7 +57,7 @@ class JobStore:
         self._changes = ChangeBuffer()
         self._next_flush: asyncio.Future[None] | None = None
         self._current_flush: asyncio.Future[None] | None = None
-        """Done when the round in progress ends."""
+        """Resolved when the flush in progress ends."""
         self._problem = LOADING
         self._loaded = False
         self.overflow = overflow
@@ -66,7 +66,7 @@ class JobStore:
 
     @property
     def overflow(self) -> bool:
-        """Whether jobs for which the queue has no room wait in Redis; may be changed at any time."""
+        """Whether jobs that do not fit in the queue go to Redis. May be changed at any time."""
         return self._stream.enabled
 
     @overflow.setter
@@ -75,26 +75,26 @@ class JobStore:
 
     @property
     def problem(self) -> str:
-        """Why Redis cannot be used now; empty while it can."""
+        """The reason that Redis is unusable; empty while it works."""
         return self._spill.problem or self._problem
 
     @property
     def spilled(self) -> int:
-        """Jobs that wait in Redis for room in the queue."""
+        """Number of overflow jobs waiting in Redis."""
         return len(self._stream)
 
     def job_updated(self, job: Job) -> None:
-        """A job is like this now."""
+        """Buffer a job's current state for the next flush."""
         self._changes.job_updated(job)
         self._work.set()
 
     def job_removed(self, key: PendingKey) -> None:
-        """There is no such job any more."""
+        """Buffer a job's removal for the next flush."""
         self._changes.job_removed(key)
         self._work.set()
 
     async def sync(self) -> None:
-        """Return once all that was told is written, or Redis cannot be used."""
+        """Wait until all changes so far are written, or Redis becomes unusable."""
         if self._stream.usable and (self._changes or self._stream.has_unsynced):
             if self._next_flush is None:
                 self._next_flush = asyncio.get_running_loop().create_future()
@@ -103,7 +103,7 @@ class JobStore:
             await asyncio.shield(self._current_flush)
 
     async def run(self) -> NoReturn:
-        """Take the lease, load what lay there, then keep all in step until cancelled."""
+        """Acquire the lease, load the stored jobs, then flush changes until cancelled."""
         while True:
             try:
                 if not self._spill.available:
@@ -117,7 +117,7 @@ class JobStore:
                 await self._clock.sleep(RETRY_DELAY)
 
     async def close(self) -> None:
-        """Write what is not written yet, and give the leases back. `run` has been cancelled by now."""
+        """Flush the remaining changes and release the leases. Cancel `run` first."""
         try:
             async with asyncio.timeout(SHUTDOWN_TIMEOUT if self._spill.available else 0):
                 if not self._loaded:
@@ -126,7 +126,7 @@ class JobStore:
                 await self._stream.flush()
                 await self._timetable.release()
         except (SpillError, TimeoutError) as error:
-            log.warning("jobs are left in Redis as they were written last", problem=str(error) or self.problem)
+            log.warning("final flush failed; Redis keeps the jobs as last written", problem=str(error) or self.problem)
         self._loaded = self._stream.usable = False
 
     def _fail(self, error: SpillError) -> None:
@@ -135,9 +135,9 @@ class JobStore:
             self._loaded = False
 
     def _mark_unavailable(self, problem: str) -> None:
-        """Nothing can be written for now: nobody waits for it."""
+        """Record that Redis is unusable, and release callers of `sync`."""
         if self._stream.usable:
-            log.warning("jobs cannot be kept in Redis now", problem=problem)
+            log.warning("cannot store jobs in Redis", problem=problem)
         self._stream.usable = False
         self._problem = problem
         self._release(self._next_flush)
@@ -149,7 +149,7 @@ class JobStore:
             waiting.set_result(None)
 
     async def _load(self) -> None:
-        """Take over what lies there, and have all jobs of this process written that are not there."""
+        """Restore the stored jobs, and buffer every local job that Redis lacks."""
         self._problem = LOADING
         await self._timetable.load()
         await self._stream.load()
@@ -170,13 +170,13 @@ class JobStore:
         log.info("jobs loaded from Redis", restored=restored, spilled=len(self._stream))
 
     def _adopt(self, page: list[Row], rows: set[PendingKey]) -> int:
-        """Restore jobs, and mark rows that nobody wants; how many were restored."""
+        """Restore a page of jobs and delete the obsolete rows. Returns the number restored."""
         times, restored = self._times(), 0
         for row in page:
             try:
                 job, digest = decode(row.value, times)
             except ValueError as error:
-                log.warning("a job in Redis is damaged, and left alone", key=row.key.hex(), problem=str(error))
+                log.warning("skipping a corrupt job in Redis", key=row.key.hex(), problem=str(error))
                 continue
             key = job.pending_key
             rows.add(key)
@@ -197,7 +197,7 @@ class JobStore:
         return self._dispatcher.restore(job, times.monotonic)
 
     async def _flush_cycle(self) -> None:
-        """Write once there is something to write, and bring back what finds room."""
+        """Wait for work, write the changes, and exchange jobs with the overflow stream."""
         if not await self._wait_for_work():
             return
         self._current_flush, self._next_flush = self._next_flush or asyncio.get_running_loop().create_future(), None
@@ -215,11 +215,8 @@ class JobStore:
             await self._clock.sleep(FLUSH_INTERVAL)
 
     async def _wait_for_work(self) -> bool:
-        """Wait for something to do; False when there was nothing for long.
-
-        Raises `LeaseLostError` when another has taken over.
-        """
-        # A waiter that arrived during the last round needs another one, even if that round left nothing to write.
+        """Wait for work; returns False on timeout. Raises `LeaseLostError` if another process has taken over."""
+        # A waiter that arrived during the last flush needs another one, even if that flush left nothing to write.
         pending = self._changes or self._stream.has_unsynced or self._next_flush
         found = bool(pending) or not (self._stream.is_empty and self._stream.usable)
         if not found:
@@ -232,7 +229,7 @@ class JobStore:
         return found
 
     async def _write(self) -> None:
-        """Write the changes that there are."""
+        """Write all buffered changes."""
         for _ in range(0, len(self._changes), BATCH):
             batch = self._changes.take(BATCH)
             try:

@@ -1,12 +1,12 @@
-"""A job as it is kept: in a row of a timetable, or in an entry of a stream.
+"""The binary format of a job in Redis, used for both timetable rows and overflow stream entries.
 
-Format version 1; integers are big-endian:
+Format version 1. Sizes are in bytes, and integers are big-endian:
 
     version 1 | flags 1 | event 1 | attempt 2 | port 2 | uploaded 8 | downloaded 8 | left 8 | numwant 4
-    | made 8 | scheduled 8 | digest of the forwarder's spec 8 | info hash 20 | peer id 20
+    | created 8 | scheduled 8 | digest of the forwarder's spec 8 | info hash 20 | peer id 20
     | address 1 + n | key 1 + n | forwarder, the rest, in UTF-8
 
-Times are microseconds since the epoch. What is not told is 0, and has its flag not set.
+Times are microseconds since the epoch. An absent value is stored as 0 with its flag cleared.
 """
 
 from __future__ import annotations
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
 
 VERSION = 1
 COMPACT, NO_PEER_ID, LEFT, NUMWANT, SCHEDULED = (1 << bit for bit in range(5))
-"""The flags."""
 _HEAD = Struct(">BBBHHQQQIqq8s20s20s")
 _EVENTS = (Event.NONE, Event.STARTED, Event.STOPPED, Event.COMPLETED, Event.PAUSED)
 _NUMBERS = {event: number for number, event in enumerate(_EVENTS)}
@@ -30,7 +29,7 @@ _MICRO = 1_000_000
 
 
 class Times(NamedTuple):
-    """Both clocks at one instant."""
+    """Simultaneous readings of the monotonic and wall clocks, for converting between them."""
 
     monotonic: float
     """Seconds."""
@@ -38,35 +37,35 @@ class Times(NamedTuple):
     """Seconds since the epoch."""
 
     def to_stored(self, at: float) -> int:
-        """Microseconds since the epoch at a monotonic time."""
+        """Convert a monotonic time to microseconds since the epoch."""
         return round((at - self.monotonic + self.wall) * _MICRO)
 
     def to_monotonic(self, at: int) -> float:
-        """The monotonic time of so many microseconds since the epoch."""
+        """Convert microseconds since the epoch to a monotonic time."""
         return at / _MICRO - self.wall + self.monotonic
 
 
 class StoredJob(NamedTuple):
-    """What was kept of a job."""
+    """A decoded job."""
 
     job: Job
     digest: bytes
-    """Of the spec of its forwarder."""
+    """Digest of its forwarder's spec when the job was stored."""
 
 
 def row_key(key: PendingKey) -> bytes:
-    """The key of a job's row."""
+    """Return the key of a job's timetable row."""
     info_hash, forwarder, peer_id = key
     return info_hash + peer_id + forwarder.encode()
 
 
 def due(job: Job, times: Times) -> int:
-    """When a job is to run, or was queued: microseconds since the epoch."""
+    """Return a job's scheduled time, or else its creation time, in microseconds since the epoch."""
     return times.to_stored(job.created if job.scheduled is None else job.scheduled)
 
 
 def encode(job: Job, digest: bytes, times: Times) -> bytes:
-    """The octets of a job."""
+    """Serialize a job."""
     announce = job.announce
     flags = (
         COMPACT * announce.compact
@@ -95,7 +94,7 @@ def encode(job: Job, digest: bytes, times: Times) -> bytes:
 
 
 def decode(data: bytes, times: Times) -> StoredJob:
-    """The job that these octets are. Raises `ValueError`."""
+    """Deserialize a job. Raises `ValueError`."""
     try:
         version, flags, event, attempt, port, *numbers, created, scheduled, digest, info_hash, peer_id = (
             _HEAD.unpack_from(data)
@@ -105,9 +104,9 @@ def decode(data: bytes, times: Times) -> StoredJob:
         key, at = _sized_at(data, at)
         decoded_event = _EVENTS[event]
     except (error, IndexError) as problem:
-        raise ValueError(f"{len(data)} octets are no job: {problem}") from problem
+        raise ValueError(f"invalid job record of {len(data)} bytes: {problem}") from problem
     if version != VERSION or len(address) not in (4, 16):
-        raise ValueError(f"a job of format version {version}; this release reads {VERSION}")
+        raise ValueError(f"unsupported job record with format version {version}; this release reads {VERSION}")
     announce = Announce(
         info_hash=info_hash,
         peer_id=peer_id,
@@ -135,8 +134,8 @@ def _sized(data: bytes) -> bytes:
 
 
 def _sized_at(data: bytes, at: int) -> tuple[bytes, int]:
-    """What stands at a place with its size before it, and where the next thing begins."""
+    """Read a length-prefixed value, and return it with the offset that follows it."""
     end = at + 1 + data[at]
     if end > len(data):
-        raise IndexError("it ends too early")
+        raise IndexError("the record is truncated")
     return data[at + 1 : end], end

@@ -1,4 +1,4 @@
-"""The overflow: jobs for which the queue has no room wait in a stream of Redis, and come back in their order."""
+"""Stores jobs that do not fit in the queue in a Redis stream, and returns them to the queue in order."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ if TYPE_CHECKING:
 
 OWNER = "overflow"
 BATCH = 1000
-"""Most jobs that are written, or read, at once."""
+"""Maximum jobs per read or write."""
 MAX_UNWRITTEN = 10_000
-"""Most jobs that are not written yet; a job is some 1000 octets of memory."""
+"""Maximum jobs buffered for writing. Each takes about 1000 bytes of memory."""
 REFILL = 10
-"""What part of the queue must be free before more is read: a tenth, so that reading is worth its while."""
+"""Read only when at least 1/`REFILL` of the queue is free, to avoid small reads."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -36,21 +36,21 @@ log = structlog.stdlib.get_logger(__name__)
 class _FetchedJob(NamedTuple):
     job: Job
     entry: bytes
-    """Its id in the stream."""
+    """Stream entry id."""
 
 
 class OverflowStream:
-    """Jobs pass through three places: those just put, the stream, and those just read, which the queue takes next.
+    """A FIFO in three stages: a write buffer, the Redis stream, and a read buffer that feeds the queue.
 
-    It takes none while Redis is away or full: then the queue's own rules hold.
+    It accepts no jobs while Redis is unavailable or full, so the dispatcher then drops or refuses them.
     """
 
     def __init__(self, dispatcher: Dispatcher, spill: Spill, clock: Clock, signal: Callable[[], None]) -> None:
         """`signal` is called when there is something to write."""
         self.enabled = False
-        """Whether it takes jobs at all. What waits comes back in any case."""
+        """Whether new jobs are accepted. Stored jobs are returned either way."""
         self.usable = False
-        """Whether the lease is held, and Redis answered last time."""
+        """Whether the lease is held and the last Redis operation succeeded."""
         self._dispatcher = dispatcher
         self._spill = spill
         self._spool = spill.spool(OWNER)
@@ -59,25 +59,25 @@ class OverflowStream:
         self._signal = signal
         self._index = OverflowIndex(dispatcher.settings.schedule_size)
         self._unwritten: deque[Job] = deque()
-        # As of the last answer of Redis: it is asked at each announce.
+        # Cached from the last Redis reply, because every announce reads it.
         self._stored = 0
         self._fetched: deque[_FetchedJob] = deque()
         self._unacknowledged: list[bytes] = []
 
     @property
     def is_open(self) -> bool:
-        """Whether it takes jobs now."""
+        """Whether it currently accepts jobs."""
         has_space = len(self._unwritten) < MAX_UNWRITTEN
         return self.enabled and self.usable and has_space and self._spill.available and not self._spill.full
 
     @property
     def is_empty(self) -> bool:
-        """Whether none waits."""
+        """Whether all three stages are empty."""
         return not (self._unwritten or self._stored or self._fetched)
 
     @property
     def has_unsynced(self) -> bool:
-        """Whether a restart would lose jobs, or bring back once more what was brought back already."""
+        """Whether a restart would lose jobs, or return jobs that were already requeued."""
         return bool(self._unacknowledged or self._unwritten)
 
     @property
@@ -86,32 +86,32 @@ class OverflowStream:
         return self._spool.tenure
 
     def __len__(self) -> int:
-        """Jobs that wait, and that Redis has confirmed: those just put may yet be lost."""
+        """Return the number of waiting jobs that Redis has confirmed, which excludes the write buffer."""
         return self._stored + len(self._fetched)
 
     def put(self, job: Job) -> None:
-        """Let a job wait, unless the same is known to wait here already."""
+        """Add a job, unless it is a known duplicate."""
         if self._index.add(job):
             self._unwritten.append(job)
             self._signal()
 
     def stopped(self, info_hash: bytes, peer_id: bytes, now: float) -> None:
-        """A client has stopped: what it has waiting here is not to be sent."""
+        """Record that a client has stopped, so that its stored jobs are not sent."""
         self._index.stop(info_hash, peer_id, now)
 
     async def load(self) -> None:
-        """Take the stream over. Raises `SpillError`, as all that follows."""
+        """Acquire the stream. Like the methods below, this raises `SpillError`."""
         await self._spool.load()
         if self._spool.epoch != self._epoch:
             self._epoch = self._spool.epoch
             self._index.forget_jobs()
-        # What had been read is read again, since the checkpoint has not passed it.
+        # Fetched jobs are read again, because the checkpoint has not passed them.
         self._fetched.clear()
         self._unacknowledged.clear()
         self._count()
 
     async def exchange(self) -> None:
-        """Bring back what finds room, and write what was put. What was brought back before is safe by now."""
+        """Requeue the jobs that fit, and write new ones. Jobs requeued earlier must be in the timetable by now."""
         self._index.capacity = self._dispatcher.settings.schedule_size
         await self._acknowledge()
         self._count()
@@ -125,7 +125,7 @@ class OverflowStream:
             await self._store()
 
     async def flush(self) -> None:
-        """Write what was put, and how far the stream is settled, before the end."""
+        """Write the buffered jobs and the checkpoint, and release the lease."""
         while self._unwritten:
             await self._store()
         await self._acknowledge()
@@ -138,7 +138,7 @@ class OverflowStream:
             await self._spool.checkpoint()
 
     def _requeue(self) -> None:
-        """Queue what was read, and, when nothing is stored before it, what was put."""
+        """Queue fetched jobs, and then unwritten ones if no stored job precedes them."""
         now, woken = self._clock.monotonic(), False
         while self._fetched and self._requeue_job(self._fetched[0].job, now):
             self._unacknowledged.append(self._fetched.popleft().entry)
@@ -162,7 +162,7 @@ class OverflowStream:
         return self._stored > 0 and not self._fetched and queue.free_slots * REFILL >= queue.capacity
 
     async def _fetch(self) -> None:
-        """Read on in the stream."""
+        """Read the next entries from the stream."""
         count = min(BATCH, self._dispatcher.jobs.queue.free_slots)
         entries = await self._spool.read(count)
         if not entries and (await self._spool.promote(0)).done:
@@ -176,14 +176,14 @@ class OverflowStream:
         try:
             job, _ = decode(entry.data, times)
         except ValueError as error:
-            log.warning("a job in Redis is damaged, and dropped", owner=OWNER, problem=str(error))
+            log.warning("dropping a corrupt job in Redis", owner=OWNER, problem=str(error))
             self._dispatcher.jobs.counters.discarded += 1
             self._unacknowledged.append(entry.id)
         else:
             self._fetched.append(_FetchedJob(job, entry.id))
 
     async def _store(self) -> None:
-        """Write some of those that were put."""
+        """Write one batch of buffered jobs."""
         batch = list(islice(self._unwritten, BATCH))
         times = Times(self._clock.monotonic(), self._clock.wall())
         try:
@@ -198,7 +198,7 @@ class OverflowStream:
         return encode(job, spec_digest(forwarder.spec) if forwarder else NO_DIGEST, times)
 
     def _mark_stored(self, number: int) -> None:
-        """So many of those that were put are stored now."""
+        """Remove the first `number` jobs from the write buffer."""
         self._count()
         for _ in range(number):
             self._unwritten.popleft()
@@ -208,7 +208,10 @@ class OverflowStream:
 
 
 class OverflowIndex:
-    """The newest `capacity` jobs and stops; one that is forgotten costs a repeat that is found out when it comes back."""
+    """A bounded in-memory index of the newest overflow jobs and stop events, used to skip useless jobs.
+
+    Evicting an entry is safe: it only allows a duplicate, which is detected when it is requeued.
+    """
 
     def __init__(self, capacity: int) -> None:
         self.capacity = capacity
@@ -216,7 +219,7 @@ class OverflowIndex:
         self._stops: OrderedDict[tuple[bytes, bytes], float] = OrderedDict()
 
     def add(self, job: Job) -> bool:
-        """Whether a job is worth keeping: not when the same request of this client waits already."""
+        """Index a job. Returns False if the same client already has a job with the same event waiting."""
         before = self._jobs.get(job.pending_key)
         if before is not None and before.announce.event is job.announce.event:
             return False
@@ -226,13 +229,13 @@ class OverflowIndex:
         return True
 
     def stop(self, info_hash: bytes, peer_id: bytes, now: float) -> None:
-        """A client has stopped."""
+        """Record that a client has stopped."""
         self._stops[info_hash, peer_id] = now
         if len(self._stops) > self.capacity:
             self._stops.popitem(last=False)
 
     def remove(self, job: Job) -> bool:
-        """A job has come back; whether it is still to be sent: its client has not stopped since."""
+        """Remove a job that has left the overflow. Returns False if its client has stopped since it was created."""
         self._jobs.pop(job.pending_key, None)
         announce = job.announce
         stopped = self._stops.get((announce.info_hash, announce.peer_id))
@@ -243,6 +246,6 @@ class OverflowIndex:
         self._jobs.clear()
 
     def clear(self) -> None:
-        """None waits any more."""
+        """Empty the index."""
         self._jobs.clear()
         self._stops.clear()

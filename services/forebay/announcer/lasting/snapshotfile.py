@@ -1,4 +1,4 @@
-"""The file of a snapshot of all swarms: written beside the last one, and read as far as it is sound."""
+"""Writes the swarm snapshot file atomically, and recovers the intact blocks of a damaged one."""
 
 from __future__ import annotations
 
@@ -18,27 +18,26 @@ NAME = "swarms"
 TEMPORARY = f"{NAME}.new"
 DAMAGED = f"{NAME}.damaged"
 WINDOW = 1 << 20
-"""Octets that are looked through at once for the next block."""
+"""Bytes to read at a time when searching for the next block."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class SnapshotWriter:
-    """Writes one snapshot, which takes the place of the last one when it is complete. All of it is blocking."""
+    """Writes a snapshot that replaces the previous one when complete. Methods block and raise `OSError`."""
 
     def __init__(self, disk: Disk) -> None:
-        """Raises `OSError`, as all that follows."""
         self._disk = disk
         if disk.exists(TEMPORARY):
             disk.unlink(TEMPORARY)
         self._file = disk.create(TEMPORARY)
 
     def write(self, block: bytes) -> None:
-        """Write one more block."""
+        """Append a block."""
         self._file.append([block])
 
     def finish(self) -> None:
-        """Have all of it on disk, and take the last one's place."""
+        """Sync the file and rename it over the previous snapshot."""
         self._file.append([pack_block(b"", 0.0)])
         self._file.datasync()
         self._file.close()
@@ -46,23 +45,23 @@ class SnapshotWriter:
         self._disk.sync_folder()
 
     def abandon(self) -> None:
-        """The last one stays."""
+        """Close the file, keeping the previous snapshot."""
         self._file.close()
 
 
 class SnapshotReader:
-    """Reads what is sound."""
+    """Reads the intact blocks of a snapshot."""
 
     def __init__(self, disk: Disk, now: float, wall: float) -> None:
-        """`now` is monotonic, `wall` the same in seconds since the epoch."""
+        """`now` and `wall` are the current monotonic and Unix times."""
         self._disk = disk
         self._now = now
         self._wall = wall
         self.damage = ""
-        """What was found wrong, once all is read."""
+        """The first damage found. Final once `swarms` is exhausted."""
 
     def swarms(self) -> Iterator[tuple[bytes, SwarmRecord]]:
-        """All swarms, as far as they can be read. Raises `OSError`."""
+        """Yield every readable swarm, then set the file aside if it is damaged. Raises `OSError`."""
         if not self._disk.exists(NAME):
             return
         file = self._disk.open(NAME)
@@ -81,7 +80,7 @@ class SnapshotReader:
             body = file.pread(min(block.size, size), at + HEAD.size) if block else b""
             swarms = unpack_block(block, body, self._now, self._wall) if block else None
             if block is None or swarms is None:
-                self._note(f"a block near octet {at} cannot be read")
+                self._note(f"unreadable block near byte {at}")
                 at = _next_block(file, at + 1)
                 continue
             at += HEAD.size + block.size
@@ -91,16 +90,16 @@ class SnapshotReader:
                     complete = False
                     yield swarm
             except ValueError as error:
-                self._note(f"a block that ends at octet {at} makes no sense: {error}")
+                self._note(f"invalid block ending at byte {at}: {error}")
         if not complete:
-            self._note("its end is missing")
+            self._note("the file is truncated")
 
     def _note(self, problem: str) -> None:
         self.damage = self.damage or problem
 
 
 def _next_block(file: File, at: int) -> int:
-    """Where another block may begin, or the end."""
+    """Return the offset of the next possible block, or the file size."""
     size = file.size()
     while at < size:
         found = file.pread(WINDOW, at).find(MAGIC)

@@ -1,4 +1,4 @@
-"""Keeps the swarms on disk by snapshots, so that they are there after a restart."""
+"""Persists swarms in periodic snapshots, and restores them at start-up."""
 
 from __future__ import annotations
 
@@ -19,23 +19,23 @@ if TYPE_CHECKING:
     from forebay.runtime.clock import Clock
 
 SLICE = 0.001
-"""Seconds of packing after which clients have their turn."""
+"""Seconds of serialization before yielding to the event loop."""
 IDLE_FACTOR = 4
-"""Times as long clients have the machine then."""
+"""Pause after each slice, as a multiple of `SLICE`."""
 BLOCK = 1 << 18
-"""Octets that are written at once, about."""
+"""Approximate bytes per write."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class SwarmStore:
-    """One for a table of swarms. Peers that other trackers told of are not kept: those are asked again."""
+    """Saves and loads a swarm table. Peers from upstream trackers are not saved; later responses restore them."""
 
     def __init__(self, table: SwarmTable, directory: Path, interval: float, clock: Clock) -> None:
         self.interval = interval
-        """Seconds from one snapshot to the next; may be changed at any time."""
+        """Seconds between snapshots. May be changed at any time."""
         self.problem = ""
-        """Why the last snapshot could not be written; empty when it was."""
+        """Error of the last snapshot; empty if it succeeded."""
         self._table = table
         self._disk = RealDisk(directory)
         self._path = directory / NAME
@@ -43,9 +43,9 @@ class SwarmStore:
         self._lock = asyncio.Lock()
 
     def load(self) -> int:
-        """Bring the peers of the last snapshot back; how many. It blocks, and belongs before the first announce.
+        """Restore the last snapshot and return the number of peers. This blocks; call it before the first announce.
 
-        A damaged file is set aside, and what is sound of it is served.
+        A damaged file is set aside after its intact blocks are loaded.
         """
         now, peers = self._clock.monotonic(), 0
         reader = SnapshotReader(self._disk, now, self._clock.wall())
@@ -53,21 +53,21 @@ class SwarmStore:
             for info_hash, record in reader.swarms():
                 peers += self._table.restore(info_hash, record, now)
         except OSError as error:
-            log.error("the snapshot of swarms cannot be read on", path=str(self._path), problem=str(error))
+            log.error("cannot read the rest of the swarm snapshot", path=str(self._path), problem=str(error))
         if reader.damage:
             aside = str(self._path.with_name(DAMAGED))
-            log.error("the snapshot of swarms is damaged and was set aside", path=aside, problem=reader.damage)
+            log.error("the swarm snapshot is damaged and was set aside", path=aside, problem=reader.damage)
         log.info("swarms loaded", swarms=len(self._table), peers=peers)
         return peers
 
     async def run(self) -> NoReturn:
-        """Write a snapshot each interval, a little at a time."""
+        """Write a snapshot every `interval`, with pauses for serving clients."""
         while True:
             await self._clock.sleep(self.interval)
             await self._save(IDLE_FACTOR)
 
     async def save(self) -> None:
-        """Write a snapshot now, as fast as it goes; clients have a turn now and then all the same."""
+        """Write a snapshot now without pauses, but still yield to the event loop."""
         await self._save(0)
 
     @property
@@ -80,8 +80,8 @@ class SwarmStore:
                 await self._write(idle_factor)
             except OSError as error:
                 if not self.problem:
-                    log.error("no snapshot of swarms could be written", path=str(self._path), problem=str(error))
-                self.problem = f"no snapshot of swarms could be written: {error}"
+                    log.error("cannot write the swarm snapshot", path=str(self._path), problem=str(error))
+                self.problem = f"cannot write the swarm snapshot: {error}"
             else:
                 self.problem = ""
 
@@ -98,7 +98,7 @@ class SwarmStore:
             raise
 
     def _blocks(self) -> Iterator[bytes]:
-        """Blocks as they fill, and nothing whenever a slice of time is over."""
+        """Yield each block when it is full, and empty bytes at the end of each time slice."""
         loop = asyncio.get_running_loop()
         swarms: list[bytes] = []
         size, end = 0, loop.time() + SLICE

@@ -1,1 +1,1 @@
-"""The swarms: who announced which torrent, by family of address, and whom other trackers know. No I/O here."""
+"""In-memory swarms: the peers of each torrent, both local and learned from upstream trackers. No I/O."""

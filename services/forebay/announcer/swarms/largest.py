@@ -1,4 +1,4 @@
-"""The largest swarms, found by a look at all of them that is spread over time."""
+"""Finds the largest swarms with an incremental scan."""
 
 from __future__ import annotations
 
@@ -12,18 +12,17 @@ if TYPE_CHECKING:
     from forebay.announcer.swarms.swarmtable import SwarmTable
 
 TOP_COUNT = 20
-"""Swarms that are kept."""
 CALLS_PER_SCAN = 60
-"""Calls of `scan` in which every swarm is looked at once, where there are many."""
+"""Maximum calls of `scan` needed to cover all swarms."""
 MIN_BATCH = 2000
-"""Swarms that a call looks at in any case: about a millisecond's work."""
+"""Minimum swarms per call; about a millisecond of work."""
 
 Rank = tuple[int, bytes]
-"""Peers of a swarm, and its info hash."""
+"""Peer count and info hash."""
 
 
 class LargestSwarms:
-    """Whoever calls `scan` once a second has those of at most a minute ago; of a few thousand swarms, those of now."""
+    """A ranking that is at most about a minute old, provided that `scan` is called once per second."""
 
     def __init__(self, table: SwarmTable) -> None:
         self._table = table
@@ -33,7 +32,7 @@ class LargestSwarms:
         self._batch_size = MIN_BATCH
 
     def scan(self) -> None:
-        """Look at a part of the swarms."""
+        """Examine the next batch of swarms."""
         if not self._unscanned:
             self._unscanned = self._table.hashes()
             self._batch_size = max(MIN_BATCH, math.ceil(len(self._unscanned) / CALLS_PER_SCAN))
@@ -43,7 +42,7 @@ class LargestSwarms:
             self._found, self._partial = self._partial, []
 
     def swarms(self) -> list[tuple[bytes, Swarm]]:
-        """The largest ones that are still there, the largest first, as they are now."""
+        """Return the ranked swarms that still exist, ordered by their current size, largest first."""
         present = sorted(self._ranks([info_hash for _, info_hash in self._found]), reverse=True)
         return [(info_hash, swarm) for _, info_hash in present if (swarm := self._table.get(info_hash))]
 

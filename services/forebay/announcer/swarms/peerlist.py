@@ -1,8 +1,8 @@
-"""The peers of one family of addresses in one swarm.
+"""The peers of one address family in one swarm.
 
-They stand in a row of octets, as answers want them: seeders first, then the others. To draw some is to cut pieces out.
-A peer is known by its endpoint, for that is what others connect to; a client with its old peer id and a new endpoint
-moves its peer there.
+Endpoints are stored in one byte array in compact wire format, seeders first, so a response is built by slicing. A peer
+is identified by its endpoint, since that is what other peers connect to. If a known client announces from a new
+endpoint, its entry moves there.
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ if TYPE_CHECKING:
     from forebay.announcer.swarms.sampling import Random
 
 PEER_ID = 20
-"""Octets of a peer id."""
+"""Bytes of a peer id."""
 PORT = 2
-"""Octets of a port, which stand behind those of the address."""
+"""Bytes of the port that follows the address in an endpoint."""
 
 
 class PeerCounter:
-    """How many peers there are in all lists that share it."""
+    """A peer count shared by many peer lists."""
 
     __slots__ = ("peers",)
 
@@ -34,7 +34,7 @@ class PeerCounter:
 
 
 class PeerList:
-    """Endpoints are 6 or 18 octets; a client is its peer id with its key behind it. Times are monotonic seconds."""
+    """Peers with 6- or 18-byte endpoints. A client is a peer id plus its key. Times are monotonic seconds."""
 
     __slots__ = (
         "_client_endpoints",
@@ -49,7 +49,7 @@ class PeerList:
     )
 
     def __init__(self, width: int, counter: PeerCounter) -> None:
-        """`width`: the octets of an endpoint; `counter`: counts the peers of many lists."""
+        """`width` is the length of an endpoint in bytes."""
         self.seeders = 0
         self._counter = counter
         self._width = width
@@ -65,17 +65,16 @@ class PeerList:
 
     @property
     def paused(self) -> int:
-        """How many are partial seeds."""
+        """Number of partial seeds."""
         return len(self._paused) if self._paused else 0
 
     def __contains__(self, endpoint: bytes) -> bool:
         return endpoint in self._indexes
 
     def find(self, endpoint: bytes, client: bytes) -> int:
-        """The place of a client's peer, under this endpoint or the one that it had before; -1 when there is none.
+        """Return the index of a client, under this endpoint or its previous one; -1 if it is unknown.
 
-        An old one is taken for its own only when the address is the same, or the client shows the key that it had:
-        peer ids are no secret.
+        Peer ids are public, so the previous endpoint matches only if the address is the same or the client has a key.
         """
         index = self._indexes.get(endpoint, -1)
         if index >= 0 or (previous := self._client_endpoints.get(client)) is None:
@@ -84,15 +83,15 @@ class PeerList:
         return self._indexes[previous] if same_client else -1
 
     def is_seeder(self, index: int) -> bool:
-        """Whether the peer at this place has it all."""
+        """Return whether the peer at `index` is a seeder."""
         return index < self.seeders
 
     def is_client(self, index: int, peer_id: bytes) -> bool:
-        """Whether the peer at this place has this peer id."""
+        """Return whether the peer at `index` has this peer id."""
         return self._clients[index].startswith(peer_id)
 
     def put(self, endpoint: bytes, client: bytes, seeder: bool, paused: bool, now: float) -> int:
-        """A peer is there, or still there; its place, which holds until the next change. `paused`: a partial seed."""
+        """Add or refresh a peer, and return its index, valid until the next change. `paused` marks a partial seed."""
         index = self._indexes.get(endpoint, -1)
         if index < 0:
             index = self._insert(endpoint, client)
@@ -104,7 +103,7 @@ class PeerList:
         return index if (index < self.seeders) == seeder else self._toggle_seeder(index)
 
     def remove(self, index: int) -> None:
-        """A peer is gone; the last takes its place."""
+        """Remove a peer, moving the last one into the gap."""
         if index < self.seeders:
             index = self._toggle_seeder(index)
         last = len(self._clients) - 1
@@ -118,7 +117,7 @@ class PeerList:
         self._pause(endpoint, False)
 
     def expire(self, before: float, limit: int) -> bool:
-        """Remove at most so many that were last seen before a time; whether none is left of them."""
+        """Remove up to `limit` peers last seen before `before`. Returns True if no expired peers remain."""
         if not self._seen or min(self._seen) >= before:
             return True
         old = (self._endpoint(index) for index, seen in enumerate(self._seen) if seen < before)
@@ -128,7 +127,7 @@ class PeerList:
         return len(expired) < limit
 
     def compact(self, count: int, index: int, seeder: bool, random: Random) -> bytes:
-        """So many endpoints for the peer at this place, -1 for one that is none of them; no seeders for a seeder."""
+        """Return up to `count` endpoints for the peer at `index` (-1 if not in this list). Seeders get no seeders."""
         spans = draw(self.seeders if seeder else 0, len(self._clients), index, count, random)
         packed, width = self._endpoints, self._width
         if len(spans) == 1:
@@ -137,7 +136,7 @@ class PeerList:
         return b"".join([packed[start * width : stop * width] for start, stop in spans])
 
     def peer_infos(self, count: int, index: int, seeder: bool, random: Random) -> list[PeerInfo]:
-        """The same with the peers' ids."""
+        """Select peers like `compact`, but include their peer ids."""
         spans = draw(self.seeders if seeder else 0, len(self._clients), index, count, random)
         return [
             PeerInfo(self._endpoint(index), self._clients[index][:PEER_ID])
@@ -146,12 +145,12 @@ class PeerList:
         ]
 
     def peer_records(self) -> PeerRecords:
-        """All of them, copied."""
+        """Return a copy of all peers."""
         paused = frozenset(self._paused or ())
         return PeerRecords(bytes(self._endpoints), self._clients.copy(), self._seen[:], self.seeders, paused)
 
     def fill(self, peer_records: PeerRecords) -> None:
-        """Take all of these, nobody having been here."""
+        """Load recorded peers into an empty list."""
         packed, clients, width = peer_records.packed, peer_records.clients, self._width
         endpoints = [packed[at : at + width] for at in range(0, len(packed), width)]
         self._endpoints, self._clients, self._seen = bytearray(packed), clients, peer_records.seen
@@ -179,7 +178,7 @@ class PeerList:
         return index
 
     def _move(self, index: int, endpoint: bytes, client: bytes) -> None:
-        """A client has another endpoint than before."""
+        """Change a client's endpoint."""
         old = self._client_endpoints[client]
         self._pause(old, False)
         del self._indexes[old]
@@ -188,13 +187,13 @@ class PeerList:
         self._endpoints[index * self._width : (index + 1) * self._width] = endpoint
 
     def _replace_client(self, index: int, endpoint: bytes, client: bytes) -> None:
-        """Another client has this endpoint now: the same one started anew, as a rule."""
+        """Assign an endpoint to a different client; usually the same program after a restart."""
         self._forget_client(self._clients[index], endpoint)
         self._clients[index] = client
         self._client_endpoints[client] = endpoint
 
     def _forget_client(self, client: bytes, endpoint: bytes) -> None:
-        # It may have been seen elsewhere since, without having moved.
+        # The client may since have been registered under another endpoint as well.
         if self._client_endpoints.get(client) == endpoint:
             del self._client_endpoints[client]
 
@@ -206,7 +205,7 @@ class PeerList:
             self._paused.discard(endpoint)
 
     def _toggle_seeder(self, index: int) -> int:
-        """A seeder is one no more, or another has become one: it crosses the border; its new place."""
+        """Move a peer across the boundary between seeders and leechers, and return its new index."""
         if index < self.seeders:
             self.seeders -= 1
             boundary = self.seeders

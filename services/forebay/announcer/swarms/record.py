@@ -1,24 +1,24 @@
-"""All that a swarm holds, at one moment, for whoever writes it down."""
+"""Point-in-time copies of a swarm, used for snapshots."""
 
 from array import array
 from typing import NamedTuple
 
 
 class PeerRecords(NamedTuple):
-    """The peers of one family, in the order in which they stand: seeders first."""
+    """The peers of one address family, seeders first."""
 
     packed: bytes
-    """Their endpoints, 6 or 18 octets each."""
+    """Concatenated endpoints, 6 or 18 bytes each."""
     clients: list[bytes]
-    """Their peer ids, each with its key behind it."""
+    """Each peer's id, followed by its key."""
     seen: "array[float]"
-    """When each was seen last, in monotonic seconds."""
+    """Each peer's last announce, in monotonic seconds."""
     seeders: int
     paused: frozenset[bytes]
     """Endpoints of partial seeds."""
 
     def since(self, before: float) -> "PeerRecords":
-        """Without those that were last seen before a time."""
+        """Return a copy without the peers last seen before `before`."""
         if not self.seen or min(self.seen) >= before:
             return self
         width = len(self.packed) // len(self.seen)
@@ -33,23 +33,22 @@ class PeerRecords(NamedTuple):
 
 
 class SwarmRecord(NamedTuple):
-    """A swarm. What other trackers told of it is left out: they are asked again."""
+    """A swarm, without the peers learned from upstream trackers."""
 
     downloaded: int
-    """How often it was completed."""
+    """Completed downloads."""
     families: tuple[PeerRecords, PeerRecords]
     """IPv4 and IPv6."""
 
     @property
     def peers(self) -> int:
-        """How many peers there are."""
+        """Number of peers."""
         return sum(len(peer_records.seen) for peer_records in self.families)
 
     def since(self, before: float) -> "SwarmRecord":
-        """Without peers that were last seen before a time."""
+        """Return a copy without the peers last seen before `before`."""
         v4, v6 = self.families
         return self._replace(families=(v4.since(before), v6.since(before)))
 
 
 EMPTY = PeerRecords(b"", [], array("d"), 0, frozenset())
-"""Nobody."""

@@ -1,18 +1,18 @@
-"""Drawing some out of many that stand in a row, at a cost that does not grow with the row."""
+"""Selects a random run of peers in constant time."""
 
 from collections.abc import Callable
 
 Random = Callable[[], float]
-"""Gives numbers from 0 up to 1, as `random.random` does."""
+"""Returns a number in [0, 1), like `random.random`."""
 Spans = list[tuple[int, int]]
-"""Pieces of a row: where each begins, and where it ends."""
+"""Half-open index ranges."""
 
 
 def draw(low: int, high: int, own: int, count: int, random: Random) -> Spans:
-    """Draw `count` of the places from `low` up to `high`, never `own`, which need not be among them.
+    """Select up to `count` indexes from [`low`, `high`), excluding `own`, which may lie outside that range.
 
-    The places are a ring, and what is drawn is a run of it that begins anywhere. Over all callers each place is as
-    likely as any other.
+    The range is treated as a ring, and the result is a contiguous run with a random start. Averaged over all callers,
+    every index is equally likely.
     """
     others = size = high - low
     if low <= own < high:

@@ -1,13 +1,13 @@
-"""Swarms as octets, many to a block, each block with a checksum and found again behind a damaged one.
+"""The binary format of swarm snapshots: checksummed blocks, so that reading can resume after a damaged one.
 
-Format version 1; integers are little-endian, the checksum is CRC-32C:
+Format version 1. Sizes are in bytes, integers are little-endian, and the checksum is CRC-32C:
 
-    block    magic 4 | version 2 | zero 2 | octets of the swarms 4 | checksum of all else 4 | clock 8 | swarms
-    swarm    info hash 20 | downloaded 4 | IPv4 peers 4 | IPv6 peers 4 | lineup of IPv4 | lineup of IPv6
-    lineup   nothing without peers, else: seeders 4 | paused 4 | endpoints 6 or 18 each | seen 8 each
-             | octets of each client 1 each | clients | endpoints of the paused
+    block    magic 4 | version 2 | zero 2 | length of swarms 4 | checksum of the rest 4 | clock 8 | swarms
+    swarm    info hash 20 | downloaded 4 | IPv4 count 4 | IPv6 count 4 | IPv4 peers | IPv6 peers
+    peers    empty if the count is 0, else: seeders 4 | paused 4 | endpoints 6 or 18 each | seen 8 each
+             | client length 1 each | clients | endpoints of paused peers
 
-Clock is the wall time less the monotonic one, in seconds, and seen is monotonic. A block without swarms is the last.
+`clock` is wall time minus monotonic time in seconds, and `seen` is monotonic. An empty block ends the file.
 """
 
 from __future__ import annotations
@@ -35,41 +35,41 @@ _MAX_COUNT = 0xFFFF_FFFF
 
 
 class BlockHeader(NamedTuple):
-    """The head of a block."""
+    """The header of a block."""
 
     size: int
-    """What follows it."""
+    """Bytes that follow the header."""
     checksum: int
 
 
 class _ClockShift(NamedTuple):
-    """From the monotonic clock of one process to that of another."""
+    """Converts another process's monotonic times to this one's."""
 
     now: float
     seconds: float
 
     def apply(self, times: array[float]) -> array[float]:
-        """The times by the new clock. What lies in the future, the wall clock having been set back, is now."""
+        """Convert times. Any that end up in the future, because the wall clock was set back, become `now`."""
         now, seconds = self
         return array("d", [min(time + seconds, now) for time in times])
 
 
 def pack_swarm(info_hash: bytes, record: SwarmRecord) -> bytes:
-    """The octets of a swarm."""
+    """Serialize a swarm."""
     v4, v6 = record.families
     head = _SWARM.pack(info_hash, min(record.downloaded, _MAX_COUNT), len(v4.seen), len(v6.seen))
     return b"".join([head, *_pack_peers(v4), *_pack_peers(v6)])
 
 
 def pack_block(swarms: bytes, clock: float) -> bytes:
-    """A block of these swarms. `clock`: the wall time less the monotonic one."""
+    """Wrap serialized swarms in a block. `clock` is wall time minus monotonic time."""
     body = _CLOCK.pack(clock) + swarms
     head = HEAD.pack(MAGIC, VERSION, 0, len(swarms), 0)
     return HEAD.pack(MAGIC, VERSION, 0, len(swarms), extend(value(head), body)) + body
 
 
 def read_head(packed: bytes) -> BlockHeader | None:
-    """The head of a block; None when it is none that this release reads."""
+    """Parse a block header. Returns None if it is invalid or has an unsupported version."""
     if len(packed) < HEAD.size:
         return None
     magic, version, _, size, checksum = HEAD.unpack_from(packed)
@@ -79,9 +79,9 @@ def read_head(packed: bytes) -> BlockHeader | None:
 def unpack_block(
     block: BlockHeader, body: bytes, now: float, wall: float
 ) -> Iterator[tuple[bytes, SwarmRecord]] | None:
-    """Info hashes and swarms of a block, as seen at `now`, by the monotonic clock of this process; None: it is damaged.
+    """Return a block's info hashes and swarms, with times on this process's clock; None if it is damaged.
 
-    The iterator raises `ValueError` for a block that is sound and makes no sense.
+    The iterator raises `ValueError` if the checksum is correct but the content is invalid.
     """
     head = HEAD.pack(MAGIC, VERSION, 0, block.size - _CLOCK.size, 0)
     if len(body) != block.size or extend(value(head), body) != block.checksum:
@@ -101,10 +101,10 @@ def _swarms(body: bytes, now: float, wall: float) -> Iterator[tuple[bytes, Swarm
                 peer_records, at = _read_peers(body, at, width, count, _ClockShift(now, clock + now - wall))
                 families.append(peer_records)
             if at > len(body):
-                raise ValueError("a swarm ends too early")
+                raise ValueError("truncated swarm")
             yield info_hash, SwarmRecord(downloaded, (families[0], families[1]))
     except error as problem:
-        raise ValueError(f"a swarm ends too early: {problem}") from problem
+        raise ValueError(f"truncated swarm: {problem}") from problem
 
 
 def _pack_peers(peer_records: PeerRecords) -> list[bytes]:
@@ -121,14 +121,14 @@ def _pack_peers(peer_records: PeerRecords) -> list[bytes]:
 
 
 def _read_peers(body: bytes, at: int, width: int, count: int, shift: _ClockShift) -> tuple[PeerRecords, int]:
-    """A lineup, and where it ends."""
+    """Parse one family's peers, and return them with the offset that follows them."""
     if not count:
         return EMPTY, at
     seeders, paused = _PEERS.unpack_from(body, at)
     at += _PEERS.size
     if at + count * (width + 8 + 1) + paused * width > len(body):
-        # Known before it is read: numbers of no sense cost nothing.
-        raise ValueError(f"a swarm of {count} peers, {paused} of them paused, ends too early")
+        # Check the counts first, so that absurd values cost no time or memory.
+        raise ValueError(f"truncated swarm of {count} peers, {paused} of them paused")
     packed, at = body[at : at + width * count], at + width * count
     seen = array("d")
     seen.frombytes(body[at : at + 8 * count])

@@ -1,4 +1,4 @@
-"""A swarm: whoever announced one torrent here, by family, with those that other trackers know."""
+"""One torrent's swarm: its local IPv4 and IPv6 peers, and those learned from upstream trackers."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ if TYPE_CHECKING:
     from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
 
 V4, V6 = 4, 16
-"""Octets of an address: they stand for its family."""
+"""Address families, identified by their address length in bytes."""
 
 
 class Swarm:
-    """Times are monotonic seconds. A client that announces by both families counts in both."""
+    """The peers of one torrent. A dual-stack client counts once per family. Times are monotonic seconds."""
 
     __slots__ = ("_counter", "_upstream", "_v4", "_v6", "downloaded")
 
@@ -32,21 +32,21 @@ class Swarm:
         self._upstream: UpstreamPeerCache | None = None
 
     def __len__(self) -> int:
-        """How many peers announced here."""
+        """Return the number of local peers."""
         return len(self._v4 or ()) + len(self._v6 or ())
 
     @property
     def upstream_peers(self) -> int:
-        """How many peers are known by other trackers' word alone."""
+        """Number of peers known only from upstream trackers."""
         return 0 if self._upstream is None else len(self._upstream)
 
     def knows(self, announce: Announce) -> bool:
-        """Whether this client has announced before, and has not stopped since."""
+        """Return whether this client has announced and has not stopped since."""
         peers = self._family(len(announce.address))
         return peers is not None and peers.find(*_peer_keys(announce)) >= 0
 
     def put(self, announce: Announce, now: float) -> int:
-        """A client is there; its place among the peers of its family, which holds until the next change."""
+        """Add or refresh a client, and return its index in its family's list, valid until the next change."""
         family = len(announce.address)
         peers = self._v4 if family == V4 else self._v6
         if peers is None:
@@ -60,7 +60,7 @@ class Swarm:
         return peers.put(endpoint, client, seeder, announce.event is PAUSED and not seeder, now)
 
     def remove(self, announce: Announce) -> None:
-        """A client has stopped, if it was there. Its port does not matter."""
+        """Remove a stopped client, if present. Its port need not match."""
         peers = self._family(len(announce.address))
         if peers is None:
             return
@@ -69,31 +69,31 @@ class Swarm:
             peers.remove(index)
 
     def add_upstream_peers(self, generation: CacheGeneration, now: float) -> None:
-        """Another tracker told of this."""
+        """Cache the peers and counts from an upstream response."""
         self._upstream = self._upstream or UpstreamPeerCache(now)
         self._upstream.add_upstream_peers(generation, self._is_local, now)
 
     def expire(self, before: float, limit: int, now: float) -> bool:
-        """Remove peers that were last seen before a time, at most so many of a family; whether none is left of them."""
+        """Remove up to `limit` peers per family last seen before `before`. Returns True if none such remain."""
         if self._upstream is not None and self._upstream.expire(now):
             self._upstream = None
         done = [peers.expire(before, limit) for peers in (self._v4, self._v6) if peers is not None]
         return all(done)
 
     def record(self) -> SwarmRecord:
-        """All peers that announced here, copied."""
+        """Return a copy of the local peers."""
         v4, v6 = (peers.peer_records() if peers is not None else EMPTY for peers in (self._v4, self._v6))
         return SwarmRecord(self.downloaded, (v4, v6))
 
     def fill(self, record: SwarmRecord) -> None:
-        """Take what was recorded, nobody having been here."""
+        """Load a record into an empty swarm."""
         self.downloaded = record.downloaded
         for family, peer_records in zip((V4, V6), record.families, strict=True):
             if peer_records.clients:
                 self._create_family(family).fill(peer_records)
 
     def sizes(self) -> tuple[int, int]:
-        """Seeders and leechers: those that are known here, or what another tracker said when that is more."""
+        """Return the numbers of seeders and leechers: the local or the upstream count, whichever is higher."""
         complete = incomplete = 0
         if (peers := self._v4) is not None:
             complete = peers.seeders
@@ -107,13 +107,13 @@ class Swarm:
         return complete, incomplete
 
     def stats(self) -> SwarmStats:
-        """All that is told of it."""
+        """Return the statistics for a scrape."""
         complete, incomplete = self.sizes()
         paused = sum(peers.paused for peers in (self._v4, self._v6) if peers is not None)
         return SwarmStats(complete, self.downloaded, incomplete, incomplete - paused)
 
     def compact(self, family: int, index: int, seeder: bool, count: int, random: Random) -> bytes:
-        """So many peers of a family, for the one at this place; -1: for one of the other family."""
+        """Return up to `count` compact peers of a family for the peer at `index` (-1 if it is of the other family)."""
         peers = self._v4 if family == V4 else self._v6
         packed = peers.compact(count, index, seeder, random) if peers is not None else b""
         if self._upstream is None:
@@ -122,7 +122,7 @@ class Swarm:
         return packed + self._upstream.draw(width, count - len(packed) // width, random)
 
     def peer_infos(self, family: int, index: int, seeder: bool, count: int, random: Random) -> list[PeerInfo]:
-        """The same with the peers' ids."""
+        """Select peers like `compact`, but include their peer ids."""
         peers = self._family(family)
         found = peers.peer_infos(count, index, seeder, random) if peers is not None else []
         if self._upstream is not None:
@@ -147,12 +147,12 @@ class Swarm:
         return peers is not None and endpoint in peers
 
     def _count_completion(self, peers: PeerList, endpoint: bytes, client: bytes) -> None:
-        """Count it once, though a client may tell it again when our answer was lost."""
+        """Count a completed download once, even if the client repeats the event after a lost response."""
         index = peers.find(endpoint, client)
         if index < 0 or not peers.is_seeder(index):
             self.downloaded += 1
 
 
 def _peer_keys(announce: Announce) -> tuple[bytes, bytes]:
-    """The endpoint of a client, and what it is known by."""
+    """Return a client's endpoint and its identity (peer id plus key)."""
     return announce.address + announce.port.to_bytes(PORT), announce.peer_id + announce.key

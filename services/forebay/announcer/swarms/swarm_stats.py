@@ -1,29 +1,29 @@
-"""What is told of a swarm, and of a peer."""
+"""The swarm statistics and peer details that are returned to clients."""
 
 from typing import NamedTuple
 
 
 class SwarmStats(NamedTuple):
-    """The sizes of a swarm."""
+    """The counters of one swarm."""
 
     complete: int
-    """Clients that have all of it."""
+    """Seeders."""
     downloaded: int
-    """How often it was completed."""
+    """Completed downloads."""
     incomplete: int
-    """Clients that lack something."""
+    """Leechers, including partial seeds."""
     downloaders: int
-    """Those of them that want it still: partial seeds are left out (BEP 21)."""
+    """Leechers, excluding partial seeds (BEP 21)."""
 
 
 class PeerInfo(NamedTuple):
-    """A peer that is told by more than its octets."""
+    """A peer's endpoint and id, for non-compact responses."""
 
     endpoint: bytes
-    """4 or 16 octets of address, 2 of port."""
+    """A 4- or 16-byte address followed by a 2-byte port."""
     peer_id: bytes
-    """20 octets; empty: unknown, since another tracker told of the peer."""
+    """20 bytes, or empty for a peer learned from an upstream tracker."""
 
 
 EMPTY_STATS = SwarmStats(0, 0, 0, 0)
-"""Of a torrent that nobody has announced."""
+"""Statistics of an unknown torrent."""

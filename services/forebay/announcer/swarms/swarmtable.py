@@ -1,4 +1,4 @@
-"""The table of all swarms, within limits, with its oldest peers swept out."""
+"""The table of all swarms, with size limits and incremental expiry of peers."""
 
 from __future__ import annotations
 
@@ -21,21 +21,21 @@ if TYPE_CHECKING:
     from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
 
 CALLS_PER_SCAN = 60
-"""Calls of `expire` in which every swarm is looked at once, unless very many peers are to go."""
+"""Calls of `expire` needed to cover all swarms, unless very many peers expire."""
 EXPIRY_BATCH = 2000
-"""Peers that a call removes, about: it takes some 15 ms, and clients wait so long."""
+"""Approximate maximum of peers removed per call, which blocks the event loop for about 15 ms."""
 
 
 @dataclass(frozen=True, slots=True)
 class SwarmLimits:
-    """How much is remembered, and how long."""
+    """Size and age limits of the swarm table."""
 
     peer_age: float = 10_800.0
-    """Seconds after which a client that has not announced again is forgotten."""
+    """Seconds after its last announce at which a peer is removed."""
     max_peers: int = 1_000_000
-    """Peers of all swarms; some 300 octets each."""
+    """Limit across all swarms. A peer takes about 300 bytes."""
     max_swarms: int = 250_000
-    """Swarms; some 1500 octets each, besides their peers."""
+    """A swarm takes about 1500 bytes, excluding its peers."""
 
 
 class SwarmTable:
@@ -54,29 +54,29 @@ class SwarmTable:
 
     @property
     def peers(self) -> int:
-        """Peers of all swarms."""
+        """Number of peers in all swarms."""
         return self._counter.peers
 
     def __iter__(self) -> Iterator[tuple[bytes, Swarm]]:
         return iter(self._swarms.items())
 
     def hashes(self) -> list[bytes]:
-        """The info hashes of all swarms."""
+        """Return the info hashes of all swarms."""
         return list(self._swarms)
 
     def get(self, info_hash: bytes) -> Swarm | None:
-        """The swarm of a torrent; None when it is not known."""
+        """Return a torrent's swarm, or None if it is unknown."""
         return self._swarms.get(info_hash)
 
     def record(self, info_hash: bytes) -> SwarmRecord | None:
-        """All peers of a swarm, copied; None when it is not known."""
+        """Return a copy of a swarm, or None if it is unknown."""
         swarm = self._swarms.get(info_hash)
         return None if swarm is None else swarm.record()
 
     def restore(self, info_hash: bytes, record: SwarmRecord, now: float) -> int:
-        """Bring a swarm back without the peers that are too old; how many are there.
+        """Restore a swarm without its expired peers, and return the number of peers added.
 
-        One that is known, or finds no room, is left out.
+        A swarm that already exists or would exceed a limit is skipped.
         """
         record = record.since(now - self.limits.peer_age)
         too_many = self.peers + record.peers > self.limits.max_peers or len(self) >= self.limits.max_swarms
@@ -86,14 +86,14 @@ class SwarmTable:
         return record.peers
 
     def knows(self, announce: Announce) -> bool:
-        """Whether this client has announced this torrent before, and has not stopped since."""
+        """Return whether this client has announced this torrent and has not stopped since."""
         swarm = self._swarms.get(announce.info_hash)
         return swarm is not None and swarm.knows(announce)
 
     def announce(self, announce: Announce, now: float) -> tuple[Swarm, int]:
-        """Take an announce; the swarm, and the client's place among the peers of its family, -1 when it has stopped.
+        """Record an announce, and return the swarm and the client's index in its peer list (-1 if it stopped).
 
-        Raises `TableFullError` when there is no room for a new peer, or a new swarm.
+        Raises `TableFullError` if a new peer or swarm would exceed a limit.
         """
         swarm = self._swarms.get(announce.info_hash)
         if announce.event is STOPPED:
@@ -105,20 +105,20 @@ class SwarmTable:
         return swarm, swarm.put(announce, now)
 
     def stats(self, info_hash: bytes) -> SwarmStats:
-        """The sizes of a swarm; zeros for one that is not known."""
+        """Return a swarm's statistics, or zeros if it is unknown."""
         swarm = self._swarms.get(info_hash)
         return swarm.stats() if swarm is not None else EMPTY_STATS
 
     def add_upstream_peers(self, info_hash: bytes, generation: CacheGeneration, now: float) -> None:
-        """Another tracker told of a swarm; it is of use while somebody announces it here."""
+        """Cache an upstream response, if the torrent still has a local swarm."""
         swarm = self._swarms.get(info_hash)
         if swarm is not None:
             swarm.add_upstream_peers(generation, now)
 
     def expire(self, now: float) -> None:
-        """Look at a part of the swarms: remove peers of old, and swarms without any.
+        """Remove expired peers and empty swarms from the next batch of swarms.
 
-        Whoever calls it once a second gives every swarm its turn within a minute or so.
+        Called once per second, this covers every swarm in about a minute.
         """
         if not self._unscanned:
             self._unscanned = list(self._swarms)
@@ -129,7 +129,7 @@ class SwarmTable:
                 self._unscanned.pop()
 
     def _sweep(self, info_hash: bytes, now: float) -> bool:
-        """Look at a swarm; whether it need not be looked at again."""
+        """Expire one swarm's peers. Returns False if more remain to be removed."""
         swarm = self._swarms[info_hash]
         done = swarm.expire(now - self.limits.peer_age, EXPIRY_BATCH, now)
         if len(swarm):

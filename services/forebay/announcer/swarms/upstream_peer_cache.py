@@ -1,7 +1,7 @@
-"""What other trackers told of a swarm: peers of both families, and how many there are.
+"""Caches the peers and peer counts that upstream trackers report for a swarm.
 
-There are two generations of it. What is heard joins the young one; when that is a lifetime old it becomes the old one,
-and what was old is forgotten. So a peer that is told of no more stays for one lifetime to two.
+The cache has two generations. New data joins the current one, which replaces the previous one after `LIFETIME`. A peer
+that is no longer reported therefore stays for one to two lifetimes.
 """
 
 from __future__ import annotations
@@ -16,18 +16,18 @@ if TYPE_CHECKING:
     from forebay.announcer.swarms.sampling import Random
 
 LIFETIME = 3600.0
-"""Seconds; few trackers let a client wait longer from one announce to the next."""
+"""Seconds. Few trackers use a longer announce interval."""
 MAX_PEERS = 100
-"""Peers of a generation and family; with more, the answers of upstream trackers would fill the memory."""
+"""Limit per generation and address family, so that upstream responses cannot exhaust memory."""
 
 
 class CacheGeneration(NamedTuple):
-    """What was told within some time."""
+    """Peers and counts from one response, or accumulated over one lifetime."""
 
     peers: bytes = b""
-    """IPv4 peers, 6 octets each."""
+    """IPv4 peers, 6 bytes each."""
     peers6: bytes = b""
-    """IPv6 peers, 18 octets each."""
+    """IPv6 peers, 18 bytes each."""
     complete: int = 0
     """Seeders."""
     incomplete: int = 0
@@ -38,7 +38,7 @@ EMPTY_GENERATION = CacheGeneration()
 
 
 class UpstreamPeerCache:
-    """No endpoint is in it twice. Times are monotonic seconds."""
+    """One swarm's upstream peers, without duplicates. Times are monotonic seconds."""
 
     __slots__ = ("_current", "_previous", "_rotated_at")
 
@@ -47,7 +47,7 @@ class UpstreamPeerCache:
         self._rotated_at = now
 
     def __len__(self) -> int:
-        """How many peers there are."""
+        """Return the number of peers."""
         return sum(len(each.peers) // 6 + len(each.peers6) // 18 for each in (self._previous, self._current))
 
     @property
@@ -61,11 +61,11 @@ class UpstreamPeerCache:
         return max(self._previous.incomplete, self._current.incomplete)
 
     def add_upstream_peers(self, generation: CacheGeneration, is_local: Callable[[bytes], bool], now: float) -> None:
-        """Another tracker told of these peers; those that announce here themselves are left out."""
+        """Merge an upstream response, skipping peers that announce to this tracker directly."""
         self.expire(now)
         remote, remote6 = _remote_only(generation.peers, 6, is_local), _remote_only(generation.peers6, 18, is_local)
         previous, current = self._previous, self._current
-        # The latest come first: those that find no room are the ones of long ago.
+        # Newest first, so that truncation drops the oldest.
         peers = (remote | _split(current.peers, 6)).keys()
         peers6 = (remote6 | _split(current.peers6, 18)).keys()
         self._current = CacheGeneration(
@@ -79,18 +79,18 @@ class UpstreamPeerCache:
         )
 
     def expire(self, now: float) -> bool:
-        """Forget what is too old; whether nothing is left."""
+        """Rotate the generations if due, and return whether the cache is empty."""
         if self._rotated_at + LIFETIME <= now:
             self._previous = self._current if now < self._rotated_at + 2 * LIFETIME else EMPTY_GENERATION
             self._current, self._rotated_at = EMPTY_GENERATION, now
         return self._current == self._previous == EMPTY_GENERATION
 
     def discard(self, endpoint: bytes) -> None:
-        """This one announces here itself now."""
+        """Remove a peer that now announces to this tracker directly."""
         self._previous, self._current = _discard(self._previous, endpoint), _discard(self._current, endpoint)
 
     def draw(self, width: int, count: int, random: Random) -> bytes:
-        """So many of those whose endpoints have this width, or all."""
+        """Return up to `count` random compact endpoints of `width` bytes each."""
         packed = (
             self._current.peers + self._previous.peers if width == 6 else self._current.peers6 + self._previous.peers6
         )

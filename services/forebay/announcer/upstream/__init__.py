@@ -1,1 +1,1 @@
-"""Clients of other trackers, over HTTP and UDP: a request goes out, an outcome comes back."""
+"""HTTP and UDP clients for upstream trackers."""

@@ -1,4 +1,4 @@
-"""Peers of an upstream's answer, in whatever shape, as compact octets by family; what cannot be a peer is left out."""
+"""Normalizes the peers in an upstream response to compact form, dropping unusable ones."""
 
 from __future__ import annotations
 
@@ -10,41 +10,41 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
 MAX_PEERS = 1000
-"""Peers of one answer that are looked at; nobody sends so many to one client."""
+"""Peers beyond this number in one response are ignored. No real tracker sends so many."""
 
 _PORT = 2
 _V4, _V6 = 4, 16
 _MAPPED = bytes(10) + b"\xff\xff"
-"""What stands before an IPv4 address that is written as an IPv6 one."""
+"""Prefix of an IPv4-mapped IPv6 address."""
 _PORT_ONE = b"\x00\x01"
 _ALL_USABLE = re.compile(rb"(?:(?!\0\0\0\0).{4}(?!\0[\0\1]).{2})*", re.DOTALL).fullmatch
-"""Compact IPv4 peers none of which is to be left out, as is nearly always so."""
+"""Fast path: matches a compact IPv4 list in which every peer is usable, which is the normal case."""
 _UNSPECIFIED = frozenset({bytes(_V4), bytes(_V6)})
 
 
 class CompactPeers(NamedTuple):
-    """Peers by family: 6 octets each, and 18 octets each."""
+    """IPv4 peers of 6 bytes each, and IPv6 peers of 18 bytes each."""
 
     peers: bytes
     peers6: bytes
 
 
 def split(packed: bytes, address_size: int) -> list[bytes]:
-    """Compact peers one by one; a part of one at the end is left out."""
+    """Split a compact list into peers, ignoring a partial one at the end."""
     size = address_size + _PORT
     whole = min(len(packed) // size, MAX_PEERS) * size
     return [packed[at : at + size] for at in range(0, whole, size)]
 
 
 def from_compact(peers: bytes, peers6: bytes = b"") -> CompactPeers:
-    """Peers of BEP 23 and of BEP 7."""
+    """Normalize compact IPv4 (BEP 23) and IPv6 (BEP 7) peer lists."""
     if not peers6 and len(peers) <= MAX_PEERS * (_V4 + _PORT) and _ALL_USABLE(peers):
         return CompactPeers(peers, b"")
     return _gather([*split(peers, _V4), *split(peers6, _V6)])
 
 
 def from_dictionaries(peers: Iterable[object], peers6: bytes = b"") -> CompactPeers:
-    """Peers of BEP 3: dictionaries with `ip` as text and `port`. Names of hosts are left out."""
+    """Normalize peer dictionaries with `ip` and `port` (BEP 3). Peers given by host name are dropped."""
     return _gather([*_read_all(peers), *split(peers6, _V6)])
 
 
@@ -68,7 +68,7 @@ def _read(peer: object) -> bytes | None:
 
 
 def _gather(peers: list[bytes]) -> CompactPeers:
-    # Ports 0 and 1 and addresses of zeros are what clients without a listener tell.
+    # Clients that do not listen report port 0 or 1, or an all-zero address.
     usable = [peer for peer in peers if peer[-_PORT:] > _PORT_ONE and peer[:-_PORT] not in _UNSPECIFIED]
     return CompactPeers(
         b"".join([peer[-(_V4 + _PORT) :] for peer in usable if len(peer) == _V4 + _PORT or peer.startswith(_MAPPED)]),

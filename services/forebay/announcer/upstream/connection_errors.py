@@ -1,4 +1,4 @@
-"""Trouble with a connection as a failure with its cause."""
+"""Maps socket and DNS errors to upstream failure causes."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ _CAUSES = {
 
 
 def connection_failure(error: OSError) -> UpstreamFailure:
-    """What an error of the operating system says about a tracker."""
+    """Convert an `OSError` to a failure."""
     if isinstance(error, socket.gaierror):
-        # No name server that answers is our trouble, not the tracker's: it says nothing about it.
-        away = error.errno == socket.EAI_AGAIN
-        cause = Cause.NAME_SERVER_AWAY if away else Cause.NAME_UNKNOWN
-        return UpstreamFailure(cause, f"its name cannot be resolved: {error.strerror or error}")
+        # An unavailable DNS server is a local problem and says nothing about the tracker.
+        temporary = error.errno == socket.EAI_AGAIN
+        cause = Cause.NAME_SERVER_AWAY if temporary else Cause.NAME_UNKNOWN
+        return UpstreamFailure(cause, f"cannot resolve the host name: {error.strerror or error}")
     cause = _CAUSES.get(error.errno or 0, Cause.CONNECTION_LOST)
-    return UpstreamFailure(cause, f"no connection: {error.strerror or error}")
+    return UpstreamFailure(cause, f"connection failed: {error.strerror or error}")

@@ -1,4 +1,4 @@
-"""Names of trackers, looked up at most once in a while."""
+"""A short-lived DNS cache for the host names of HTTP trackers."""
 
 from __future__ import annotations
 
@@ -8,12 +8,11 @@ from collections import OrderedDict
 from typing import Any, NamedTuple
 
 TTL = 10.0
-"""Seconds for which addresses are remembered."""
+"""Seconds to cache a result."""
 MAX_ENTRIES = 1000
-"""Names that are remembered."""
 
 AddressInfo = tuple[Any, ...]
-"""As `socket.getaddrinfo` gives it: family, type, protocol, canonical name, address."""
+"""One result of `socket.getaddrinfo`: family, type, protocol, canonical name and address."""
 _HostPort = tuple[str, int]
 
 
@@ -23,14 +22,14 @@ class _CacheEntry(NamedTuple):
 
 
 class DnsCache:
-    """Looks names up for all who connect; who asks for a name that is being looked up waits for the same answer."""
+    """Resolves and caches host names. Concurrent requests for one name share a lookup."""
 
     def __init__(self) -> None:
         self._entries: OrderedDict[_HostPort, _CacheEntry] = OrderedDict()
         self._lookups: dict[_HostPort, asyncio.Task[list[AddressInfo]]] = {}
 
     async def addresses(self, host: str, port: int) -> list[AddressInfo]:
-        """Addresses of a host, at least one. Raises `socket.gaierror`."""
+        """Return at least one address for a host. Raises `socket.gaierror`."""
         if numeric := _numeric(host, port):
             return numeric
         key = host, port
@@ -44,7 +43,7 @@ class DnsCache:
         return await asyncio.shield(lookup)
 
     async def close(self) -> None:
-        """Look nothing up any more."""
+        """Cancel the lookups in progress."""
         for lookup in self._lookups.values():
             lookup.cancel()
         await asyncio.gather(*self._lookups.values(), return_exceptions=True)
@@ -56,7 +55,7 @@ class DnsCache:
 
     def _looked_up(self, key: _HostPort, lookup: asyncio.Task[list[AddressInfo]]) -> None:
         del self._lookups[key]
-        # Nobody may wait for it any more, and then nobody else asks what went wrong.
+        # Always retrieve the exception, because all waiters may have been cancelled.
         if lookup.cancelled() or lookup.exception() is not None:
             return
         self._entries[key] = _CacheEntry(lookup.result(), asyncio.get_running_loop().time() + TTL)
@@ -66,7 +65,7 @@ class DnsCache:
 
 
 def _numeric(host: str, port: int) -> list[AddressInfo]:
-    """The address that the host is written as; none when it is a name. Raises `socket.gaierror` when it is neither."""
+    """Return the address of an IP literal, or nothing for a host name. Raises `socket.gaierror` if it is neither."""
     try:
         host.encode("idna")
     except UnicodeError as error:

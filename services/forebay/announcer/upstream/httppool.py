@@ -1,4 +1,4 @@
-"""Connections to all HTTP trackers, kept for a while and used again."""
+"""A pool of keep-alive connections to upstream HTTP trackers."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ if TYPE_CHECKING:
 
 
 IDLE_TIMEOUT = 60.0
-"""Seconds that an unused connection is kept."""
+"""Seconds to keep an idle connection."""
 MAX_IDLE = 512
-"""Unused connections that are kept."""
+"""Maximum idle connections across all trackers."""
 HAPPY_EYEBALLS_DELAY = 0.25
-"""Seconds after which the next address of a host is tried beside the one before (RFC 8305)."""
+"""Seconds before a host's next address is tried in parallel (RFC 8305)."""
 
 
 class Origin(NamedTuple):
-    """Where a connection goes."""
+    """The destination of a connection."""
 
     secure: bool
     host: str
@@ -33,7 +33,7 @@ class Origin(NamedTuple):
 
 
 class HttpPool:
-    """As many connections as there are requests: whoever asks bounds these, and how long each takes."""
+    """Opens one connection per concurrent request. The caller limits concurrency and duration."""
 
     def __init__(self, tls: ssl.SSLContext) -> None:
         self._tls = tls
@@ -45,21 +45,21 @@ class HttpPool:
         self._emptied = asyncio.Event()
 
     async def request(self, origin: Origin, request: bytes) -> HttpReply:
-        """The answer to a request.
+        """Send a serialized request and return the reply.
 
-        Raises `HttpError` (no HTTP, or cut short), `TooLongError`, and `OSError` when there is no connection.
+        Raises `HttpError` for an invalid or truncated reply, `TooLongError`, or `OSError` if the connection fails.
         """
         while (reused := self._take(origin)) is not None:
             try:
                 return await self._exchange(reused, origin, request)
             except (HttpError, OSError):
-                # The tracker has closed it while the request was on its way, which says nothing about the tracker.
+                # If the tracker closed an idle connection just as we reused it, try another instead of failing.
                 if not reused.received_nothing:
                     raise
         return await self._exchange(await self._connect(origin), origin, request)
 
     async def close(self) -> None:
-        """Close all connections; by now nobody asks any more."""
+        """Close all connections. No requests may be in progress."""
         if self._sweeper:
             self._sweeper.cancel()
         await self._dns.close()
@@ -98,7 +98,7 @@ class HttpPool:
         self._emptied.set()
 
     def _take(self, origin: Origin) -> HttpConnection | None:
-        """The connection that was used last: it is the likeliest to be open still."""
+        """Return the most recently used idle connection, which is the most likely to be still open."""
         idle = self._idle.get(origin, [])
         while idle:
             self._idle_count -= 1
@@ -118,7 +118,7 @@ class HttpPool:
             self._sweeper = asyncio.get_running_loop().call_later(IDLE_TIMEOUT, self._sweep)
 
     def _sweep(self) -> None:
-        """Close what nobody has used for long."""
+        """Close connections that have been idle for too long."""
         loop = asyncio.get_running_loop()
         cutoff = loop.time() - IDLE_TIMEOUT
         for origin, idle in list(self._idle.items()):
@@ -134,32 +134,35 @@ class HttpPool:
 
 
 class HttpConnection(asyncio.Protocol):
-    """Whoever gives a request up, gives the connection up: the answer to it could still come."""
+    """A connection that carries one request at a time.
+
+    Abandoning a request closes the connection, because its reply could still arrive.
+    """
 
     def __init__(self, on_lost: Callable[[HttpConnection], None]) -> None:
-        """`on_lost` is called with it once it is closed."""
+        """`on_lost` is called with the connection once it is closed."""
         self._on_lost = on_lost
         self._reader = ReplyReader()
         self._response: asyncio.Future[HttpReply] | None = None
         self._transport: asyncio.Transport
         self._is_closed = False
         self.last_used = 0.0
-        """When it was used last, by the clock of the loop."""
+        """Event loop time at which the last request ended."""
 
     @property
     def usable(self) -> bool:
-        """Another request may go out on it."""
+        """Whether the connection can carry another request."""
         return self._reader.keep_alive and not self._is_closed
 
     @property
     def received_nothing(self) -> bool:
-        """Nothing has come of the answer to the last request."""
+        """Whether no byte of the reply to the last request has arrived."""
         return not self._reader.received
 
     async def request(self, data: bytes) -> HttpReply:
-        """Send a request, and wait for the answer.
+        """Send a serialized request and wait for the reply.
 
-        Raises `HttpError` (no HTTP, or cut short), `TooLongError`, and `OSError` when the connection broke.
+        Raises `HttpError` for an invalid or truncated reply, `TooLongError`, or `OSError` if the connection breaks.
         """
         loop = asyncio.get_running_loop()
         self._reader.begin()
@@ -174,16 +177,16 @@ class HttpConnection(asyncio.Protocol):
                 self.abort()
 
     def abort(self) -> None:
-        """Close it at once."""
+        """Close the connection immediately."""
         self._is_closed = True
         self._transport.abort()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """It is open."""
+        """Store the transport."""
         self._transport = cast("asyncio.Transport", transport)
 
     def data_received(self, data: bytes) -> None:
-        """A part of the answer. What nobody has asked for ends the connection."""
+        """Parse part of the reply. Unsolicited data closes the connection."""
         if self._response is None or self._response.done():
             self.abort()
             return
@@ -196,7 +199,7 @@ class HttpConnection(asyncio.Protocol):
                 self._response.set_result(reply)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """It is closed, by whomever."""
+        """Complete or fail the pending request, and notify the pool."""
         self._is_closed = True
         if self._response is not None and not self._response.done():
             self._end(self._response, exc)
@@ -207,5 +210,5 @@ class HttpConnection(asyncio.Protocol):
             if exc is not None:
                 raise exc
             response.set_result(self._reader.end())
-        except Exception as error:  # noqa: BLE001 - else an error of ours would end as a timeout of the tracker
+        except Exception as error:  # noqa: BLE001 - otherwise a bug here would look like a tracker timeout
             response.set_exception(error)

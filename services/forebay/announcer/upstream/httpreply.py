@@ -1,4 +1,4 @@
-"""A tracker's reply over HTTP/1.1 (RFC 9112), read from octets as they come."""
+"""Parses HTTP/1.1 replies incrementally with httptools, and decompresses their bodies within size limits."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ import httptools
 from forebay.announcer.errors import HttpError
 
 MAX_HEAD_BYTES = 1 << 16
-"""Octets of a status line with its header fields."""
+"""Limit on the status line and headers."""
 MAX_BODY_BYTES = 1 << 20
-"""Octets of a body, as it comes and unpacked."""
+"""Limit on the body, both before and after decompression."""
 MAX_REPLY_BYTES = 8 * MAX_BODY_BYTES
-"""Octets of a whole reply: in small chunks, a body takes several times its length."""
+"""Limit on the whole reply. Small chunks can make it several times the size of the body."""
 _WANTED = frozenset({b"content-encoding", b"content-length", b"location", b"retry-after", b"transfer-encoding"})
 _FINAL = 200
 _GZIP_MAGIC = b"\x1f\x8b"
@@ -22,29 +22,29 @@ _ANY_HEADER = zlib.MAX_WBITS | 32
 
 
 class HttpReply(NamedTuple):
-    """What a server said."""
+    """A parsed HTTP reply."""
 
     status: int
     reason: str
     headers: dict[str, str]
-    """By names in small letters; only those that matter."""
+    """The relevant headers, by lowercase name."""
     body: bytes
-    """As it came, not unpacked."""
+    """Not yet decompressed."""
 
 
 class ReplyReader:
-    """Reads replies one after another; `begin` comes before each."""
+    """Parses consecutive replies. Call `begin` before each."""
 
     def __init__(self) -> None:
         self._parser = httptools.HttpResponseParser(self)
         self.begin()
 
     def begin(self) -> None:
-        """The next reply is expected."""
+        """Reset the state for the next reply."""
         self.received = 0
-        """That have come of it."""
+        """Bytes of the current reply received so far."""
         self.keep_alive = False
-        """The connection may be used for another request, once the reply is there."""
+        """Whether the connection can be reused. Set when the reply is complete."""
         self._finished: HttpReply | None = None
         self._start()
 
@@ -55,71 +55,68 @@ class ReplyReader:
         self._body = bytearray()
 
     def feed(self, data: bytes) -> HttpReply | None:
-        """The reply, once it is whole.
-
-        Raises `HttpError` when this is no HTTP, and `TooLongError`.
-        """
+        """Consume data, and return the reply once it is complete. Raises `HttpError` or `TooLongError`."""
         self.received += len(data)
         try:
             self._parser.feed_data(data)
         except (httptools.HttpParserError, httptools.HttpParserUpgrade) as error:
-            raise HttpError(f"the answer is no HTTP: {error}") from error
+            raise HttpError(f"invalid HTTP response: {error}") from error
         if not self._has_head and self.received > MAX_HEAD_BYTES:
-            raise HttpError(f"the head of the answer has more than {MAX_HEAD_BYTES} octets")
+            raise HttpError(f"the response headers exceed {MAX_HEAD_BYTES} bytes")
         if len(self._body) > MAX_BODY_BYTES or self.received > MAX_REPLY_BYTES:
-            raise TooLongError(f"the answer has more than {MAX_BODY_BYTES} octets")
+            raise TooLongError(f"the response exceeds {MAX_BODY_BYTES} bytes")
         return self._finished
 
     def end(self) -> HttpReply:
-        """The reply that ends with the connection. Raises `HttpError` when it was not to end here."""
+        """Return a reply that is delimited by the end of the connection. Raises `HttpError` if it is truncated."""
         if not self._has_head or not self._headers.keys().isdisjoint((b"content-length", b"transfer-encoding")):
-            raise HttpError(f"the connection was closed {'within the' if self.received else 'without an'} answer")
+            raise HttpError(f"the connection was closed {'during the' if self.received else 'without a'} response")
         return self._reply()
 
     def _reply(self) -> HttpReply:
         headers = {name.decode(): value.decode("latin-1") for name, value in self._headers.items()}
         return HttpReply(self._parser.get_status_code(), self._reason.decode("latin-1"), headers, bytes(self._body))
 
-    # What the parser calls.
+    # httptools callbacks.
 
     def on_message_begin(self) -> None:
-        """A reply begins; one that was not asked for makes the connection useless."""
+        """Start a reply. An unsolicited one makes the connection unusable."""
         self.keep_alive = False
         self._start()
 
     def on_status(self, reason: bytes) -> None:
-        """A part of the words behind the number."""
+        """Append part of the reason phrase."""
         self._reason += reason
 
     def on_header(self, name: bytes, value: bytes) -> None:
-        """A header field, or one behind the body."""
+        """Store a relevant header. Trailers are ignored."""
         name = name.lower()
         if name in _WANTED and not self._has_head:
             self._headers[name] = value
 
     def on_headers_complete(self) -> None:
-        """The head is there; that of an interim answer is only a promise."""
+        """Mark the head as complete, unless this is an interim (1xx) reply."""
         self._has_head = self._parser.get_status_code() >= _FINAL
 
     def on_body(self, data: bytes) -> None:
-        """A part of the body."""
+        """Append part of the body."""
         self._body += data
 
     def on_message_complete(self) -> None:
-        """The end of a reply."""
+        """Finish the reply."""
         if self._has_head and self._finished is None:
             self._finished = self._reply()
             self.keep_alive = self._parser.should_keep_alive()
 
 
 class TooLongError(ValueError):
-    """What comes out is longer than allowed."""
+    """A reply or its decompressed body exceeds the size limit."""
 
 
 def decompress(body: bytes, encoding: str, limit: int) -> bytes:
-    """The body as it was before `encoding`, its Content-Encoding; gzip also where no encoding is named.
+    """Decode a body according to its Content-Encoding. Gzip is also detected without the header.
 
-    Raises `TooLongError` when it has more than `limit` octets then, `ValueError` when it cannot be unpacked.
+    Raises `TooLongError` if the result exceeds `limit` bytes, or `ValueError` if the data is corrupt.
     """
     if body.startswith(_GZIP_MAGIC) or encoding.strip().lower() in ("gzip", "x-gzip", "deflate"):
         return _inflate(body, limit)
@@ -131,9 +128,9 @@ def _inflate(body: bytes, limit: int) -> bytes:
     try:
         plain = inflater.decompress(body, limit + 1)
     except zlib.error as error:
-        raise ValueError(f"the answer cannot be unpacked: {error}") from error
+        raise ValueError(f"cannot decompress the response: {error}") from error
     if len(plain) > limit:
-        raise TooLongError(f"the answer has more than {limit} octets")
+        raise TooLongError(f"the response exceeds {limit} bytes")
     if not inflater.eof:
-        raise ValueError("the answer cannot be unpacked: its end is missing")
+        raise ValueError("cannot decompress the response: the data is truncated")
     return plain

@@ -1,4 +1,4 @@
-"""An announce as an HTTP request: the address that is asked for, of BEP 3, 7, 21 and 23."""
+"""Builds HTTP announce requests for upstream trackers (BEP 3, 7, 21, 23)."""
 
 from __future__ import annotations
 
@@ -13,16 +13,16 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
 
 UNKNOWN_LEFT = 2**63 - 1
-"""What is sent where a client did not tell how much it lacks: trackers want a number, and 0 would be a seeder."""
+"""Sent when the client omitted `left`: trackers require a number, and 0 would mean a seeder."""
 
 _PORTS = {"http": 80, "https": 443}
 _SAFE_CHARACTERS = "".join(chr(code) for code in range(0x21, 0x7F))
-"""What needs no quotation, as the address was given quoted."""
+"""Characters to leave unescaped, because the URL is already percent-encoded."""
 _HEADERS = "User-Agent: Forebay\r\nAccept: */*\r\nAccept-Encoding: gzip\r\n"
 
 
 class HttpUrl(NamedTuple):
-    """An address over HTTP, cut into what is needed to ask there."""
+    """An HTTP or HTTPS URL, split into the parts needed for a request."""
 
     scheme: str
     """`http` or `https`."""
@@ -30,39 +30,39 @@ class HttpUrl(NamedTuple):
     """Name or IP address."""
     port: int
     netloc: str
-    """Host and port as the address has them, as the Host header has."""
+    """Host and port as written in the URL, for the Host header."""
     target: str
-    """Path and query, quoted."""
+    """Percent-encoded path and query."""
 
     @property
     def url(self) -> str:
-        """The address as it is written."""
+        """The URL as a string."""
         return f"{self.scheme}://{self.netloc}{self.target}"
 
     def with_query(self, query: str) -> HttpUrl:
-        """The same with this behind its query."""
+        """Return a copy with parameters appended to the query."""
         return self._replace(target=f"{self.target}{'&' if '?' in self.target else '?'}{query}")
 
 
 def parse_url(url: str) -> HttpUrl:
-    """Cut an address up. Raises `ValueError` when it is none over HTTP."""
+    """Parse an HTTP or HTTPS URL. Raises `ValueError` for anything else."""
     parts = urlsplit(url)
     netloc = parts.netloc.rpartition("@")[2]
     host = parts.hostname
     if parts.scheme not in _PORTS or not host:
-        raise ValueError(f"{parts.scheme}://{netloc} is no HTTP address")
+        raise ValueError(f"{parts.scheme}://{netloc} is not an HTTP URL")
     target = f"{parts.path or '/'}?{parts.query}" if parts.query else parts.path or "/"
     netloc = netloc if netloc.isascii() else netloc.encode("idna").decode()
     return HttpUrl(parts.scheme, host, parts.port or _PORTS[parts.scheme], netloc, quote(target, safe=_SAFE_CHARACTERS))
 
 
 def get_request(address: HttpUrl, host: str = "") -> bytes:
-    """The octets of a request; `host` is the Host header where it is not what the address says."""
+    """Serialize a GET request. `host` overrides the Host header."""
     return f"GET {address.target} HTTP/1.1\r\nHost: {host or address.netloc}\r\n{_HEADERS}\r\n".encode()
 
 
 def announce_query(spec: ForwarderSpec, announce: Announce, tracker_id: bytes = b"") -> str:
-    """An announce as the query of an address, ready to be sent as it is."""
+    """Return the percent-encoded query string for an announce."""
     left = UNKNOWN_LEFT if announce.left is None else announce.left
     query = (
         f"info_hash={_quoted(announce.info_hash)}&peer_id={_quoted(announce.peer_id)}&port={announce.port}"
@@ -88,5 +88,5 @@ def _addresses(ip: str) -> str:
 
 
 def _quoted(value: bytes) -> str:
-    """Octets percent-encoded, a blank as %20: not every tracker reads a + as one."""
+    """Percent-encode bytes. A space becomes %20, because not every tracker decodes `+`."""
     return quote_from_bytes(value, safe="")

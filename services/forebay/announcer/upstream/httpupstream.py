@@ -1,4 +1,8 @@
-"""Announces to trackers over HTTP and HTTPS, on connections that are kept and used again."""
+"""Sends announces to HTTP and HTTPS trackers.
+
+This uses its own connection pool and DNS cache instead of aiohttp's client, which takes about 2.5 times as much CPU per
+announce. One client announce can fan out to 100 trackers, on the event loop that also serves the clients.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ if TYPE_CHECKING:
 
 MAX_REDIRECTS = 5
 URL_CACHE_SIZE = 4096
-"""Trackers whose addresses are kept cut up."""
+"""Number of parsed tracker URLs to cache."""
 _REDIRECTS = frozenset({301, 302, 303, 307, 308})
 _REJECTIONS = frozenset({400, 403, 404})
 _TOO_MANY_REQUESTS = 429
@@ -34,9 +38,9 @@ _Key = tuple[str, bytes]
 
 
 class HttpUpstream:
-    """A client of all HTTP trackers. It is made within a running event loop, and closed.
+    """A client for all HTTP trackers. Requires a running event loop, and must be closed.
 
-    `tls` tells which authorities are trusted; none: those that the machine trusts.
+    If `tls` is None, the system trust store is used.
     """
 
     def __init__(self, clock: Clock, tls: ssl.SSLContext | None = None) -> None:
@@ -49,7 +53,7 @@ class HttpUpstream:
         await self._pool.close()
 
     async def announce(self, spec: ForwarderSpec, announce: Announce) -> Outcome:
-        """Send an announce; what came of it."""
+        """Send an announce, following redirects, and return its outcome."""
         try:
             return await self._announce(spec, announce)
         except HttpError as error:
@@ -70,10 +74,10 @@ class HttpUpstream:
                 return self._outcome(spec, announce, reply)
             moved = _redirect_target(address, target)
             if moved.netloc != address.netloc:
-                # The Host header was meant for the address of the first one.
+                # The Host override applies only to the original host.
                 host = ""
             address = moved
-        return UpstreamFailure(Cause.BAD_ANSWER, f"it redirects more than {MAX_REDIRECTS} times")
+        return UpstreamFailure(Cause.BAD_ANSWER, f"more than {MAX_REDIRECTS} redirects")
 
     def _outcome(self, spec: ForwarderSpec, announce: Announce, reply: HttpReply) -> Outcome:
         if reply.status != HTTPStatus.OK:
@@ -95,20 +99,20 @@ class HttpUpstream:
 
 @lru_cache(maxsize=URL_CACHE_SIZE)
 def _tracker_address(url: str) -> HttpUrl:
-    """Where announces go; those that a tracker redirects to are new each time, and not kept."""
+    """Parse a tracker's URL, with caching. Redirect targets vary per request and are not cached."""
     return parse_url(url)
 
 
 def _redirect_target(address: HttpUrl, target: str) -> HttpUrl:
-    """Where a redirect leads. Raises `ValueError`."""
+    """Resolve a Location header. Raises `ValueError`."""
     try:
         return parse_url(urljoin(address.url, target))
     except ValueError as error:
-        raise ValueError("it redirects to what is no HTTP address") from error
+        raise ValueError("the redirect target is not an HTTP URL") from error
 
 
 def retry_after(value: str, wall: float) -> float | None:
-    """Seconds to wait, of a Retry-After (RFC 9110): a number, or a date; `wall` is now. None: it says neither."""
+    """Convert a Retry-After value (RFC 9110) to seconds from the Unix time `wall`; None if it is invalid."""
     value = value.strip()
     if value.isascii() and value.isdigit():
         return float(value)
@@ -119,14 +123,14 @@ def retry_after(value: str, wall: float) -> float | None:
 
 
 class TrackerIds:
-    """The last id by tracker and torrent; of more than `capacity` the one unused for longest is forgotten."""
+    """An LRU cache of the `tracker id` to send back, by tracker and torrent."""
 
     def __init__(self, capacity: int = 10_000) -> None:
         self._capacity = capacity
         self._ids: OrderedDict[_Key, bytes] = OrderedDict()
 
     def get(self, url: str, info_hash: bytes) -> bytes:
-        """The id to send; empty when there is none."""
+        """Return the id to send, or empty bytes."""
         key = url, info_hash
         if key not in self._ids:
             return b""
@@ -134,7 +138,7 @@ class TrackerIds:
         return self._ids[key]
 
     def put(self, url: str, info_hash: bytes, tracker_id: bytes | None) -> None:
-        """Remember what the tracker said; when it said nothing, the one before stays."""
+        """Store an id. If the tracker sent none, the previous one is kept."""
         if not tracker_id:
             return
         self._ids[url, info_hash] = tracker_id

@@ -1,4 +1,4 @@
-"""A tracker's answer over HTTP: a bencoded dictionary, of BEP 3, 7, 23 and 31."""
+"""Parses the bencoded announce response of an HTTP tracker (BEP 3, 7, 23, 31)."""
 
 from __future__ import annotations
 
@@ -12,27 +12,27 @@ from forebay.announcer.upstream.compact_peers import CompactPeers, from_compact,
 from forebay.announcer.wire.bencode import decode
 
 MAX_REASON_LENGTH = 200
-"""Characters of a tracker's own words that are kept."""
+"""A tracker's error message is truncated to this many characters."""
 MAX_TRACKER_ID_BYTES = 256
-"""Octets of a tracker id; longer ones are ignored."""
+"""Longer tracker ids are ignored."""
 
 
 class ParsedResponse(NamedTuple):
-    """What an answer says."""
+    """The content of a tracker's response."""
 
     outcome: Outcome
     tracker_id: bytes | None = None
-    """What the tracker wants to be sent with the next request; none: it said nothing of it."""
+    """Value to send back with the next request, if the tracker gave one."""
 
 
 def parse_response(body: bytes) -> ParsedResponse:
-    """Read the body of an answer. What cannot be read is a failure, too."""
+    """Parse a response body. Invalid input is returned as a failure."""
     try:
         fields = decode(body)
     except BencodeError as error:
-        return ParsedResponse(UpstreamFailure(Cause.BAD_ANSWER, f"the answer is not bencoded: {error}"))
+        return ParsedResponse(UpstreamFailure(Cause.BAD_ANSWER, f"the response is not valid bencoding: {error}"))
     if not isinstance(fields, dict):
-        return ParsedResponse(UpstreamFailure(Cause.BAD_ANSWER, "the answer is no dictionary"))
+        return ParsedResponse(UpstreamFailure(Cause.BAD_ANSWER, "the response is not a dictionary"))
     if b"failure reason" in fields:
         return ParsedResponse(_failure(fields))
     peers, peers6 = _peers(fields)
@@ -47,7 +47,7 @@ def parse_response(body: bytes) -> ParsedResponse:
 
 
 def printable(text: object) -> str:
-    """A tracker's own words on one line, cut where they are long."""
+    """Convert text from a tracker to one printable line of limited length."""
     words = text.decode("utf-8", "replace") if isinstance(text, bytes) else str(text)
     return "".join(letter if letter.isprintable() else " " for letter in words)[:MAX_REASON_LENGTH]
 
@@ -58,7 +58,7 @@ def _failure(fields: dict[bytes, Any]) -> UpstreamFailure:
     if wait == NEVER:
         return UpstreamFailure(Cause.RETRY_NEVER, reason, math.inf)
     if wait is None and b"interval" in fields:
-        # A tracker that fails and tells an interval is left alone for so long.
+        # Without `retry in`, a failure's interval serves as the retry delay.
         wait = announce_interval(fields[b"interval"], fields.get(b"min interval"))
     return UpstreamFailure(Cause.FAILURE_REASON, reason, wait)
 
@@ -72,7 +72,7 @@ def _peers(fields: dict[bytes, Any]) -> CompactPeers:
 
 
 def _count(value: object) -> int | None:
-    """A number of peers, if it can be one."""
+    """Return the value if it is a plausible peer count."""
     return value if isinstance(value, int) and not isinstance(value, bool) and 0 <= value < 2**31 else None
 
 

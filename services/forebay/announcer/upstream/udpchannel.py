@@ -1,4 +1,4 @@
-"""A channel: the socket to one UDP tracker, its open transactions and its connection id."""
+"""The socket to one UDP tracker, with its open transactions and its connection id."""
 
 from __future__ import annotations
 
@@ -15,15 +15,15 @@ if TYPE_CHECKING:
     from forebay.runtime.clock import Clock
 
 CONNECTION_ID_TTL = 60.0
-"""Seconds that a connection id may be used after it came (BEP 15)."""
+"""Seconds for which a connection id may be used (BEP 15)."""
 
 
 class TrackerError(Exception):
-    """The tracker answered with an error packet, which is the argument."""
+    """The tracker sent an error packet, which is the exception's argument."""
 
 
 class UdpChannel(asyncio.DatagramProtocol):
-    """A connected socket: nobody but the tracker is heard, and it tells when nobody listens there."""
+    """A connected UDP socket, so it receives only the tracker's packets and is notified of ICMP errors."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -37,7 +37,7 @@ class UdpChannel(asyncio.DatagramProtocol):
 
     @property
     def ipv6(self) -> bool:
-        """Whether the tracker is spoken to over IPv6."""
+        """Whether the socket uses IPv6."""
         return bool(self._socket().get_extra_info("socket").family == socket.AF_INET6)
 
     def _socket(self) -> asyncio.DatagramTransport:
@@ -45,11 +45,11 @@ class UdpChannel(asyncio.DatagramProtocol):
         return self._transport
 
     def close(self) -> None:
-        """Close the socket; who waits for an answer is told that the connection is lost."""
+        """Close the socket. Pending requests fail with a connection error."""
         self._socket().close()
 
     def datagram_received(self, data: bytes, addr: object) -> None:
-        """Hand an answer to who waits for it; what nobody waits for is ignored."""
+        """Complete the matching transaction. Other packets are ignored."""
         if len(data) < HEAD:
             return
         action, transaction = int.from_bytes(data[:4]), int.from_bytes(data[4:HEAD])
@@ -62,19 +62,19 @@ class UdpChannel(asyncio.DatagramProtocol):
             response.set_result(data)
 
     def error_received(self, exc: Exception) -> None:
-        """Nobody listens there, or no way leads there."""
+        """Fail all pending requests, e.g. because the port or host is unreachable."""
         for _, response in self._transactions.values():
             if not response.done():
                 response.set_exception(exc)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """The socket is closed."""
+        """Fail all pending requests because the socket is closed."""
         self.error_received(exc or ConnectionResetError("the socket was closed"))
 
     async def connection(self, seconds: float) -> int | None:
-        """A connection id that may be used now; none when the tracker does not give one within `seconds` seconds.
+        """Return a valid connection id, or None if the tracker does not provide one within `seconds`.
 
-        Raises `TrackerError` and `OSError`.
+        Raises `TrackerError` or `OSError`.
         """
         async with self._connecting:
             if self._connection is None or self._clock.monotonic() >= self._connection[1]:
@@ -89,14 +89,14 @@ class UdpChannel(asyncio.DatagramProtocol):
             self._connection = number, self._clock.monotonic() + CONNECTION_ID_TTL
 
     def disconnect(self, connection: int) -> None:
-        """The tracker does not accept this connection id any more."""
+        """Discard a connection id that the tracker no longer accepts."""
         if self._connection is not None and self._connection[0] == connection:
             self._connection = None
 
     async def request(self, action: int, request: Callable[[int], bytes], seconds: float) -> bytes | None:
-        """Send `request(transaction)` once; the answer, or none when there is none within `seconds` seconds.
+        """Send `request(transaction)` once, and return the response, or None if there is none within `seconds`.
 
-        Raises `TrackerError` when the tracker answers with an error, `OSError` when the socket tells of one.
+        Raises `TrackerError` for an error packet, or `OSError` for a socket error.
         """
         transaction = self._new_transaction()
         response: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
@@ -111,7 +111,7 @@ class UdpChannel(asyncio.DatagramProtocol):
             del self._transactions[transaction]
 
     def _new_transaction(self) -> int:
-        # Not to be guessed: an answer with a forged source address would be believed.
+        # The id must be unpredictable, or a response with a spoofed source address would be accepted.
         while (transaction := secrets.randbits(32)) in self._transactions:
             pass
         return transaction

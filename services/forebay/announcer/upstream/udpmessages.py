@@ -1,4 +1,4 @@
-"""Messages of BEP 15 and BEP 41 as a client sends and reads them. All numbers are big-endian."""
+"""Encodes requests to UDP trackers and decodes their responses (BEP 15, 41). Integers are big-endian."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ if TYPE_CHECKING:
 CONNECT, ANNOUNCE, ERROR = 0, 1, 3
 """Actions."""
 HEAD = 8
-"""Octets of action and transaction id, with which every answer begins."""
+"""Bytes of the action and transaction id that start every response."""
 
 _MAGIC = 0x41727101980
 _CONNECT = struct.Struct(">QII")
 _ANNOUNCE = struct.Struct(">QII20s20sQQQI4s4siH")
 _ANNOUNCED = struct.Struct(">iII")
 _MAX_UINT64 = 2**64 - 1
-# BEP 15 has no number for paused; a tracker may refuse one that it does not know.
+# BEP 15 has no code for `paused`, and a tracker may reject an unknown code.
 _EVENTS = {Event.NONE: 0, Event.COMPLETED: 1, Event.STARTED: 2, Event.STOPPED: 3, Event.PAUSED: 0}
 _URL_DATA = 2
 _MAX_OPTION_BYTES = 255
@@ -38,17 +38,17 @@ _MAX_URL_BYTES = 1024
 
 
 def connect_request(transaction: int) -> bytes:
-    """Asks for a connection id."""
+    """Encode a request for a connection id."""
     return _CONNECT.pack(_MAGIC, CONNECT, transaction)
 
 
 def connection_id(response: bytes) -> int | None:
-    """The connection id of an answer; none when it is too short to hold one."""
+    """Return the connection id in a response, or None if the response is too short."""
     return int.from_bytes(response[HEAD : HEAD + 8]) if len(response) >= HEAD + 8 else None
 
 
 def announce_request(connection: int, transaction: int, spec: ForwarderSpec, announce: Announce) -> bytes:
-    """An announce, with path and query of the tracker's URL behind it."""
+    """Encode an announce, followed by the path and query of the tracker's URL."""
     left = UNKNOWN_LEFT if announce.left is None else announce.left
     return _ANNOUNCE.pack(
         connection,
@@ -68,13 +68,13 @@ def announce_request(connection: int, transaction: int, spec: ForwarderSpec, ann
 
 
 def _address(ip: str) -> bytes:
-    """The field has room for IPv4 only; zeros stand for the address that the tracker sees."""
+    """Encode the IP field, which holds only IPv4. Zeros make the tracker use the source address."""
     packed = ipaddress.ip_address(ip).packed if ip else b""
     return packed if len(packed) == 4 else bytes(4)
 
 
 def _key(key: bytes) -> bytes:
-    """A key as 32 bits, the same for the same client: its octets, or the number that its hexadecimal digits are."""
+    """Reduce a client's key to a stable 32 bits: its bytes, its hexadecimal value, or its CRC-32."""
     if len(key) == 4 or not key:
         return key or bytes(4)
     try:
@@ -84,7 +84,7 @@ def _key(key: bytes) -> bytes:
 
 
 def _numwant(announce: Announce) -> int:
-    """How many peers are wanted; -1 leaves it to the tracker."""
+    """Return the number of peers to request; -1 selects the tracker's default."""
     if announce.event is Event.STOPPED:
         return 0
     return -1 if announce.numwant is None else max(-1, min(announce.numwant, 2**31 - 1))
@@ -98,10 +98,10 @@ def _url_data(url: str) -> bytes:
 
 
 def read_announce_response(response: bytes, *, ipv6: bool) -> Outcome:
-    """What the answer to an announce says; peers are of the family of the packet."""
+    """Decode an announce response. Its peers have the address family of the packet."""
     body = response[HEAD:]
     if len(body) < _ANNOUNCED.size:
-        return UpstreamFailure(Cause.BAD_ANSWER, f"its answer has {len(response)} octets")
+        return UpstreamFailure(Cause.BAD_ANSWER, f"truncated response of {len(response)} bytes")
     interval, leechers, seeders = _ANNOUNCED.unpack_from(body)
     rest = body[_ANNOUNCED.size :]
     peers, peers6 = from_compact(b"", rest) if ipv6 else from_compact(rest)
@@ -109,7 +109,7 @@ def read_announce_response(response: bytes, *, ipv6: bool) -> Outcome:
 
 
 def read_error(response: bytes) -> UpstreamFailure:
-    """What an error packet says."""
+    """Decode an error packet."""
     return UpstreamFailure(
         Cause.FAILURE_REASON, printable(response[HEAD:].rstrip(b"\0")) or "an error without a message"
     )

@@ -1,4 +1,4 @@
-"""Announces to trackers over UDP: BEP 15, with its repetitions, and BEP 41."""
+"""Sends announces to UDP trackers, with retransmission (BEP 15) and URL options (BEP 41)."""
 
 from __future__ import annotations
 
@@ -22,27 +22,26 @@ if TYPE_CHECKING:
     from forebay.runtime.clock import Clock
 
 RETRANSMIT_TIMEOUT = 15.0
-"""Seconds until a packet is sent again; the n-th repetition waits 2 ** n times as long."""
+"""Seconds before the first retransmission. The timeout doubles each time."""
 MAX_RETRANSMISSIONS = 8
 CHANNEL_TTL = 300.0
-"""Seconds after which a name is resolved anew."""
+"""Seconds after which a channel is replaced, so that its host name is resolved again."""
 
 _Address = tuple[str, int]
 
 
 class _PooledChannel:
-    """A channel, how many use it, and since when nobody does."""
+    """A channel with its expiry time and reference count."""
 
     def __init__(self, channel: UdpChannel, now: float) -> None:
         self.channel = channel
         self.expires = now + CHANNEL_TTL
         self.users = 0
         self.released_at = now
-        """When the last user left."""
 
 
 class UdpUpstream:
-    """A client of all UDP trackers, with one socket for each. Those not used for long are closed as others are used."""
+    """A client for all UDP trackers, with one socket each. Idle sockets are closed during later requests."""
 
     def __init__(self, clock: Clock, timeout: float = RETRANSMIT_TIMEOUT) -> None:
         self._clock = clock
@@ -50,12 +49,12 @@ class UdpUpstream:
         self._channels: dict[_Address, _PooledChannel] = {}
 
     async def close(self) -> None:
-        """Close all sockets; who still waits for an answer is told that the connection is lost."""
+        """Close all sockets. Pending requests fail with a connection error."""
         for address, pooled in list(self._channels.items()):
             self._close_channel(address, pooled)
 
     async def announce(self, spec: ForwarderSpec, announce: Announce) -> Outcome:
-        """Send an announce; what came of it. The repetitions take longer than any sensible timeout of the caller."""
+        """Send an announce and return its outcome. The caller must set a timeout: retransmission can take hours."""
         parts = urlsplit(spec.url)
         address = parts.hostname or "", parts.port or 0
         try:
@@ -67,7 +66,10 @@ class UdpUpstream:
             return connection_failure(error)
 
     async def _exchange(self, channel: UdpChannel, spec: ForwarderSpec, announce: Announce) -> Outcome:
-        """Ask until there is an answer. An error may mean that the connection id has expired: once, it is renewed."""
+        """Retransmit until the tracker responds.
+
+        The first error may mean an expired connection id, so renew it once.
+        """
         renewed = False
         for attempt in range(MAX_RETRANSMISSIONS + 1):
             timeout = self._timeout * 2**attempt
@@ -84,7 +86,7 @@ class UdpUpstream:
                 continue
             if response is not None:
                 return read_announce_response(response, ipv6=channel.ipv6)
-        return UpstreamFailure(Cause.TIMEOUT, f"no answer to {MAX_RETRANSMISSIONS + 1} packets")
+        return UpstreamFailure(Cause.TIMEOUT, f"no response to {MAX_RETRANSMISSIONS + 1} packets")
 
     @asynccontextmanager
     async def _acquire(self, address: _Address) -> AsyncIterator[UdpChannel]:
@@ -105,7 +107,7 @@ class UdpUpstream:
         now = self._clock.monotonic()
         current = self._channels.get(address)
         if current is not None and current.expires > now:
-            # Someone else was faster.
+            # A concurrent request has already opened a channel.
             channel.close()
             return current
         if current is not None and not current.users:
@@ -120,7 +122,7 @@ class UdpUpstream:
             pooled.channel.close()
 
     def _sweep(self, now: float) -> None:
-        """Close what was not used while a connection id lives: there is nothing of it to be kept."""
+        """Close channels that have been idle for longer than their connection id is valid."""
         for address, pooled in list(self._channels.items()):
             if not pooled.users and now - pooled.released_at > CONNECTION_ID_TTL:
                 self._close_channel(address, pooled)

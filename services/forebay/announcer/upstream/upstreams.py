@@ -1,4 +1,7 @@
-"""All upstream trackers: an announce goes to each by the way that its URL names."""
+"""Sends an announce over the protocol in a forwarder's URL, and removes passkeys from failure messages.
+
+Failure messages are shown to people who must not learn the passkey that a tracker's URL may contain.
+"""
 
 from __future__ import annotations
 
@@ -22,14 +25,14 @@ if TYPE_CHECKING:
 
 HIDDEN = "…"
 MIN_KEY_LENGTH = 6
-"""Characters of a key; shorter ones would be found within other words."""
+"""Shorter strings are not redacted, because they would match parts of ordinary words."""
 _URL = re.compile(r"(\b[a-z]+://(?:[^\s/?#'\"@]*@)?)([^\s/?#'\"]+)[^\s'\"]*")
 
 
 class UpstreamClient:
-    """Clients of HTTP, HTTPS and UDP trackers. They are made within a running event loop, and closed.
+    """A client for HTTP, HTTPS and UDP trackers. Requires a running event loop, and must be closed.
 
-    `tls` tells which authorities are trusted; none: those that the machine trusts.
+    If `tls` is None, the system trust store is used.
     """
 
     def __init__(self, clock: Clock, tls: ssl.SSLContext | None = None) -> None:
@@ -37,7 +40,7 @@ class UpstreamClient:
         self._udp = UdpUpstream(clock)
 
     async def announce(self, spec: ForwarderSpec, announce: Announce) -> Outcome:
-        """Send an announce; what came of it. The caller bounds how long it takes."""
+        """Send an announce and return its outcome. The caller must set a timeout."""
         client = self._udp if spec.url.lower().startswith("udp:") else self._http
         outcome = await client.announce(spec, announce)
         if isinstance(outcome, UpstreamFailure):
@@ -51,7 +54,7 @@ class UpstreamClient:
 
 
 def redact_keys(text: str, url: str) -> str:
-    """A text with all URLs cut behind their hosts, and without the parts of this one that may be keys."""
+    """Cut every URL in `text` after its host, and mask the parts of `url` that could be passkeys."""
     text = _URL.sub(lambda found: f"{found[1].partition('://')[0]}://{found[2]}", text)
     for key in sorted(_keys(url), key=len, reverse=True):
         text = text.replace(key, HIDDEN)

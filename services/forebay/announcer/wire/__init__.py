@@ -1,1 +1,1 @@
-"""What goes over the wire: bencoding, requests and answers over HTTP, packets of UDP. No I/O here."""
+"""Tracker wire formats: bencoding, HTTP queries and responses, and UDP packets. No I/O."""

@@ -1,4 +1,8 @@
-"""Bencoding (BEP 3): integers, octets, lists and dictionaries."""
+"""Bencoding (BEP 3): integers, byte strings, lists and dictionaries.
+
+This is implemented here instead of with a library because responses come from untrusted and often sloppy trackers. The
+decoder must limit nesting depth, yet accept trailing bytes and unsorted keys.
+"""
 
 from __future__ import annotations
 
@@ -11,36 +15,34 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     Value = int | bytes | list["Value"] | dict[bytes, "Value"]
-    """What is decoded."""
+    """A decoded value."""
     Encodable = int | bytes | Sequence["Encodable"] | Mapping[bytes, "Encodable"]
 
 MAX_DEPTH = 32
-"""Lists and dictionaries within each other that are read; trackers need four."""
+"""Maximum nesting of lists and dictionaries. Tracker responses need four levels."""
 
 _INTEGER = re.compile(rb"i(-?[0-9]{1,20})e")
 _LENGTH = re.compile(rb"([0-9]{1,10}):")
 
 
 def decode(data: bytes) -> Value:
-    """Read the first value; what stands behind it is ignored, since some trackers append to their answers.
+    """Decode the first value, ignoring trailing bytes, which some trackers append. Raises `BencodeError`.
 
-    Work and memory are in proportion to the octets. Keys may be in any order; the last of a kind wins.
-
-    Raises `BencodeError`.
+    Time and memory are linear in the input. Keys may be in any order, and the last duplicate wins.
     """
     value, _ = _decode(data, 0, 0)
     return value
 
 
 def _decode(data: bytes, at: int, depth: int) -> tuple[Value, int]:
-    """The value that begins at a position, and the position behind it."""
+    """Decode the value at an offset, and return it with the offset that follows it."""
     kind = data[at : at + 1]
     if kind == b"i":
         return _decode_integer(data, at)
     if kind not in (b"l", b"d"):
         return _decode_string(data, at)
     if depth == MAX_DEPTH:
-        raise BencodeError(f"more than {MAX_DEPTH} lists and dictionaries within each other, at octet {at}")
+        raise BencodeError(f"nesting deeper than {MAX_DEPTH} levels at byte {at}")
     if kind == b"l":
         return _decode_list(data, at + 1, depth + 1)
     return _decode_dictionary(data, at + 1, depth + 1)
@@ -49,17 +51,17 @@ def _decode(data: bytes, at: int, depth: int) -> tuple[Value, int]:
 def _decode_integer(data: bytes, at: int) -> tuple[int, int]:
     found = _INTEGER.match(data, at)
     if found is None:
-        raise BencodeError(f"no integer at octet {at}")
+        raise BencodeError(f"invalid integer at byte {at}")
     return int(found[1]), found.end()
 
 
 def _decode_string(data: bytes, at: int) -> tuple[bytes, int]:
     found = _LENGTH.match(data, at)
     if found is None:
-        raise BencodeError(f"no value at octet {at}")
+        raise BencodeError(f"expected a value at byte {at}")
     end = found.end() + int(found[1])
     if end > len(data):
-        raise BencodeError(f"the octets that begin at octet {at} are cut off")
+        raise BencodeError(f"truncated string at byte {at}")
     return data[found.end() : end], end
 
 
@@ -80,7 +82,7 @@ def _decode_dictionary(data: bytes, at: int, depth: int) -> tuple[dict[bytes, Va
 
 
 def encode(value: Encodable) -> bytes:
-    """Write a value; keys are sorted."""
+    """Encode a value, with dictionary keys sorted."""
     if isinstance(value, int):
         return b"i%de" % value
     if isinstance(value, bytes):

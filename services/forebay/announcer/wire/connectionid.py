@@ -1,14 +1,14 @@
-"""Connection ids (BEP 15): they prove that a client receives what is sent to its address. Nothing is kept of them.
+"""Stateless UDP connection ids (BEP 15), which prove that a client can receive packets at its source address.
 
-An id is the time at which it was made and a keyed hash of that time and the address. The port is left out: clients
-keep an id for all their sockets.
+An id consists of its creation time and a keyed hash of that time and the address. The port is excluded, because clients
+share one id among their sockets.
 """
 
 from hashlib import blake2s
 from hmac import compare_digest
 
 TTL = 120
-"""Seconds for which an id is good; clients use it for 60."""
+"""Seconds for which an id is accepted. Clients use it for 60."""
 
 _TIME = 2
 _HASH = 6
@@ -16,26 +16,26 @@ _TIME_MODULUS = 1 << (8 * _TIME)
 
 
 class ConnectionIds:
-    """Makes ids and knows its own again. Times are monotonic seconds."""
+    """Issues and verifies connection ids. Times are monotonic seconds."""
 
     def __init__(self, secret: bytes) -> None:
-        """`secret`: 16 to 32 random octets; another one makes all ids invalid."""
+        """`secret` is 16 to 32 random bytes. Changing it invalidates all ids."""
         self._hash = blake2s(key=secret, digest_size=_HASH)
         self._second = 0
         self._verified: dict[bytes, bytes] = {}
 
     def make(self, address: bytes, now: float) -> bytes:
-        """An id of 8 octets for an address."""
+        """Return an 8-byte id for an address."""
         second = int(now)
         return (second % _TIME_MODULUS).to_bytes(_TIME) + self._sign(address, second)
 
     def is_valid(self, connection_id: bytes, address: bytes, now: float) -> bool:
-        """Whether this id was made for this address within `TTL`."""
+        """Return whether the id was issued for this address within the last `TTL` seconds."""
         second = int(now)
         if second != self._second:
             self._second = second
             self._verified.clear()
-        # A client with many torrents shows its id many times in a row.
+        # Cached, because a client with many torrents presents the same id many times in a row.
         if self._verified.get(connection_id) == address:
             return True
         age = (second - int.from_bytes(connection_id[:_TIME])) % _TIME_MODULUS

@@ -1,4 +1,8 @@
-"""The parameters of a query, as they stand there: not yet decoded."""
+"""Parses the query strings of HTTP announces (BEP 3, 7, 21, 23) and scrapes (BEP 48).
+
+Unused parameters are ignored. These include `ip`, `ipv4` and `ipv6`, because a client that could name any address could
+direct a swarm at a victim.
+"""
 
 from binascii import a2b_qp
 from functools import lru_cache
@@ -7,67 +11,64 @@ from forebay.announcer.announce import Announce, Event
 from forebay.announcer.errors import RequestError
 
 MAX_SCRAPE_HASHES = 74
-"""Torrents of one scrape that are answered; BEP 15 names it, and BEP 48 leaves it to the tracker."""
+"""Maximum torrents per scrape. BEP 15 gives this number; BEP 48 leaves it to the tracker."""
 MAX_KEY_BYTES = 32
-"""Octets of a key that count."""
+"""Longer keys are truncated."""
 UNKNOWN_LEFT = 2**64 - 1
-"""What clients tell to be left that do not know it."""
+"""The `left` value of a client that does not know the torrent's size."""
 _EVENTS = {event.value.encode(): event for event in Event}
 
 
 def parameters(query: bytes) -> dict[bytes, bytes]:
-    """Names and values. The last of a name wins; one without `=` is empty."""
+    """Split a query into undecoded names and values. The last duplicate wins; a name without `=` has no value."""
     parts = query.split(b"&")
     try:
         return dict([part.split(b"=", 1) for part in parts])
-    except ValueError:  # one without `=`, which is rare
+    except ValueError:  # rare: a parameter without `=`
         return {name: value for name, _, value in [part.partition(b"=") for part in parts]}
 
 
 def all_values(query: bytes, name: bytes) -> list[bytes]:
-    """All values of a name, in their order."""
+    """Return every value of a parameter, in order."""
     begin = name + b"="
     return [part[len(begin) :] for part in query.split(b"&") if part.startswith(begin)]
 
 
 def whole_number(value: bytes | None) -> int | None:
-    """A number of at most 20 digits; None for anything else."""
+    """Parse an unsigned integer of at most 20 digits. Returns None for anything else."""
     return int(value) if value and len(value) <= 20 and value.isdigit() else None
 
 
 def check_id_length(name: str, value: bytes) -> bytes:
-    """What is said to be a hash or a peer id, when it is of that length. Raises `RequestError`."""
+    """Return an info hash or peer id if it is 20 bytes long. Raises `RequestError` otherwise."""
     if len(value) == 20:
         return value
-    raise RequestError(f"{name} has {len(value)} octets, not 20" if value else f"{name} is missing")
+    raise RequestError(f"{name} must be 20 bytes, not {len(value)}" if value else f"{name} is missing")
 
 
 def percent_decode(value: bytes) -> bytes:
-    """Decode once. A plus stands for itself: clients send it bare where a hash has its octet.
+    """Decode percent-escapes once. `+` is literal, because clients send that byte of a hash unescaped.
 
-    Raises `RequestError` when a percent sign is not followed by two hexadecimal digits, or there is a line break.
+    Raises `RequestError` for an invalid escape, or for a line break in a value with escapes.
     """
     escapes = value.count(b"%")
     if not escapes:
         return value
     if b"\n" in value or b"\r" in value:
-        raise RequestError("a line break")
+        raise RequestError("line break in a parameter")
     if b"=" in value:
         value = value.replace(b"=", b"%3D")
         escapes = value.count(b"%")
-    # Quoted-printable is the same but for the sign, and its decoder is six times as fast as a loop would be. What is
-    # wrongly encoded it passes in one way or another, never for two octets less, as it does with what is right.
+    # Quoted-printable differs only in its escape character, and its decoder is six times as fast as a Python loop.
+    # It tolerates invalid escapes, but only valid ones shrink by exactly two bytes, which the length check uses.
     decoded = a2b_qp(value.replace(b"%", b"="))
     if len(value) - len(decoded) != 2 * escapes:
-        raise RequestError("a percent sign without two hexadecimal digits")
+        raise RequestError("invalid percent-encoding: % must be followed by two hexadecimal digits")
     return decoded
 
 
 def read_announce(query: bytes, address: bytes) -> Announce:
-    """Read an announce that came from an address, of 4 or 16 octets.
-
-    Raises `RequestError`.
-    """
+    """Parse an announce from a client at the packed `address`. Raises `RequestError`."""
     fields = parameters(query)
     field = fields.get
     event = _EVENTS.get(field(b"event", b""))
@@ -97,7 +98,7 @@ def _info_hash(query: bytes, fields: dict[bytes, bytes]) -> bytes:
 
 @lru_cache(4096)
 def _decoded_hash(value: bytes) -> bytes:
-    """The same few torrents are asked for time and again."""
+    """Decode an info hash. Cached, because the same torrents are announced repeatedly."""
     return check_id_length("info_hash", percent_decode(value))
 
 
@@ -109,21 +110,21 @@ def _port(value: bytes | None, event: Event) -> int:
 
 
 def port_is_valid(port: int, event: Event) -> bool:
-    """Whether a client may tell this port: one that has stopped need not have any."""
+    """Return whether a port is valid. Only a stopping client may send 0."""
     return 0 < port < 65536 or (port == 0 and event is Event.STOPPED)
 
 
 def known_left(left: int | None) -> int | None:
-    """What is left, None where the client does not know."""
+    """Return `left`, or None if it means "unknown"."""
     return None if left is None or left >= UNKNOWN_LEFT else left
 
 
 def read_scrape(query: bytes) -> list[bytes]:
-    """The info hashes that are asked for, each once, sorted, as the answer wants them.
+    """Return the requested info hashes, deduplicated and sorted as the response requires.
 
-    Raises `RequestError`, also for a scrape of all torrents: its answer would have no bounds.
+    Raises `RequestError`, including for a full scrape, whose response would be unbounded.
     """
     values = all_values(query, b"info_hash")[:MAX_SCRAPE_HASHES]
     if not values:
-        raise RequestError("info_hash is missing: name the torrents")
+        raise RequestError("info_hash is missing: full scrapes are not supported")
     return sorted({check_id_length("info_hash", percent_decode(value)) for value in values})

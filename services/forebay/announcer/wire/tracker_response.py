@@ -1,4 +1,4 @@
-"""Answers over HTTP, bencoded (BEP 3, 7, 21, 23, 24, 31, 48). Keys stand in their order."""
+"""Encodes the bencoded bodies of HTTP tracker responses, with sorted keys (BEP 3, 7, 21, 23, 24, 31, 48)."""
 
 from __future__ import annotations
 
@@ -15,24 +15,24 @@ if TYPE_CHECKING:
     from forebay.announcer.wire.bencode import Encodable
 
     Sizes = tuple[int, int, int]
-    """Of a swarm: complete, downloaded and incomplete."""
+    """A swarm's `complete`, `downloaded` and `incomplete` counts."""
 
 
 class AnnounceEncoder:
-    """Answers to announces, all with the same intervals and tracker id."""
+    """Encodes announce responses that share the same intervals and tracker id."""
 
     def __init__(self, interval: int, min_interval: int, tracker_id: bytes) -> None:
-        """Intervals in seconds. An empty tracker id is not told."""
+        """Intervals are in seconds. An empty tracker id is omitted."""
         self._intervals = b"8:intervali%de12:min intervali%de" % (interval, min_interval)
         self._end = b"10:tracker id%be" % encode(tracker_id) if tracker_id else b"e"
 
     def compact(self, sizes: Sizes, address: bytes, peers: bytes, peers6: bytes) -> bytes:
-        """Peers of 6 octets, and of 18; the address is the client's own, as seen from here."""
+        """Encode a response with compact peers. `address` is the client's external IP."""
         more = b"6:peers6%d:%b" % (len(peers6), peers6) if peers6 else b""
         return b"%b5:peers%d:%b%b%b" % (self._begin(sizes, address), len(peers), peers, more, self._end)
 
     def dictionaries(self, sizes: Sizes, address: bytes, peer_infos: Iterable[PeerInfo], *, peer_ids: bool) -> bytes:
-        """The original format, both families in one list."""
+        """Encode a response in the original format: one list of peer dictionaries for both families."""
         peers = encode([_dictionary(peer_info, peer_ids) for peer_info in peer_infos])
         return b"%b5:peers%b%b" % (self._begin(sizes, address), peers, self._end)
 
@@ -58,7 +58,7 @@ def _dictionary(peer_info: PeerInfo, peer_ids: bool) -> dict[bytes, Encodable]:
 
 
 def scrape_response(stats: dict[bytes, SwarmStats]) -> bytes:
-    """The figures of swarms by their info hashes."""
+    """Encode swarm statistics by info hash."""
     files = {
         info_hash: {
             b"complete": each.complete,
@@ -72,9 +72,9 @@ def scrape_response(stats: dict[bytes, SwarmStats]) -> bytes:
 
 
 def failure_response(reason: str, retry_after: float | None = None) -> bytes:
-    """Why a request is not carried out, and in how many seconds it may be tried again.
+    """Encode a failure, with an optional retry delay in seconds.
 
-    The interval is for clients that do not know of `retry in`, which is in minutes.
+    The delay is sent as `retry in` (minutes), and also as `interval` for clients that do not support BEP 31.
     """
     fields: dict[bytes, Encodable] = {b"failure reason": reason.encode()}
     if retry_after is not None:
@@ -83,5 +83,5 @@ def failure_response(reason: str, retry_after: float | None = None) -> bytes:
 
 
 def minutes(seconds: float) -> int:
-    """Whole minutes, at least one."""
+    """Round seconds up to whole minutes, at least 1."""
     return max(1, math.ceil(seconds / 60))

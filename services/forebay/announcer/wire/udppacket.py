@@ -1,4 +1,4 @@
-"""Packets of UDP as a tracker reads and writes them (BEP 15, 41). All numbers are big-endian."""
+"""Decodes UDP tracker requests and encodes the responses (BEP 15, 41). Integers are big-endian."""
 
 from __future__ import annotations
 
@@ -18,17 +18,17 @@ if TYPE_CHECKING:
 CONNECT, ANNOUNCE, SCRAPE, ERROR = range(4)
 """Actions."""
 MAGIC = 0x41727101980.to_bytes(8)
-"""Stands in a connect request where the others have the connection id."""
+"""Takes the place of the connection id in a connect request."""
 REQUEST = Struct(">8sI4s")
-"""Connection id, action and transaction id: how every request begins; a connect request has no more."""
+"""Header of every request: connection id, action and transaction id. A connect request has nothing else."""
 MIN_ANNOUNCE_BYTES = 98
-"""Octets of an announce without options."""
+"""Size of an announce without options."""
 MIN_SCRAPE_BYTES = 36
-"""Octets of a scrape of one torrent."""
+"""Size of a scrape for one torrent."""
 MAX_RESPONSE_BYTES = 1400
-"""Octets that pass every usual network in one piece."""
+"""Small enough to avoid IP fragmentation on common networks."""
 MAX_PEERS = {4: (MAX_RESPONSE_BYTES - 20) // 6, 16: (MAX_RESPONSE_BYTES - 20) // 18}
-"""Peers of an answer, by the octets of an address."""
+"""Maximum peers per response, by address length."""
 
 _ANNOUNCE = Struct(">16x20s20sQQQI4x4siH")
 _ANNOUNCED = Struct(">I4siII")
@@ -41,10 +41,7 @@ _MAX_ERROR_BYTES = 200
 
 
 def read_announce(packet: bytes, address: bytes) -> Announce:
-    """Read an announce of at least `MIN_ANNOUNCE_BYTES` octets. The address that it tells itself is not looked at.
-
-    Raises `RequestError`.
-    """
+    """Decode an announce of at least `MIN_ANNOUNCE_BYTES`, ignoring its IP field. Raises `RequestError`."""
     info_hash, peer_id, downloaded, left, uploaded, number, key, numwant, port = _ANNOUNCE.unpack_from(packet)
     if number >= len(_EVENTS):
         raise RequestError("invalid event")
@@ -68,7 +65,7 @@ def read_announce(packet: bytes, address: bytes) -> Announce:
 
 
 def _check_options(packet: bytes) -> None:
-    """Options are of no use here. Whoever sends broken ones may have meant other things by the rest, too."""
+    """Reject truncated options. They are unused, but they suggest that the rest is malformed too."""
     at = MIN_ANNOUNCE_BYTES
     while at < len(packet) and packet[at] != _END_OF_OPTIONS:
         if packet[at] == _NO_OPERATION:
@@ -78,33 +75,33 @@ def _check_options(packet: bytes) -> None:
         else:
             at = len(packet) + 1
     if at > len(packet):
-        raise RequestError("the options are cut off")
+        raise RequestError("truncated options")
 
 
 def read_scrape(packet: bytes) -> list[bytes]:
-    """The info hashes of a scrape, in their order; those beyond `MAX_SCRAPE_HASHES` are left out."""
+    """Return the first `MAX_SCRAPE_HASHES` info hashes of a scrape, in order."""
     whole = min((len(packet) - REQUEST.size) // 20, MAX_SCRAPE_HASHES)
     return [packet[at : at + 20] for at in range(REQUEST.size, REQUEST.size + 20 * whole, 20)]
 
 
 def connect_response(transaction: bytes, connection_id: bytes) -> bytes:
-    """16 octets, as many as the request has."""
+    """Encode a connect response. At 16 bytes, it is no larger than the request."""
     return b"\0\0\0\0" + transaction + connection_id
 
 
 def announce_response(transaction: bytes, interval: int, complete: int, incomplete: int, peers: bytes) -> bytes:
-    """Peers are octets of the packet's own family."""
+    """Encode an announce response. `peers` must be of the packet's address family."""
     return _ANNOUNCED.pack(ANNOUNCE, transaction, interval, incomplete, complete) + peers
 
 
 def scrape_response(transaction: bytes, stats: Iterable[SwarmStats]) -> bytes:
-    """The figures of swarms in the order of the request."""
+    """Encode swarm statistics in the order of the request."""
     bodies = [_SCRAPED.pack(each.complete, min(each.downloaded, _MAX_COUNT), each.incomplete) for each in stats]
     return b"\0\0\0\2" + transaction + b"".join(bodies)
 
 
 def error_response(transaction: bytes, reason: str, retry_after: float | None = None) -> bytes:
-    """Why a request is not carried out. There is no field for the time of another try: the text tells it."""
+    """Encode an error. The protocol has no retry field, so the delay is appended to the message."""
     if retry_after is not None:
         reason = f"{reason}; retry in {minutes(retry_after)} min"
     return b"\0\0\0\3" + transaction + reason.encode()[:_MAX_ERROR_BYTES]

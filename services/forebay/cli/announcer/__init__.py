@@ -1,1 +1,1 @@
-"""`forebay announcer`."""
+"""The `forebay announcer` command group."""

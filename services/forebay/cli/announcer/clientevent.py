@@ -1,10 +1,10 @@
-"""What can have happened to the download of a client that `forebay announcer announce` stands for."""
+"""Values of `forebay announcer announce --event`."""
 
 from enum import StrEnum
 
 
 class ClientEvent(StrEnum):
-    """Names of the events of the protocol."""
+    """The announce events of the tracker protocol."""
 
     NONE = "none"
     STARTED = "started"

@@ -1,4 +1,4 @@
-"""`forebay announcer`: using a running announcer."""
+"""Definitions of the `forebay announcer` commands, which query and control a running announcer."""
 
 from collections.abc import Coroutine
 from typing import Annotated, Any
@@ -8,7 +8,9 @@ import typer
 from forebay.cli.announcer.clientevent import ClientEvent
 from forebay.cli.options import DEFAULT_ANNOUNCER, AnnouncerAddressOption, Output, OutputOption, TlsOption
 
-group = typer.Typer(no_args_is_help=True, help="Announce to a tracker; see its swarms, its queue and its forwarders.")
+group = typer.Typer(
+    no_args_is_help=True, help="Send announces to an announcer, and inspect its swarms, queue and forwarders."
+)
 TorrentArgument = Annotated[
     str, typer.Argument(metavar="INFO_HASH", help="Info hash of the torrent, as 40 hexadecimal digits.")
 ]
@@ -16,34 +18,34 @@ TorrentArgument = Annotated[
 
 @group.callback()
 def announcer() -> None:
-    """Announce to a tracker; see its swarms, its queue and its forwarders."""
+    """Send announces to an announcer, and inspect its swarms, queue and forwarders."""
 
 
 @group.command(epilog="Example: `forebay announcer announce 0123456789abcdef0123456789abcdef01234567 --port 6881`")
 def announce(
     info_hash: TorrentArgument,
     port: Annotated[
-        int, typer.Option("--port", metavar="PORT", min=0, max=65535, help="Where the client takes connections.")
+        int, typer.Option("--port", metavar="PORT", min=0, max=65535, help="Port on which the peer listens.")
     ] = 6881,
-    ip: Annotated[str, typer.Option("--ip", metavar="ADDRESS", help="Its address. Left out: the caller's.")] = "",
+    ip: Annotated[str, typer.Option("--ip", metavar="ADDRESS", help="Peer IP address. Default: the caller's.")] = "",
     peer_id: Annotated[
-        str, typer.Option("--peer-id", metavar="HEX", help="Its peer id, as 40 hexadecimal digits. Left out: drawn.")
+        str, typer.Option("--peer-id", metavar="HEX", help="Peer id, as 40 hexadecimal digits. Default: random.")
     ] = "",
-    event: Annotated[
-        ClientEvent, typer.Option("--event", help="What has happened to its download.")
-    ] = ClientEvent.NONE,
+    event: Annotated[ClientEvent, typer.Option("--event", help="Announce event to send.")] = ClientEvent.NONE,
     left: Annotated[
         int | None,
-        typer.Option("--left", metavar="OCTETS", min=0, help="What is missing; 0: nothing. Left out: not told."),
+        typer.Option(
+            "--left", metavar="BYTES", min=0, help="Bytes left to download; 0 for a seeder. Default: unknown."
+        ),
     ] = None,
     numwant: Annotated[
-        int | None, typer.Option("--numwant", metavar="NUMBER", min=0, help="How many peers are wanted.")
+        int | None, typer.Option("--numwant", metavar="NUMBER", min=0, help="Number of peers to request.")
     ] = None,
     address: AnnouncerAddressOption = DEFAULT_ANNOUNCER,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Announce one client, and show the answer with its peers. Exit status 1 when it is refused."""
+    """Send one announce and print the response with its peers. Exits with status 1 if it is refused."""
     from forebay.cli.announcer.views import AnnounceOptions, announce_client
 
     client = AnnounceOptions(info_hash, port, ip, peer_id, event, left, numwant)
@@ -59,7 +61,7 @@ def scrape(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show the sizes of swarms."""
+    """Show the seeder, leecher and download counts of the given torrents."""
     from forebay.cli.announcer.views import scrape_swarms
 
     _run(scrape_swarms(info_hashes, address, tls, output))
@@ -69,13 +71,13 @@ def scrape(
 def forwarders(
     enable: Annotated[
         list[str] | None,
-        typer.Option("--enable", metavar="NAME", help="First give announces to this one again. May be repeated."),
+        typer.Option("--enable", metavar="NAME", help="Enable this disabled or suspended forwarder first. Repeatable."),
     ] = None,
     address: AnnouncerAddressOption = DEFAULT_ANNOUNCER,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show all forwarders as they are now, the disabled and suspended ones with their reasons."""
+    """List the forwarders with their status, including why any are disabled or suspended."""
     from forebay.cli.announcer.views import show_forwarders
 
     _run(show_forwarders(enable or [], address, tls, output))
@@ -94,13 +96,14 @@ def queue(
 @group.command(epilog="Example: `forebay announcer swarms --limit 20`")
 def swarms(
     limit: Annotated[
-        int | None, typer.Option("--limit", metavar="NUMBER", min=1, help="Most to show. Left out: all.")
+        int | None,
+        typer.Option("--limit", metavar="NUMBER", min=1, help="Maximum number of swarms to list. Default: all."),
     ] = None,
     address: AnnouncerAddressOption = DEFAULT_ANNOUNCER,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show the swarms, by info hash."""
+    """List the swarms, sorted by info hash."""
     from forebay.cli.announcer.views import show_swarms
 
     _run(show_swarms(limit, address, tls, output))

@@ -1,4 +1,4 @@
-"""Announcing to a running announcer, and showing its swarms, queue and forwarders."""
+"""Implements the `forebay announcer` commands: calls the service and prints the results."""
 
 import secrets
 from collections.abc import Iterable, Sequence
@@ -17,16 +17,16 @@ from forebay.client import AnnouncerClient
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 
 ID_BYTES = 20
-"""Octets of an info hash and of a peer id."""
+"""Length of an info hash and of a peer id."""
 PEER_ID_PREFIX = b"-FB0001-"
-"""Of peer ids that are drawn."""
+"""Prefix of generated peer ids."""
 SWARM_COLUMNS = ("info hash", ">seeders", ">leechers", ">downloaders", ">completed")
 _CONDITION = pb.Forwarder.DESCRIPTOR.fields_by_name["condition"]
 
 
 @dataclass(frozen=True)
 class AnnounceOptions:
-    """The client that is announced."""
+    """The arguments of `forebay announcer announce`."""
 
     info_hash: str
     port: int
@@ -37,7 +37,7 @@ class AnnounceOptions:
     numwant: int | None
 
     def message(self) -> pb.ClientAnnounce:
-        """The announce. Raises `InputError`."""
+        """Build the announce. Raises `InputError`."""
         event = "UNSPECIFIED" if self.event is ClientEvent.NONE else self.event.upper()
         random_id = PEER_ID_PREFIX + secrets.token_bytes(ID_BYTES - len(PEER_ID_PREFIX))
         return pb.ClientAnnounce(
@@ -52,18 +52,18 @@ class AnnounceOptions:
 
 
 def parse_id(where: str, text: str) -> bytes:
-    """The 20 octets of 40 hexadecimal digits. Raises `InputError`."""
+    """Decode an info hash or peer id from 40 hexadecimal digits. Raises `InputError`."""
     try:
         value = bytes.fromhex(text)
     except ValueError:
         value = b""
     if len(value) != ID_BYTES:
-        raise InputError(f"{where} {text!r} is no 40 hexadecimal digits", "Give them as the torrent's tools show them.")
+        raise InputError(f"invalid {where} {text!r}", "Specify exactly 40 hexadecimal digits.")
     return value
 
 
 async def announce_client(client: AnnounceOptions, address: str, tls: Path | None, output: Output) -> None:
-    """Announce, and print the answer. Raises `UndoneError` when it is refused."""
+    """Send an announce and print the response. Raises `UndoneError` if it is refused."""
     message = client.message()
     async with AnnouncerClient.connect(address, tls) as announcer:
         (answer,) = await announcer.announce([message])
@@ -73,12 +73,12 @@ async def announce_client(client: AnnounceOptions, address: str, tls: Path | Non
         print_table("", ("", ">"), answer_rows(answer))
         print_peers(answer.peers)
     if answer.failure:
-        again = f"; come back in {answer.retry_after:g} s" if answer.retry_after else ""
-        raise UndoneError(f"the announce was refused: {answer.failure}{again}")
+        retry_hint = f"; retry in {answer.retry_after:g} s" if answer.retry_after else ""
+        raise UndoneError(f"the announce was refused: {answer.failure}{retry_hint}")
 
 
 def print_peers(peers: Sequence[pb.Peer]) -> None:
-    """Print the peers of an answer, or that it has none."""
+    """Print the peers in a response, or "no peers"."""
     if peers:
         print_table("", ("peer", ">port"), ((peer.ip, peer.port) for peer in peers))
     else:
@@ -86,25 +86,25 @@ def print_peers(peers: Sequence[pb.Peer]) -> None:
 
 
 def answer_rows(answer: pb.AnnounceAnswer) -> list[tuple[str, object]]:
-    """What an answer says beside its peers."""
+    """Return the table rows for a response's counts and intervals."""
     return [
         ("seeders", answer.complete),
         ("leechers", answer.incomplete),
         ("completed", answer.downloaded),
-        ("next announce in seconds", answer.interval),
-        ("at least", answer.min_interval),
+        ("interval (s)", answer.interval),
+        ("min interval (s)", answer.min_interval),
     ]
 
 
 async def scrape_swarms(info_hashes: Sequence[str], address: str, tls: Path | None, output: Output) -> None:
-    """Print the sizes of swarms."""
+    """Print the statistics of the given swarms."""
     wanted = [parse_id("INFO_HASH", text) for text in info_hashes]
     async with AnnouncerClient.connect(address, tls) as announcer:
         print_swarms(await announcer.scrape(*wanted), output)
 
 
 async def show_swarms(limit: int | None, address: str, tls: Path | None, output: Output) -> None:
-    """Print all swarms, or so many."""
+    """Print up to `limit` swarms, or all of them."""
     found: list[pb.Swarm] = []
     async with AnnouncerClient.connect(address, tls) as announcer:
         async for swarm in announcer.swarms():
@@ -115,7 +115,7 @@ async def show_swarms(limit: int | None, address: str, tls: Path | None, output:
 
 
 def print_swarms(swarms: Iterable[pb.Swarm], output: Output) -> None:
-    """Print swarms."""
+    """Print swarms as a table or as JSON."""
     if output is Output.JSON:
         print_json([readable(swarm) for swarm in swarms])
     else:
@@ -123,12 +123,12 @@ def print_swarms(swarms: Iterable[pb.Swarm], output: Output) -> None:
 
 
 def swarm_row(swarm: pb.Swarm) -> tuple[object, ...]:
-    """A swarm as a row of a table."""
+    """Return the table row for a swarm."""
     return (swarm.info_hash.hex(), swarm.complete, swarm.incomplete, swarm.downloaders, swarm.downloaded)
 
 
 async def show_forwarders(enabled: Sequence[str], address: str, tls: Path | None, output: Output) -> None:
-    """Enable some, then print all."""
+    """Enable the forwarders named in `enabled`, then print all forwarders."""
     async with AnnouncerClient.connect(address, tls) as announcer:
         for name in enabled:
             await announcer.enable(name)
@@ -136,22 +136,22 @@ async def show_forwarders(enabled: Sequence[str], address: str, tls: Path | None
     if output is Output.JSON:
         print_json([readable(each) for each in forwarders])
         return
-    columns = ("forwarder", "tracker", "condition", ">answers", ">mean ms", ">failures", "reason")
+    columns = ("forwarder", "tracker", "condition", ">responses", ">mean ms", ">failures", "reason")
     print_table("", columns, map(forwarder_row, forwarders))
 
 
 def forwarder_row(forwarder: pb.Forwarder) -> tuple[object, ...]:
-    """A forwarder as a row of a table."""
+    """Return the table row for a forwarder."""
     mean = f"{forwarder.mean_response * 1000:.0f}" if forwarder.HasField("mean_response") else ""
     reason = forwarder.reason
     if forwarder.suspended_for:
-        reason += f", for {forwarder.suspended_for:.0f} s more"
+        reason += f", {forwarder.suspended_for:.0f} s remaining"
     condition = short_name(_CONDITION, forwarder.condition)
     return (forwarder.name, forwarder.tracker, condition, forwarder.answers, mean, forwarder.failures, reason)
 
 
 async def show_queue(address: str, tls: Path | None, output: Output) -> None:
-    """Print the queue, the workers, and what is scheduled next."""
+    """Print the queue status and the next scheduled jobs."""
     async with AnnouncerClient.connect(address, tls) as announcer:
         queue = await announcer.queue()
     if output is Output.JSON:
@@ -165,7 +165,7 @@ async def show_queue(address: str, tls: Path | None, output: Output) -> None:
 
 
 def queue_rows(queue: pb.GetQueueResponse) -> list[tuple[str, object]]:
-    """The figures of the queue by name."""
+    """Return a table row for each scalar field of the queue status."""
     names = [field.name for field in queue.DESCRIPTOR.fields if not field.is_repeated]
     return [(name.replace("_", " "), _shown(getattr(queue, name))) for name in names]
 
@@ -181,7 +181,7 @@ def _shown(value: Any) -> object:
 
 
 def readable(message: Message) -> dict[str, Any]:
-    """A message as plain values, its octets in hexadecimal digits."""
+    """Convert a message to JSON-compatible values, with bytes in hexadecimal."""
     found: dict[str, Any] = _hexadecimal(plain(message))
     return found
 

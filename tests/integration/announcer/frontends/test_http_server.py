@@ -158,6 +158,6 @@ async def test_it_leaves_nothing_open(http, connect):
 
 async def test_a_port_that_is_taken_is_an_error(http):
     front = HttpServer(http.site, TrustedProxies(), HttpLimits(), http.clock)
-    with pytest.raises(AddressError, match="announces over HTTP"):
+    with pytest.raises(AddressError, match="HTTP announces"):
         await front.start(Address("::", http.port))
     await front.stop()

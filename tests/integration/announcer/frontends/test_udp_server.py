@@ -119,5 +119,5 @@ async def test_many_packets_at_once_are_all_answered(client):
 
 
 async def test_a_port_that_is_taken_is_an_error(udp, clock):
-    with pytest.raises(AddressError, match="announces over UDP"):
+    with pytest.raises(AddressError, match="UDP announces"):
         await UdpServer(udp.handler, clock).start(Address("::", udp.port))

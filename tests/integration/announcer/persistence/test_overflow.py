@@ -191,7 +191,7 @@ async def test_a_waiter_is_released_though_nothing_is_left_to_write(valkey, cloc
     async with life(valkey.url, clock, overflow=True, **QUICK) as alive:
         await eventually(loaded(alive))
         with monkeypatch.context() as patch:  # as during a round that writes the last entries
-            patch.setattr(OverflowStream, "unsettled", True)
+            patch.setattr(OverflowStream, "has_unsynced", True)
             waiter = asyncio.create_task(alive.keeper.sync())
             await asyncio.sleep(0)
         assert await eventually(waiter.done)

@@ -71,13 +71,13 @@ async def test_swarms_are_listed_in_pages(server):
 @pytest.mark.parametrize(
     ("fields", "failure"),
     [
-        pytest.param({"info_hash": b"short"}, "info_hash has 5 octets; give 20", id="info hash"),
-        pytest.param({"peer_id": b""}, "peer_id has 0 octets; give 20", id="peer id"),
-        pytest.param({"port": 0}, "port 0 is none; give 1 to 65535", id="port 0"),
-        pytest.param({"port": 70_000}, "port 70000 is none; give 1 to 65535", id="port too large"),
-        pytest.param({"ip": "10.0.0"}, "ip '10.0.0' is no address", id="ip"),
-        pytest.param({"key": bytes(33)}, "key has 33 octets; give at most 32", id="key"),
-        pytest.param({"event": 9}, "event 9 is unknown", id="event"),
+        pytest.param({"info_hash": b"short"}, "info_hash must be 20 bytes, not 5", id="info hash"),
+        pytest.param({"peer_id": b""}, "peer_id must be 20 bytes, not 0", id="peer id"),
+        pytest.param({"port": 0}, "invalid port 0: must be between 1 and 65535", id="port 0"),
+        pytest.param({"port": 70_000}, "invalid port 70000: must be between 1 and 65535", id="port too large"),
+        pytest.param({"ip": "10.0.0"}, "invalid ip '10.0.0': must be an IPv4 or IPv6 address", id="ip"),
+        pytest.param({"key": bytes(33)}, "key must be at most 32 bytes, not 33", id="key"),
+        pytest.param({"event": 9}, "unknown event 9", id="event"),
     ],
 )
 @pytest.mark.slow
@@ -91,11 +91,11 @@ async def test_one_wrong_announce_leaves_the_others_alone(server, fields, failur
 
 async def test_too_much_at_once_is_refused(server):
     async with server.client() as client:
-        with pytest.raises(InvalidArgumentError, match="announces are 1001; give 1 to 1000"):
+        with pytest.raises(InvalidArgumentError, match="announces must have 1 to 1000 entries, not 1001"):
             await client.announce([told()] * 1001)
         with pytest.raises(InvalidArgumentError, match="info_hashes are 0"):
             await client.scrape()
-        with pytest.raises(InvalidArgumentError, match="info_hashes\\[1\\] has 3 octets"):
+        with pytest.raises(InvalidArgumentError, match="info_hashes\\[1\\] must be 20 bytes, not 3"):
             await client.scrape(octets("torrent"), b"abc")
 
 

@@ -106,7 +106,7 @@ async def test_a_port_that_becomes_free_is_taken_without_another_apply(server, p
         assert not (await server.apply())["Announcer/lan"].applied
         (degradation,) = await server.degradations()
         assert (degradation.reason, degradation.kind) == ("NotListening", "")
-        assert degradation.message.endswith("free it, or choose another; it is tried again by itself")
+        assert degradation.message.endswith("free the port or choose another (retrying automatically)")
     await eventually(server.untroubled, within=30)
     with socket.socket(type=kind) as probe, pytest.raises(OSError, match="in use"):
         probe.bind(("127.0.0.1", server.spec["listeners"][protocol]["port"]))

@@ -110,7 +110,7 @@ async def test_another_redis_is_told_to_need_a_restart_and_the_rest_is_applied(s
     server.forwarder("two", other.url())
     results = await server.apply()
     (violation,) = results["Spill/spill"].violations
-    assert violation.description == "the URL changed: restart the service, which then keeps its jobs there"
+    assert violation.description == "the URL changed: restart the service to use the new Redis server"
     assert results["Forwarder/two"].applied
     await announce(server)
     await eventually(lambda: other.requests)

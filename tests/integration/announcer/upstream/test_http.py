@@ -52,12 +52,12 @@ GOOD = UpstreamResponse(900.0, V4, b"", 3, 4)
         ("/429-after", UpstreamFailure(Cause.TOO_MANY_REQUESTS, "HTTP 429 Too Many Requests", 42.0)),
         ("/500", UpstreamFailure(Cause.SERVER_ERROR, "HTTP 500 Internal Server Error")),
         ("/503", UpstreamFailure(Cause.SERVER_ERROR, "HTTP 503 Service Unavailable")),
-        ("/loop", UpstreamFailure(Cause.BAD_ANSWER, "it redirects more than 5 times")),
-        ("/to-udp", UpstreamFailure(Cause.BAD_ANSWER, "it redirects to what is no HTTP address")),
+        ("/loop", UpstreamFailure(Cause.BAD_ANSWER, "more than 5 redirects")),
+        ("/to-udp", UpstreamFailure(Cause.BAD_ANSWER, "the redirect target is not an HTTP URL")),
         ("/to-nowhere", UpstreamFailure(Cause.SERVER_ERROR, "HTTP 302 Found")),
-        ("/long", UpstreamFailure(Cause.BAD_ANSWER, "the answer has more than 1048576 octets")),
-        ("/bomb", UpstreamFailure(Cause.BAD_ANSWER, "the answer has more than 1048576 octets")),
-        ("/endless", UpstreamFailure(Cause.BAD_ANSWER, "the answer has more than 1048576 octets")),
+        ("/long", UpstreamFailure(Cause.BAD_ANSWER, "the response exceeds 1048576 bytes")),
+        ("/bomb", UpstreamFailure(Cause.BAD_ANSWER, "the response exceeds 1048576 bytes")),
+        ("/endless", UpstreamFailure(Cause.BAD_ANSWER, "the response exceeds 1048576 bytes")),
     ],
 )
 async def test_each_answer(http, tracker, path, outcome):

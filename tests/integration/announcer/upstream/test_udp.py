@@ -67,7 +67,7 @@ async def test_after_nine_packets_it_gives_up(udp_tracker):
     client = UdpUpstream(FakeClock(), timeout=0.001)
     udp_tracker.drop_connects = 100
     failed = await client.announce(spec(url=udp_tracker.url()), announce())
-    assert failed == UpstreamFailure(Cause.TIMEOUT, "no answer to 9 packets")
+    assert failed == UpstreamFailure(Cause.TIMEOUT, "no response to 9 packets")
     await eventually(lambda: len(udp_tracker.connects) >= 9)
     assert len(udp_tracker.connects) == 9
     await client.close()

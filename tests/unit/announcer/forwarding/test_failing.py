@@ -70,7 +70,7 @@ def test_the_reason_of_too_many_failures_names_the_last():
     failed_for_good(driven, "one", failure(Cause.TIMEOUT, reason="no answer"))
     failed_for_good(driven, "two", failure(Cause.SERVER_ERROR, reason="HTTP 503"))
     assert driven.state().cause is Cause.TOO_MANY_FAILURES
-    assert driven.state().reason == "2 requests in a row failed; the last: HTTP 503"
+    assert driven.state().reason == "2 consecutive requests failed; last error: HTTP 503"
 
 
 def test_an_answer_between_them_starts_the_count_anew():

@@ -98,8 +98,12 @@ def test_who_stops_is_told_of_nobody(talk, site):
     [
         pytest.param("/announce", b"info_hash is missing", id="nothing"),
         pytest.param("/announce?" + QUERY.replace("6881", "0"), b"invalid port", id="port"),
-        pytest.param("/announce?" + QUERY + "&key=%", b"a percent sign without two hexadecimal digits", id="percent"),
-        pytest.param("/scrape", b"info_hash is missing: name the torrents", id="scrape-of-all"),
+        pytest.param(
+            "/announce?" + QUERY + "&key=%",
+            b"invalid percent-encoding: % must be followed by two hexadecimal digits",
+            id="percent",
+        ),
+        pytest.param("/scrape", b"info_hash is missing: full scrapes are not supported", id="scrape-of-all"),
     ],
 )
 def test_a_failure_is_an_answer_like_another(talk, site, target, reason):
@@ -237,7 +241,7 @@ def test_a_proxy_that_tells_no_address_is_told_so(site):
     for _ in range(2):
         talk.should_close = False
         answer = ask(talk, get("/announce?" + QUERY, head))
-        assert fields(answer) == {b"failure reason": b"the proxy's X-Forwarded-For has no address"}
+        assert fields(answer) == {b"failure reason": b"invalid address in X-Forwarded-For"}
 
 
 @given(st.lists(st.binary(max_size=40) | st.sampled_from([ANNOUNCE, b"\r\n\r\n", b"GET /announce?", b" HTTP/1.1\r\n"])))

@@ -206,7 +206,7 @@ def test_json_by_its_format():
 
 def test_an_unknown_format_is_refused_with_the_remedy():
     page = StatsPage(Site().look, FakeClock())(b"format=<xml>")
-    assert page == (b"format is html or json\n", b"text/plain", HTTPStatus.BAD_REQUEST)
+    assert page == (b"format must be html or json\n", b"text/plain", HTTPStatus.BAD_REQUEST)
 
 
 @pytest.mark.parametrize("query", [b"", b"format=html", b"other=1", b"%ff&&=", b"format"])
@@ -227,7 +227,7 @@ def test_all_tables_are_there():
     read = html(Site())
     assert list(read.tables) == ["Queue", "Forwarders", "Scheduled next", "Swarms", "Requests", "Largest swarms"]
     queue = dict(read.tables["Queue"])
-    assert (queue["most workers"], queue["fill"], queue["jobs that wait in Redis"]) == ("20", "0 %", "3")
+    assert (queue["maximum workers"], queue["fill"], queue["overflow jobs in Redis"]) == ("20", "0 %", "3")
     assert read.tables["Requests"][1:] == [["http", "12,345", "0", "1", "0"], ["udp", "0", "0", "0", "7"]]
 
 
@@ -236,7 +236,7 @@ def test_rows_of_forwarders_and_jobs():
     site.driven.handle_announce()
     site.driven.work(failure(Cause.TOO_MANY_REQUESTS, reason="HTTP 429"))
     forwarder = html(site).tables["Forwarders"][1]
-    assert forwarder[:4] == ["f0", "http://tracker.example", "suspended", "HTTP 429, for 300 s more"]
+    assert forwarder[:4] == ["f0", "http://tracker.example", "suspended", "HTTP 429, 300 s remaining"]
     site = Site()
     site.driven.handle_announce()
     site.driven.work(failure(wait=90.0))

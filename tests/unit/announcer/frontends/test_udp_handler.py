@@ -122,17 +122,17 @@ def test_the_largest_scrape_goes_in_one_piece():
 def test_an_id_is_good_for_two_minutes(packet, age, good):
     answer = udp().handle(packet, HERE, NOW + age)
     assert (answer[3] != 3) == good
-    assert good or error(answer) == "connect anew"
+    assert good or error(answer) == "reconnect"
 
 
 def test_an_id_of_before_our_restart_is_told_to_be_bad():
     it = UdpHandler(desk(), ConnectionIds(b"another" * 4))
-    assert error(it.handle(announce_packet(), HERE, NOW)) == "connect anew"
+    assert error(it.handle(announce_packet(), HERE, NOW)) == "reconnect"
     assert it.counters.failures == 1
 
 
 def test_an_id_of_another_address_is_bad():
-    assert error(udp().handle(announce_packet(), packed("192.0.2.8"), NOW)) == "connect anew"
+    assert error(udp().handle(announce_packet(), packed("192.0.2.8"), NOW)) == "reconnect"
 
 
 @pytest.mark.parametrize(
@@ -140,7 +140,7 @@ def test_an_id_of_another_address_is_bad():
     [
         pytest.param(announce_packet(port=0), "invalid port", id="port"),
         pytest.param(announce_packet(event=9), "invalid event", id="event"),
-        pytest.param(announce_packet(options=b"\x02\xffabc"), "the options are cut off", id="options"),
+        pytest.param(announce_packet(options=b"\x02\xffabc"), "truncated options", id="options"),
         pytest.param(announce_packet(torrent="denied"), "this torrent is not tracked here", id="access"),
     ],
 )

@@ -179,7 +179,7 @@ async def test_a_disk_that_fails_is_told(tmp_path, clock, first):
     (tmp_path / f"{NAME}.new").mkdir()
     first.core.enable("f0")
     await first.keeper.save()
-    assert "could not be written" in first.keeper.problem
+    assert "cannot save" in first.keeper.problem
     (tmp_path / f"{NAME}.new").rmdir()
     await first.keeper.save()
     assert first.keeper.problem == ""

@@ -283,7 +283,7 @@ async def test_a_disk_that_fails_is_told_and_the_last_snapshot_stays(site):
     await site.save(table)
     (site.folder / TEMPORARY).mkdir()
     await keeper.save()
-    assert "no snapshot of swarms could be written" in keeper.problem
+    assert "cannot write the swarm snapshot" in keeper.problem
     (site.folder / TEMPORARY).rmdir()
     assert site.restart().peers == 1
     await keeper.save()

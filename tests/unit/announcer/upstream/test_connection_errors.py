@@ -29,5 +29,6 @@ def test_causes(error, cause):
 
 def test_the_reason_is_for_people():
     assert (
-        connection_failure(OSError(errno.EHOSTUNREACH, "No route to host")).reason == "no connection: No route to host"
+        connection_failure(OSError(errno.EHOSTUNREACH, "No route to host")).reason
+        == "connection failed: No route to host"
     )

@@ -134,7 +134,7 @@ def test_a_nonsense_interval(interval, seconds):
 @pytest.mark.parametrize("length", [8, 19])
 def test_a_short_answer(length):
     failed = read_announce_response(answered()[:length], ipv6=False)
-    assert failed == UpstreamFailure(Cause.BAD_ANSWER, f"its answer has {length} octets")
+    assert failed == UpstreamFailure(Cause.BAD_ANSWER, f"truncated response of {length} bytes")
 
 
 def test_an_error():

@@ -29,7 +29,7 @@ def test_as_long_as_allowed():
 
 
 def test_a_bomb_is_not_unpacked():
-    with pytest.raises(TooLongError, match="more than 100 octets"):
+    with pytest.raises(TooLongError, match="exceeds 100 bytes"):
         decompress(gzip.compress(b"d" * 10_000_000), "gzip", 100)
 
 
@@ -37,5 +37,5 @@ def test_a_bomb_is_not_unpacked():
     "body", [BODY, gzip.compress(BODY)[:-4], gzip.compress(BODY)[:15]], ids=["not packed", "cut off", "cut short"]
 )
 def test_what_cannot_be_unpacked(body):
-    with pytest.raises(ValueError, match="cannot be unpacked"):
+    with pytest.raises(ValueError, match="cannot decompress"):
         decompress(body, "gzip", 100)

@@ -18,5 +18,5 @@ def test_ipv6_has_16(address):
 
 @pytest.mark.parametrize("host", ["", "localhost", "1.2.3", "1.2.3.4.5", "::g", "1.2.3.4:80", "[::1]"])
 def test_what_is_no_address_is_an_error(host):
-    with pytest.raises(ValueError, match="no address"):
+    with pytest.raises(ValueError, match="not an IP address"):
         packed(host)

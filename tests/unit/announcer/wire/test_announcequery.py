@@ -141,11 +141,11 @@ def test_an_event_that_nobody_knows_is_refused():
     [
         pytest.param({"info_hash": None}, "info_hash is missing", id="no-hash"),
         pytest.param({"info_hash": b""}, "info_hash is missing", id="empty-hash"),
-        pytest.param({"info_hash": HASH[1:]}, "info_hash has 19 octets, not 20", id="short-hash"),
-        pytest.param({"info_hash": HASH + b"x"}, "info_hash has 21 octets, not 20", id="long-hash"),
+        pytest.param({"info_hash": HASH[1:]}, "info_hash must be 20 bytes, not 19", id="short-hash"),
+        pytest.param({"info_hash": HASH + b"x"}, "info_hash must be 20 bytes, not 21", id="long-hash"),
         pytest.param({"peer_id": None}, "peer_id is missing", id="no-peer-id"),
-        pytest.param({"peer_id": b"short"}, "peer_id has 5 octets", id="short-peer-id"),
-        pytest.param({"key": "%zz"}, "percent sign", id="percent-sign"),
+        pytest.param({"peer_id": b"short"}, "peer_id must be 20 bytes, not 5", id="short-peer-id"),
+        pytest.param({"key": "%zz"}, "invalid percent-encoding", id="percent-sign"),
     ],
 )
 def test_what_is_wrong_is_told(fields, message):

@@ -38,7 +38,7 @@ def test_keys_are_written_in_their_order_and_read_in_any():
 
 def test_lists_within_each_other_have_a_limit():
     assert decode(b"l" * MAX_DEPTH + b"e" * MAX_DEPTH)
-    with pytest.raises(BencodeError, match="within each other"):
+    with pytest.raises(BencodeError, match="nesting deeper"):
         decode(b"l" * (MAX_DEPTH + 1) + b"e" * (MAX_DEPTH + 1))
 
 
@@ -51,14 +51,14 @@ def test_nesting_without_end_is_an_error_and_no_overflow(depth):
 @pytest.mark.parametrize(
     ("octets", "message"),
     [
-        pytest.param(b"", "no value at octet 0", id="nothing"),
-        pytest.param(b"i12", "no integer at octet 0", id="open-integer"),
-        pytest.param(b"i1_0e", "no integer", id="underscore"),
-        pytest.param(b"i" + b"1" * 21 + b"e", "no integer", id="many-digits"),
-        pytest.param(b"11:0123456789", "cut off", id="short-octets"),
-        pytest.param(b"99999999999:a", "no value", id="huge-length"),
-        pytest.param(b"di1ei2ee", "no value at octet 1", id="key-is-a-number"),
-        pytest.param(b"<html>", "no value at octet 0", id="html"),
+        pytest.param(b"", "expected a value at byte 0", id="nothing"),
+        pytest.param(b"i12", "invalid integer at byte 0", id="open-integer"),
+        pytest.param(b"i1_0e", "invalid integer", id="underscore"),
+        pytest.param(b"i" + b"1" * 21 + b"e", "invalid integer", id="many-digits"),
+        pytest.param(b"11:0123456789", "truncated string", id="short-octets"),
+        pytest.param(b"99999999999:a", "expected a value", id="huge-length"),
+        pytest.param(b"di1ei2ee", "expected a value at byte 1", id="key-is-a-number"),
+        pytest.param(b"<html>", "expected a value at byte 0", id="html"),
     ],
 )
 def test_what_is_wrong_is_told_with_its_place(octets, message):

@@ -83,7 +83,7 @@ def test_options_do_no_harm(options):
 
 @pytest.mark.parametrize("options", [b"\x02", b"\x02\x05/ann", b"\x01\x07\xff"])
 def test_options_that_are_cut_off_are_refused(options):
-    with pytest.raises(RequestError, match="cut off"):
+    with pytest.raises(RequestError, match="truncated options"):
         read(options)
 
 

@@ -55,7 +55,7 @@ def test_every_event(event):
 
 @pytest.mark.parametrize("text", ["", "xyz", HASH[:-2], HASH + "00", HASH[:-1] + "g"])
 def test_what_is_no_hash_names_where_it_was_given(text):
-    with pytest.raises(InputError, match=r"--peer-id .* is no 40 hexadecimal digits"):
+    with pytest.raises(InputError, match=r"invalid --peer-id "):
         parse_id("--peer-id", text)
 
 
@@ -65,7 +65,7 @@ def test_an_answer():
         "seeders": 1,
         "leechers": 2,
         "completed": 3,
-        "next announce in seconds": 1800,
+        "interval (s)": 1800,
         "at least": 900,
     }
 
@@ -85,7 +85,7 @@ def test_a_forwarder_is_a_row():
     )
     assert forwarder_row(enabled) == ("a", "udp://t.example:1", "enabled", 3, "250", 0, "")
     rests = pb.Forwarder(condition=pb.FORWARDER_CONDITION_SUSPENDED, reason="HTTP 429", suspended_for=41.7)
-    assert forwarder_row(rests)[2:] == ("suspended", 0, "", 0, "HTTP 429, for 42 s more")
+    assert forwarder_row(rests)[2:] == ("suspended", 0, "", 0, "HTTP 429, 42 s remaining")
 
 
 def test_the_queue_is_rows_of_all_its_figures():

@@ -26,7 +26,7 @@ if _version_not_supported:
 
 
 class AnnouncerServiceStub:
-    """A BitTorrent tracker that passes announces on to other trackers.
+    """A BitTorrent tracker that forwards announces to upstream trackers.
     """
 
     def __init__(self, channel):
@@ -68,47 +68,47 @@ class AnnouncerServiceStub:
 
 
 class AnnouncerServiceServicer:
-    """A BitTorrent tracker that passes announces on to other trackers.
+    """A BitTorrent tracker that forwards announces to upstream trackers.
     """
 
     def Announce(self, request, context):
-        """Take announces in, as the fronts for HTTP and UDP do. What is refused has its reason in its own answer.
+        """Handles a batch of announces like those received over HTTP or UDP. Each one succeeds or fails independently.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Scrape(self, request, context):
-        """Tell the sizes of swarms.
+        """Returns the statistics of the given swarms.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ListForwarders(self, request, context):
-        """Show all forwarders, the disabled and suspended ones with their reasons.
+        """Lists all forwarders, including why any are disabled or suspended.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def EnableForwarder(self, request, context):
-        """Give announces to a forwarder again that is disabled or suspended.
+        """Enables a disabled or suspended forwarder.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def GetQueue(self, request, context):
-        """Show the job queue, the schedule and the workers. With a Spill, the jobs shown outlive a crash: the answer waits for
-        Redis to have them, for one second at most.
+        """Returns the status of the job queue, the retry schedule and the workers. With a Spill, the call waits up to one
+        second for the reported jobs to reach Redis, so that they survive a crash.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ListSwarms(self, request, context):
-        """Show the swarms, in pages.
+        """Lists the swarms, one page at a time.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -156,7 +156,7 @@ def add_AnnouncerServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class AnnouncerService:
-    """A BitTorrent tracker that passes announces on to other trackers.
+    """A BitTorrent tracker that forwards announces to upstream trackers.
     """
 
     @staticmethod

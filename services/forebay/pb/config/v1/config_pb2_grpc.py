@@ -26,7 +26,7 @@ if _version_not_supported:
 
 
 class ConfigServiceStub:
-    """Takes a service's whole configuration, applies what changed in it without a restart, and tells what came of it.
+    """Reconfigures a running service without a restart, and reports the results.
     """
 
     def __init__(self, channel):
@@ -53,14 +53,14 @@ class ConfigServiceStub:
 
 
 class ConfigServiceServicer:
-    """Takes a service's whole configuration, applies what changed in it without a restart, and tells what came of it.
+    """Reconfigures a running service without a restart, and reports the results.
     """
 
     def Apply(self, request, context):
-        """Applies a whole configuration. A revision that is not above the applied one changes nothing.
+        """Applies a complete configuration. A revision that is not newer than the applied one is ignored.
 
-        What is wrong with one resource is told in its result and leaves the other resources alone. INVALID_ARGUMENT means
-        that the document as a whole could not be read.
+        An invalid resource is reported in its result and does not affect the others. INVALID_ARGUMENT means that the
+        document itself is malformed.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -76,7 +76,7 @@ class ConfigServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetStatus(self, request, context):
-        """Tells which configuration is applied and how the service fares.
+        """Returns the applied revision, readiness and degradations.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -109,7 +109,7 @@ def add_ConfigServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class ConfigService:
-    """Takes a service's whole configuration, applies what changed in it without a restart, and tells what came of it.
+    """Reconfigures a running service without a restart, and reports the results.
     """
 
     @staticmethod
