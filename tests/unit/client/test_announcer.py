@@ -72,7 +72,7 @@ async def test_swarms_are_fetched_by_pages(client, service):
         pb.ListSwarmsResponse(swarms=[{"info_hash": names[2]}]),
     ]
     assert [swarm.info_hash async for swarm in client.swarms()] == names
-    assert [(each.page_size, each.page_token) for each in service.requests] == [(PAGE_SIZE, ""), (PAGE, "b")]
+    assert [(each.page_size, each.page_token) for each in service.requests] == [(PAGE_SIZE, ""), (PAGE_SIZE, "b")]
 
 
 async def test_no_more_pages_are_fetched_than_are_read(client, service):

@@ -61,7 +61,7 @@ def test_a_file_that_is_no_pem_is_refused(folder, name):
 @pytest.mark.parametrize("name", ["tls.crt", "tls.key", "ca.crt"])
 def test_a_missing_file_is_refused_by_name(folder, name):
     (folder / name).unlink()
-    with pytest.raises(CertificateError, match=f"{name}: No such file.*needs tls.crt, tls.key and ca.crt"):
+    with pytest.raises(CertificateError, match=f"{name}: No such file.*must contain tls.crt, tls.key and ca.crt"):
         CertificateDirectory(folder)
 
 

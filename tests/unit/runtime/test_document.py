@@ -53,8 +53,8 @@ def test_the_same_content_gives_the_same_octets():
         pytest.param(packed({"manifests": [1]}), r"document.manifests must", id="manifest-no-object"),
         pytest.param(packed({"secrets": []}), r"document.secrets must", id="secrets-no-object"),
         pytest.param(packed({"secrets": {"a/b": 1}}), r"document.secrets\[a/b\] must", id="secret-no-object"),
-        pytest.param(packed({"secrets": {"a/b": {"k": "!"}}}), r"secrets\[a/b\].k has", id="no-base64"),
-        pytest.param(packed({"secrets": {"a/b": {"k": "/w=="}}}), r"secrets\[a/b\].k has", id="no-utf-8"),
+        pytest.param(packed({"secrets": {"a/b": {"k": "!"}}}), r"secrets\[a/b\].k must", id="no-base64"),
+        pytest.param(packed({"secrets": {"a/b": {"k": "/w=="}}}), r"secrets\[a/b\].k must", id="no-utf-8"),
     ],
 )
 def test_what_cannot_be_read_is_named(data, field):

@@ -161,9 +161,9 @@ class JobStore:
             self.losses.record(OWNER, missing)
         jobs = [*self._dispatcher.jobs, *self._dispatcher.jobs.detached]
         self._changes.reconcile(rows, jobs)
-        if self._timetable.tenure.epoch != self._epoch:
+        if self._timetable.lease_holder.epoch != self._epoch:
             # After a rollback, a row that exists may be an older version of its job.
-            self._epoch = self._timetable.tenure.epoch
+            self._epoch = self._timetable.lease_holder.epoch
             for job in jobs:
                 self._changes.job_updated(job)
         self._loaded = True
@@ -224,8 +224,8 @@ class JobStore:
             with suppress(TimeoutError):
                 async with asyncio.timeout(LEASE_CHECK_INTERVAL):
                     found = await self._work.wait()
-        self._timetable.tenure.require()
-        self._stream.tenure.require()
+        self._timetable.lease_holder.require()
+        self._stream.lease_holder.require()
         return found
 
     async def _write(self) -> None:

@@ -81,9 +81,9 @@ class OverflowStream:
         return bool(self._unacknowledged or self._unwritten)
 
     @property
-    def tenure(self) -> Tenure:
-        """The lease."""
-        return self._spool.tenure
+    def lease_holder(self) -> Tenure:
+        """The holder of the stream's lease."""
+        return self._spool.lease_holder
 
     def __len__(self) -> int:
         """Return the number of waiting jobs that Redis has confirmed, which excludes the write buffer."""

@@ -152,7 +152,7 @@ def test_a_paused_forwarder_has_a_condition_of_its_own():
     site.paused = [spec("off", f"udp://t.example:1/{KEY}")]
     (told,) = site.stats_json["forwarders"]
     assert (told["condition"], told["reason"], told["tracker"]) == ("PAUSED", "spec.pause is true", "udp://t.example:1")
-    assert (site.stats_json["paused_forwarders"], site.figures["disabled_forwarders"]) == (1, [])
+    assert (site.stats_json["paused_forwarders"], site.stats_json["disabled_forwarders"]) == (1, [])
 
 
 def test_no_more_forwarders_than_a_page_holds_and_the_disabled_ones_first():
@@ -191,7 +191,7 @@ def test_peers_of_a_swarm_here_and_elsewhere():
             "downloaded": 0,
         }
     }
-    assert (site.stats_json["tracked_hashes"], site.figures["peers"]) == (1, 2)
+    assert (site.stats_json["tracked_hashes"], site.stats_json["peers"]) == (1, 2)
 
 
 # The page

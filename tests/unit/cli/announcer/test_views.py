@@ -66,7 +66,7 @@ def test_an_answer():
         "leechers": 2,
         "completed": 3,
         "interval (s)": 1800,
-        "at least": 900,
+        "min interval (s)": 900,
     }
 
 
