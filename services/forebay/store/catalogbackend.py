@@ -12,7 +12,7 @@ from forebay.lifecycle.children import child_specs, read_child
 from forebay.lifecycle.manager import Backend, Desired
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldViolation, NotFoundError
-from forebay.store.backing.queuefolder import stored_queues
+from forebay.store.backing.queue_directory import stored_queues
 from forebay.store.configuration import implementations, queue_spec
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.sessions import QueueHub

@@ -1,22 +1,18 @@
 """What one store reads out of a configuration document: itself and its queues."""
 
-from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import timedelta
 from importlib.metadata import entry_points
 
-from forebay.api import Reading, read_objects
+from forebay.api import read_objects
 from forebay.api.v1alpha1 import Overflow, Store, StoreQueue
+from forebay.runtime.baseservice import BaseSelection, NamespacedName
 from forebay.runtime.document import ConfigDocument
-from forebay.runtime.errors import FieldViolation
-from forebay.runtime.readings import result_of
+from forebay.runtime.errors import FieldError
 from forebay.runtime.revisions import ResourceResult
 from forebay.store.backing.registry import GROUP
 from forebay.store.queueing.spec import Overflow as QueueOverflow
 from forebay.store.queueing.spec import QueueSpec
-
-Identity = tuple[str, str]
-"""Namespace and name."""
 
 _OVERFLOWS: dict[Overflow, QueueOverflow] = {
     Overflow.DROP_HEAD: "drop-head",
@@ -26,46 +22,27 @@ _OVERFLOWS: dict[Overflow, QueueOverflow] = {
 
 
 @dataclass
-class Selection:
-    """What was found for one store."""
+class Selection(BaseSelection[Store]):
+    """The resources of one store."""
 
-    present: bool = False
-    """The document is about this store at all."""
-    store: Store | None = None
-    """None when it has a fault."""
     queues: list[QueueSpec] = field(default_factory=list)
-    results: list[ResourceResult] = field(default_factory=list)
 
-    def not_running(self) -> list[ResourceResult]:
-        """The results when nothing runs yet, for the store has a fault: nothing of ours is in effect."""
-        ours = {queue.uid for queue in self.queues}
-        problem = FieldViolation("spec.storeRef.name", "the Store does not run yet: see what is wrong with it")
-        return [result.but(problem) if result.uid in ours else result for result in self.results]
+    def is_child(self, result: ResourceResult) -> bool:
+        """Return whether a result belongs to one of the selected StoreQueues."""
+        return any(queue.uid == result.uid for queue in self.queues)
 
 
-def select(document: ConfigDocument, identity: Identity) -> Selection:
-    """What belongs to the store of an identity; every fault is in the result of the resource that has it."""
-    readings = read_objects(document.manifests)
-    selection = Selection()
-    selection.present = any((each.kind, each.namespace, each.name) == ("Store", *identity) for each in readings)
-    for reading in readings:
-        faults = [FieldViolation(fault.field, fault.description) for fault in reading.violations]
-        if not faults:
-            faults = _taken(reading, identity, selection)
-        selection.results.append(result_of(reading, faults))
+def select(document: ConfigDocument, identity: NamespacedName) -> Selection:
+    """Select a store's resources. Each validation error is recorded in the result of its resource."""
+    selection = Selection(document)
+
+    def accept(queue: object) -> None:
+        if isinstance(queue, StoreQueue) and (queue.metadata.namespace, queue.spec.store_ref.name) == identity:
+            _check_implementation(queue.spec.implementation)
+            selection.queues.append(queue_spec(queue))
+
+    selection.read(read_objects(document.manifests), Store, identity, accept)
     return selection
-
-
-def _taken(reading: Reading, identity: Identity, selection: Selection) -> list[FieldViolation]:
-    """Take a sound resource into the selection; what of it cannot be used here."""
-    resource = reading.resource
-    if isinstance(resource, Store) and (resource.metadata.namespace, resource.metadata.name) == identity:
-        selection.store = resource
-    if isinstance(resource, StoreQueue) and (resource.metadata.namespace, resource.spec.store_ref.name) == identity:
-        if problem := unknown_implementation(resource, implementations()):
-            return [problem]
-        selection.queues.append(queue_spec(resource))
-    return []
 
 
 def implementations() -> list[str]:
@@ -73,16 +50,12 @@ def implementations() -> list[str]:
     return sorted(entry_points(group=GROUP).names)
 
 
-def unknown_implementation(queue: StoreQueue, known: Sequence[str]) -> FieldViolation | None:
-    """What is wrong with the implementation that a queue asks for."""
-    name = queue.spec.implementation
-    if name in known:
-        return None
-    return FieldViolation(
-        "spec.implementation",
-        f"{name} is not installed here: it is the name of an entry point in the group {GROUP}, and there are "
-        f"{', '.join(known)}",
-    )
+def _check_implementation(name: str) -> None:
+    if name not in (installed := implementations()):
+        raise FieldError(
+            "spec.implementation",
+            f"{name} is not installed: expected an entry point of the group {GROUP} ({', '.join(installed)})",
+        )
 
 
 def queue_spec(queue: StoreQueue) -> QueueSpec:

@@ -3,7 +3,7 @@
 import asyncio
 import os
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain
@@ -19,71 +19,66 @@ from forebay.backup.export import BackupSource
 from forebay.backup.servicer import BackupServicer
 from forebay.lifecycle.manager import Desired, LifecycleManager
 from forebay.lifecycle.servicer import LifecycleServicer, not_configured
+from forebay.msgstore.store import TRANSIENT, UNCOUNTED
+from forebay.pb.store.v1 import store_pb2
+from forebay.runtime.baseservice import NOT_CONFIGURED, BaseService, NamespacedName
 from forebay.runtime.changes import Plan
-from forebay.runtime.clock import Clock, SystemClock
-from forebay.runtime.data_directory import DataFolder
+from forebay.runtime.clock import Clock
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldViolation, UnavailableError
 from forebay.runtime.handlers import Handler
 from forebay.runtime.revisions import ResourceResult, with_violations
-from forebay.runtime.service import Degradation, ResourceService
+from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor, finished
-from forebay.store.backupsource import backup_source
+from forebay.store.backing.queue_directory import DATA
 from forebay.store.catalogbackend import KIND, QueueBackend, desired_queues
-from forebay.store.configuration import Identity, select
-from forebay.store.degradations import degradations
+from forebay.store.configuration import Selection, select
 from forebay.store.errors import DeposedError
 from forebay.store.queueing.spec import QueueSpec
+from forebay.store.queueing.storage import INDEXES
 from forebay.store.servicemetrics import service_metrics
 from forebay.store.servicer import SERVICE, StoreServicer, add_to_server
 from forebay.store.sessions import Opening, QueueHub
+from forebay.store.standby import statefile
 from forebay.store.standby.cluster import Cluster
 from forebay.store.standby.pod import Pod
 from forebay.store.standby.primary import Primary
-from forebay.store.standby.volume import Volume, leave_cluster
+from forebay.store.standby.volume import RETAINED, Volume, leave_cluster
 
 log = structlog.stdlib.get_logger(__name__)
 
 FLUSH_SECONDS = 5.0
 """How long a handover waits for the last commit."""
 
-_NOT_CONFIGURED = Degradation("NotConfigured", "there is no valid configuration yet: see the results of the last Apply")
 
-
-class StoreService(ResourceService):
+class StoreService(BaseService[Store, Selection]):
     """One Store of a configuration, with its data in a folder of its own."""
 
     name = "store"
+    kind = "Store"
     watched = (f"{SERVICE}/ListQueues", f"{SERVICE}/GetStore")
 
     def __init__(
         self,
-        identity: Identity,
-        folder: Path,
+        identity: NamespacedName,
+        directory: Path,
         opening: Opening,
         clock: Clock | None = None,
         cluster: Cluster | None = None,
     ) -> None:
         """`identity` is the namespace and name of the Store; `opening` opens its queues. cluster: where it has pods."""
-        self._identity = identity
-        self.resource = "Store", *identity
-        self.folder = folder
-        """Where its data is."""
+        super().__init__(identity, directory, clock)
         self._opening = opening
-        self._clock = clock or SystemClock()
-        self._data = DataFolder(folder)
         self._servicer = StoreServicer()
-        self._pod = Pod(cluster, Volume(folder, self.resource, self._clock), self._clock) if cluster else None
+        self._pod = Pod(cluster, Volume(directory, self.resource, self._clock), self._clock) if cluster else None
         self._election: asyncio.Task[None] | None = None
         """Runs until this pod is the primary and serves. None if the Store has no mirrors."""
         self._handover: asyncio.Task[None] | None = None
-        self._backups = BackupServicer(folder, self._backup_source)
-        self._tasks: Supervisor
+        self._backups = BackupServicer(directory, self._backup_source)
         self._hub: QueueHub | None = None
-        self._store: Store | None = None
         self._desired: Desired
-        self._backend = QueueBackend(folder, self._open)
-        self._lifecycle = LifecycleManager(folder, self.resource, self._backend, self._clock, self.data_changed)
+        self._backend = QueueBackend(directory, self._open)
+        self._lifecycle = LifecycleManager(directory, self.resource, self._backend, self._clock, self.data_changed)
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
         """Add the gRPC services, and return their names."""
@@ -99,28 +94,21 @@ class StoreService(ResourceService):
 
     async def start(self, tasks: Supervisor) -> None:
         """Lock the folder. Raises `SettingsError` when another process uses it."""
-        self._tasks = tasks
-        await self._data.take()
+        await super().start(tasks)
         await self._lifecycle.start(tasks)
         await self._backups.start()
 
-    async def apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
-        """Make a configuration the one in force; what has a fault stays as it was, the Store or a queue."""
-        selection = select(document, self._identity)
-        store = selection.store or self._store
-        if store is None:
-            log.error("the configuration has no sound Store of ours", store="/".join(self._identity))
-            return selection.not_running()
-        if not selection.present:
-            log.error("the configuration does not have our Store, the last one stays", store="/".join(self._identity))
-            return selection.results
-        violations = await self._set(store, desired_queues(document, store, selection.queues))
+    def _select(self, document: ConfigDocument, *, dry_run: bool) -> Selection:
+        return select(document, self._identity)
+
+    async def _configure(self, resource: Store, selection: Selection) -> Sequence[ResourceResult]:
+        violations = await self._set(resource, desired_queues(selection.document, resource, selection.queues))
         return with_violations(selection.results, KIND, self._identity[0], violations)
 
     async def plan(self, document: ConfigDocument) -> Plan:
         """Return the results that `apply` would give, and which queues it would detach or adopt."""
         selection = select(document, self._identity)
-        store = selection.store or self._store
+        store = selection.resource or self._applied
         if store is None or not selection.present:
             return Plan(selection.results)
         conflicts, changes = await self._lifecycle.preview(desired_queues(document, store, selection.queues))
@@ -128,7 +116,7 @@ class StoreService(ResourceService):
 
     async def _set(self, store: Store, desired: Desired) -> dict[str, FieldViolation]:
         """Apply a configuration to the queues, unless this pod is a mirror. Returns the violations by name."""
-        self._store = self._backend.store = store
+        self._applied = self._backend.store = store
         self._desired = desired
         if self._pod:
             await self._pod.configure(store.spec)
@@ -138,7 +126,7 @@ class StoreService(ResourceService):
         if self._election and self._backend.followers is None:
             return {}
         if not self._election and not self._lifecycle.active:
-            await leave_cluster(self.folder)
+            await leave_cluster(self.directory)
         return await self._lifecycle.apply(desired)
 
     def _unavailable(self) -> UnavailableError:
@@ -147,7 +135,7 @@ class StoreService(ResourceService):
     async def _open(self, spec: StoreSpec, queues: Sequence[QueueSpec]) -> QueueHub:
         followers = self._backend.followers
         storage = self._pod.volume.replica.storage if self._pod and followers else None
-        hub = await self._opening(self.folder, spec, queues, self._tasks, self._clock, followers, storage)
+        hub = await self._opening(self.directory, spec, queues, self._tasks, self._clock, followers, storage)
         hub.on_blocked = self._servicer.block
         self._servicer.block(hub.blocked)
         self._servicer.hub = self._hub = hub
@@ -173,7 +161,7 @@ class StoreService(ResourceService):
     def _backup_source(self) -> BackupSource | None:
         if self._hub is None and self._servicer.standby:
             raise self._servicer.standby()
-        return backup_source(self._store) if self._hub and self._store else None
+        return backup_source(self._applied) if self._hub and self._applied else None
 
     def quiesce(self) -> None:
         """Take nothing in any more, and let streams end once what is due has gone out."""
@@ -206,7 +194,7 @@ class StoreService(ResourceService):
             await self._hub.close()
         if self._pod:
             await self._pod.close()
-        await self._data.release()
+        await super().drain()
 
     def collect(self) -> Iterable[Metric]:
         """All figures of this moment."""
@@ -218,11 +206,11 @@ class StoreService(ResourceService):
         if self._hub:
             mirrors = self._pod.degradations() if self._pod and self._election else ()
             return [*degradations(self._hub), *mirrors, *self._lifecycle.report.degradations()]
-        return self._pod.degradations() if self._pod and self._election else [_NOT_CONFIGURED]
+        return self._pod.degradations() if self._pod and self._election else [NOT_CONFIGURED]
 
     def access(self) -> Sequence[AccessRule]:
         """Who may call what. Rules that the store has leave out its own pods."""
-        rules = self._store.spec.access if self._store else ()
+        rules = super().access()
         return (*rules, *self._pod.access()) if rules and self._pod else rules
 
 
@@ -245,3 +233,45 @@ def end_at_once(problem: str) -> NoReturn:
     log.critical("primary no more: the process ends", problem=problem)
     sys.stderr.flush()
     os._exit(1)
+
+
+_RESTORE = "check the disk, and restore a backup or publish them again"
+
+
+def degradations(hub: QueueHub) -> list[Degradation]:
+    """What a configured store does without now."""
+    figures = hub.figures()
+    found = [Degradation(f"{alarm.kind.capitalize()}Alarm", alarm.message) for alarm in figures.alarms]
+    for queue in hub.list():
+        found += _problems(queue)
+    if damaged := figures.persistent.damaged:
+        found.append(Degradation("Damage", f"{damaged} records on disk were damaged and set aside: see the log"))
+    elif missing := figures.persistent.missing:
+        found.append(Degradation("Damage", f"{missing} message bodies are missing on disk: {_RESTORE}"))
+    if UNCOUNTED in figures.persistent.holds:
+        problem = "a queue was unreadable at the start, so no disk space is reclaimed: repair or purge it, then restart"
+        found.append(Degradation("DeletionHeld", problem))
+    return found
+
+
+def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:
+    """Yield each problem of a queue."""
+    counters, subject = queue.counters, ("StoreQueue", queue.name)
+    if queue.state == store_pb2.QUEUE_STATE_CRASHED:
+        yield Degradation("QueueCrashed", f"it crashed and is started again: {queue.reason}", *subject)
+    if counters.lost or counters.index_damage:
+        extent = f"{counters.lost} messages and {counters.index_damage} parts of the index"
+        yield Degradation("MessagesLost", f"{extent} are missing or damaged on disk: {_RESTORE}", *subject)
+    if queue.dead_letter_problem:
+        yield Degradation("DeadLettersBlocked", f"dead letters are retained: {queue.dead_letter_problem}", *subject)
+    if counters.dead_letters_dropped:
+        yield Degradation("DeadLettersDropped", "check that spec.deadLetter is set and forms no cycle", *subject)
+
+
+EXCLUDED = (f"{DATA}/{TRANSIENT}", f"{DATA}/{INDEXES}", statefile.NAME, RETAINED)
+"""What each start discards, and what belongs to one replica: a restored Store is a new cluster."""
+
+
+def backup_source(store: Store) -> BackupSource:
+    """Select the Store's durable data."""
+    return BackupSource(store, EXCLUDED, store.spec.storage.free_limit)

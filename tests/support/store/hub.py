@@ -10,17 +10,17 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.backoff import BackoffSettings
 from forebay.runtime.clock import Clock, SystemClock
 from forebay.runtime.tasks import Supervisor
-from forebay.store.degradations import degradations
 from forebay.store.queueing import queueprocess
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.messages import Messages
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.storage import Storage
+from forebay.store.service import degradations
 from support.common.eventually import eventually
 
 if TYPE_CHECKING:
+    from forebay.store.alarms import Alarms
     from forebay.store.mirroring.followers import Followers
-    from forebay.store.queueing.pressure import Alarms
 
 SECONDS = 120.0
 """Longer than anything takes that goes well."""

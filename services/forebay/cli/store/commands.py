@@ -8,7 +8,7 @@ import typer
 
 from forebay.cli.errors import InputError
 from forebay.cli.options import DEFAULT_STORE, Output, OutputOption, StoreAddressOption, TlsOption
-from forebay.cli.store.settlement import Ending
+from forebay.cli.store.settle_action import Ending
 
 group = typer.Typer(no_args_is_help=True, help="Publish to a store and consume from it; see and empty its queues.")
 QueueArgument = Annotated[str, typer.Argument(metavar="QUEUE", help="Name of the StoreQueue.")]

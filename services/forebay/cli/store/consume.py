@@ -10,7 +10,7 @@ from forebay.cli.errors import UndoneError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json_line
 from forebay.cli.store.messages import plain_delivery
-from forebay.cli.store.settlement import Ending
+from forebay.cli.store.settle_action import Ending
 from forebay.client import Consumption, Delivery, Store
 
 _SETTLE: dict[Ending, Callable[[Delivery], None]] = {

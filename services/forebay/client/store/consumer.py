@@ -13,9 +13,8 @@ from grpc.aio import AioRpcError
 from forebay.client.errors import ProtocolError
 from forebay.client.retrying import Retrying
 from forebay.client.settings import ConsumeSettings
-from forebay.client.store.delivery import Delivery
+from forebay.client.store.delivery import Delivery, Settlements
 from forebay.client.store.primary_discovery import PrimaryRoute, Turn, cut_off
-from forebay.client.store.settlements import Settlements
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import Clock, SystemClock, from_rpc_error

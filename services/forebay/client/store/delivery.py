@@ -1,8 +1,145 @@
 """A message that came from a queue, and what is to become of it."""
 
+from collections.abc import Callable, Iterable, Iterator
+from weakref import WeakSet
+
 from forebay.client.errors import SettledError
-from forebay.client.store.settlements import Settlements
 from forebay.pb.store.v1 import store_pb2 as pb
+
+
+class Settlements:
+    """Numbers of deliveries by what became of them, until they are taken for a request."""
+
+    def __init__(
+        self,
+        enough: int,
+        first: Callable[[], None],
+        many: Callable[[], None],
+        missed: Callable[[Iterable[object]], None],
+        current_task: Callable[[], object] = lambda: None,
+    ) -> None:
+        """`first` is called when the first is given after a request, `many` when `enough` have gathered.
+
+        `missed` is called when it is known that the store may not have some of them, with the tasks that gave them.
+        """
+        self._enough = enough
+        self._first = first
+        self._many = many
+        self._missed = missed
+        self._current_task = current_task
+        self._tasks: WeakSet[object] = WeakSet()
+        """The tasks that have settled since everything was last durable."""
+        self._last_task: object = None
+        self._deferred: set[int] = set()
+        """Rejected deliveries whose dead letters are waiting in the store."""
+        self._acked: list[int] = []
+        self._requeued: list[int] = []
+        self._rejected: list[int] = []
+        self._gathered = 0
+        self._credit = 0
+        self.given = 0
+        """Deliveries that were settled."""
+        self.durable = 0
+        """Deliveries whose settlement the store has on disk."""
+        self.lost = False
+        """The stream is gone: the store delivers again what it has not."""
+
+    def ack(self, number: int) -> None:
+        """Done with."""
+        self._acked.append(number)
+        self._count()
+
+    def requeue(self, number: int) -> None:
+        """To be delivered again."""
+        self._requeued.append(number)
+        self._count()
+
+    def reject(self, number: int) -> None:
+        """Not wanted."""
+        self._rejected.append(number)
+        self._count()
+
+    def lose(self) -> None:
+        """The stream is gone."""
+        if not self.lost and self.durable < self.given:
+            self._report_missed()
+        self.lost = True
+
+    @property
+    def unanswered(self) -> bool:
+        """The store has yet to report some settlements as durable or deferred."""
+        return not self.lost and self.durable + len(self._deferred) < self.given
+
+    def answer(self, response: pb.ConsumeResponse) -> None:
+        """Note the settlements that the store reports."""
+        for run in response.deferred:
+            self._deferred.update(range(run.first, run.first + run.count))
+        for run in response.settled:
+            self.durable += run.count
+            if self._deferred:
+                self._deferred.difference_update(range(run.first, run.first + run.count))
+        if self.durable == self.given:
+            self._forget_tasks()
+
+    def _report_missed(self) -> None:
+        self._missed(list(self._tasks))
+        self._forget_tasks()
+
+    def _forget_tasks(self) -> None:
+        self._tasks.clear()
+        self._last_task = None
+
+    def _count(self) -> None:
+        self.given += 1
+        if (task := self._current_task()) is not self._last_task and task is not None:
+            self._last_task = task
+            self._tasks.add(task)
+        if self.lost:
+            self._report_missed()
+        self._gathered += 1
+        if self._gathered == 1:
+            self._first()
+        if self._gathered == self._enough:
+            self._many()
+
+    def grant(self, credit: int) -> None:
+        """Allow so many more deliveries."""
+        self._credit += credit
+        if self._credit >= self._enough:
+            self._many()
+
+    def take(self) -> pb.ConsumeRequest | None:
+        """All that has gathered; None when that is nothing."""
+        if not self._gathered and not self._credit:
+            return None
+        request = pb.ConsumeRequest(credit=self._credit)
+        for numbers, disposition in (
+            (self._acked, pb.DISPOSITION_ACK),
+            (self._requeued, pb.DISPOSITION_REQUEUE),
+            (self._rejected, pb.DISPOSITION_REJECT),
+        ):
+            for first, count in runs(numbers):
+                request.settlements.add(first=first, count=count, disposition=disposition)
+            numbers.clear()
+        self._gathered = self._credit = 0
+        return request
+
+
+def runs(numbers: list[int]) -> Iterator[tuple[int, int]]:
+    """First number and length of each run of consecutive ones; sorts the list."""
+    if not numbers:
+        return
+    numbers.sort()
+    if numbers[-1] - numbers[0] == len(numbers) - 1:
+        yield numbers[0], len(numbers)
+        return
+    first = before = numbers[0]
+    for number in numbers[1:]:
+        if number != before + 1:
+            yield first, before - first + 1
+            first = number
+        before = number
+    yield first, before - first + 1
 
 
 class Delivery:

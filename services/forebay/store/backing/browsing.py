@@ -2,8 +2,8 @@
 
 from collections.abc import Iterable
 
+from forebay.store.backing.held_messages import Pending
 from forebay.store.backing.loader import Loader
-from forebay.store.backing.pending import Pending
 from forebay.store.backing.protocol import Browsed
 from forebay.store.backing.run import Run, total
 from forebay.store.backing.runqueue import fitting

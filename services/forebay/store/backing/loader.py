@@ -1,14 +1,11 @@
 """Bringing messages back from the disk."""
 
-import asyncio
-from collections.abc import Callable, Iterator, Sequence
-from typing import TypeVar
+from collections.abc import Iterator, Sequence
 
 from forebay.msgstore import EntryBatch, QueueIndex
 from forebay.store.backing.protocol import Bodies
+from forebay.store.backing.queue_directory import in_thread
 from forebay.store.backing.run import Run
-
-T = TypeVar("T")
 
 
 class Loader:
@@ -21,12 +18,12 @@ class Loader:
 
     async def stretch(self, seqs: range) -> list[Run]:
         """What the index has in a range, in order; contents are in memory where all of a run are embedded."""
-        return [run_of(batch) for batch in await _in_thread(lambda: self._index.read_batches(seqs))]
+        return [run_of(batch) for batch in await in_thread(lambda: self._index.read_batches(seqs))]
 
     async def contents(self, runs: Sequence[Run]) -> list[Run]:
         """The same messages, in order, with their contents in memory; those that cannot be read are missing."""
         embedded = [run for run in runs if run.contents is None and not _all_stored(run)]
-        batches = await _in_thread(lambda: [self._index.read_batches(run.seqs) for run in embedded]) if embedded else []
+        batches = await in_thread(lambda: [self._index.read_batches(run.seqs) for run in embedded]) if embedded else []
         read = dict(zip((run.first for run in embedded), batches, strict=True))
         stored = await self._fetch(runs)
         loaded: list[Run] = []
@@ -91,7 +88,3 @@ def _whole(run: Run, contents: list[bytes | None]) -> Iterator[Run]:
             if found := [content for content in contents[start:stop] if content is not None]:
                 yield run.part(start, stop).with_contents(found)
             start = stop + 1
-
-
-async def _in_thread(read: Callable[[], T]) -> T:
-    return await asyncio.get_running_loop().run_in_executor(None, read)

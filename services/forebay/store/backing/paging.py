@@ -2,8 +2,8 @@
 
 from math import inf
 
+from forebay.store.backing.held_messages import Pending
 from forebay.store.backing.indexpager import IndexPager
-from forebay.store.backing.pending import Pending
 from forebay.store.backing.rates import Rates
 from forebay.store.backing.stages import Stages
 

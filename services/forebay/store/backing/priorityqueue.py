@@ -7,8 +7,7 @@ from typing import TypeVar
 
 from forebay.msgstore import Taken
 from forebay.msgstore.queuemarks import PINNED
-from forebay.store.backing.optional import QueueDamage, damage_of, set_deliveries
-from forebay.store.backing.protocol import BackingQueue, Batch, Browsed, Insides
+from forebay.store.backing.protocol import BackingQueue, Batch, Browsed, Insides, QueueDamage, damage_of, set_deliveries
 from forebay.store.backing.run import Arrival, Run, Span, total
 
 T = TypeVar("T")

@@ -2,8 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from forebay.store.backing.optional import QueueDamage, damage_of, set_deliveries
-from forebay.store.backing.protocol import BackingQueue, Batch, Browsed, Insides
+from forebay.store.backing.protocol import BackingQueue, Batch, Browsed, Insides, QueueDamage, damage_of, set_deliveries
 from forebay.store.backing.run import Arrival, Run, Span
 
 

@@ -9,20 +9,17 @@ from forebay.msgstore import QueueIndex, Taken
 from forebay.msgstore.record import ID_SIZE
 from forebay.runtime.clock import Clock
 from forebay.store.backing.browsing import browse
-from forebay.store.backing.expiring import Expiring
+from forebay.store.backing.held_messages import Pending
 from forebay.store.backing.indexpager import IndexPager, count_delivery, deliveries_of
-from forebay.store.backing.insides import check_insides, insides_of
-from forebay.store.backing.intake import Intake
 from forebay.store.backing.loader import Loader
-from forebay.store.backing.optional import QueueDamage
 from forebay.store.backing.paging import Paging
-from forebay.store.backing.pending import Pending
-from forebay.store.backing.protocol import Batch, Bodies, Browsed, Insides
+from forebay.store.backing.protocol import Batch, Bodies, Browsed, Insides, QueueDamage
+from forebay.store.backing.queue_reader import LOAD, Expiring, Warming
+from forebay.store.backing.queue_writer import Intake, Unsettled
 from forebay.store.backing.rates import Rates
 from forebay.store.backing.run import Arrival, Run, Span, joined, total
 from forebay.store.backing.stages import Stages
-from forebay.store.backing.unsettled import Unsettled
-from forebay.store.backing.warming import LOAD, Warming
+from forebay.store.errors import BrokenQueueError
 
 log = logging.getLogger(__name__)
 
@@ -362,3 +359,36 @@ class VariableQueue:
         self._paging.reduce()
         if self._checked:
             self.check()
+
+
+def insides_of(stages: Stages, rates: Rates, next_seq: int, ram_count: int, ram_octets: int) -> Insides:
+    """The figures of a queue of one level."""
+    return Insides(
+        0,
+        stages.q1.count,
+        stages.q2.count,
+        stages.delta.count,
+        stages.q3.count,
+        stages.q4.count,
+        next_seq,
+        None if rates.target == inf else int(rates.target),
+        ram_count,
+        ram_octets,
+        rates.ingress,
+        rates.egress,
+        rates.ack_ingress,
+        rates.ack_egress,
+    )
+
+
+def check_insides(stages: Stages, pending: Pending, warming: Warming) -> None:
+    """Raise `BrokenQueueError` when an invariant does not hold."""
+    stages.check()
+    sums = {
+        "ready messages in memory": 0 <= stages.ram_count <= len(stages),
+        "octets in memory": 0 <= stages.ram_octets + pending.ram_octets <= stages.octets + pending.octets,
+        "held messages": pending.count == total(list(pending)) and pending.octets >= 0,
+        "messages on disk": stages.delta.count == warming.count(stages.delta.seqs),
+    }
+    if wrong := [name for name, right in sums.items() if not right]:
+        raise BrokenQueueError(f"the number of {', '.join(wrong)} is wrong: {stages}")

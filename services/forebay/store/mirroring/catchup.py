@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from forebay.msgstore import QueueIndex
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.store.backing.loader import Loader, run_of
-from forebay.store.backing.queuefolder import in_thread
+from forebay.store.backing.queue_directory import in_thread
 from forebay.store.backing.run import Run, Span
 from forebay.store.backing.runqueue import RunQueue
 from forebay.store.mirroring import changes, steps

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from forebay.store.queueing import limits
 from forebay.store.queueing.expiry import at_once
-from forebay.store.queueing.intake import Intake
+from forebay.store.queueing.incoming_batch import Intake
 from forebay.store.queueing.limits import Standing
 from forebay.store.queueing.spec import QueueSpec
 

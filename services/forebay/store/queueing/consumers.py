@@ -11,6 +11,8 @@ from forebay.store.queueing.outstanding import Outstanding
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+from forebay.runtime.clock import Clock
+
 TURN = 200
 """Messages that a consumer gets at most before it is another's turn."""
 TURN_OCTETS = 256 * 1024
@@ -174,3 +176,29 @@ class Consumers:
             if consumer.active != (consumer in chosen):
                 consumer.active = not consumer.active
                 consumer.wake()
+
+
+HALF_LIFE = 5.0
+"""Seconds after which what was weighs half."""
+
+
+class Capacity:
+    """Told when consumers become able to take a message, or unable."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._since = clock.monotonic()
+        self._able = False
+        self._part = 0.0
+
+    def note(self, able: bool) -> None:
+        """Whether a message could be delivered from now on."""
+        if able != self._able:
+            self._part = self.part()
+            self._since = self._clock.monotonic()
+            self._able = able
+
+    def part(self) -> float:
+        """0 to 1."""
+        weight: float = 0.5 ** ((self._clock.monotonic() - self._since) / HALF_LIFE)
+        return self._part * weight + self._able * (1 - weight)

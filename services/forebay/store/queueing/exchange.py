@@ -9,13 +9,13 @@ from forebay.msgstore import Put
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing import deadletters
 from forebay.store.queueing.admission import Admission
-from forebay.store.queueing.intake import Intake
-from forebay.store.queueing.letterbox import Accepted, Forwarded
+from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded
+from forebay.store.queueing.group_committer import Rounds
+from forebay.store.queueing.incoming_batch import Intake
 from forebay.store.queueing.messages import Messages
+from forebay.store.queueing.pending_confirm import TOO_LARGE, UNROUTED, Ticket
 from forebay.store.queueing.queueprocess import QueueProcess
-from forebay.store.queueing.rounds import Rounds
 from forebay.store.queueing.routing import Routes
-from forebay.store.queueing.ticket import TOO_LARGE, UNROUTED, Ticket
 
 _ID = Struct(">8sQ")
 """Octets of this start, and a number of this start's."""

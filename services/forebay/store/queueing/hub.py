@@ -22,19 +22,18 @@ from forebay.runtime.errors import (
 )
 from forebay.runtime.responsesize import receive_limit
 from forebay.runtime.tasks import Supervisor
-from forebay.store.alarms import PressureAlarms
+from forebay.store.alarms import Alarms, PressureAlarms, Unwatched
 from forebay.store.mirroring.followers import Followers
 from forebay.store.queueing import memory
-from forebay.store.queueing.consuming import Consuming
+from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded
 from forebay.store.queueing.exchange import Exchange
 from forebay.store.queueing.figures import Figures
-from forebay.store.queueing.intake import Intake
-from forebay.store.queueing.letterbox import Accepted, Forwarded
+from forebay.store.queueing.group_committer import Rounds, Safety
+from forebay.store.queueing.hub_consumer import Consuming
+from forebay.store.queueing.hub_publisher import Publishing
+from forebay.store.queueing.incoming_batch import Intake
 from forebay.store.queueing.messages import Messages
-from forebay.store.queueing.pressure import Alarms, Unwatched
-from forebay.store.queueing.publishing import Publishing
 from forebay.store.queueing.queueprocess import QueueProcess, not_found
-from forebay.store.queueing.rounds import Rounds, Safety
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.storage import Storage, StoredQueue
 

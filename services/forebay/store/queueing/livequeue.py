@@ -14,19 +14,18 @@ from forebay.store.backing.protocol import BackingQueue, Batch
 from forebay.store.backing.run import Run, spans_of, total
 from forebay.store.queueing import admission, deadletters
 from forebay.store.queueing.admission import Admission
-from forebay.store.queueing.counting import Counters
+from forebay.store.queueing.dead_letter_publisher import Forward, Letterbox
 from forebay.store.queueing.dedup import Numbers
-from forebay.store.queueing.delivering import Delivering
-from forebay.store.queueing.intake import Intake
-from forebay.store.queueing.letterbox import Forward, Letterbox
+from forebay.store.queueing.delivery_dispatcher import Delivering
+from forebay.store.queueing.group_committer import Call, Rounds, Waiter
+from forebay.store.queueing.incoming_batch import Intake
+from forebay.store.queueing.length_limiter import Trimming
+from forebay.store.queueing.pending_confirm import CONFIRMED, DUPLICATE, REFUSED, Share, Ticket
+from forebay.store.queueing.queue_status import Counters
 from forebay.store.queueing.queuecore import QueueCore
 from forebay.store.queueing.responses import ENVELOPE_BYTES
-from forebay.store.queueing.rounds import Rounds
 from forebay.store.queueing.spec import QueueSpec
-from forebay.store.queueing.ticket import CONFIRMED, DUPLICATE, REFUSED, Share, Ticket
 from forebay.store.queueing.timer import Timer
-from forebay.store.queueing.trimming import Trimming
-from forebay.store.queueing.waiting import Call, Waiter
 
 log = structlog.stdlib.get_logger(__name__)
 

@@ -7,7 +7,7 @@ from enum import Enum
 from forebay.msgstore import Disk, QueueIndex
 from forebay.runtime.errors import FieldError
 from forebay.store.backing.protocol import BackingQueue
-from forebay.store.backing.queuefolder import erase, folder_of, in_thread, index_directories, max_priority_of
+from forebay.store.backing.queue_directory import erase, folder_of, in_thread, index_directories, max_priority_of
 from forebay.store.backing.registry import Site, open_queue
 from forebay.store.errors import StoredQueueConflictError
 from forebay.store.mirroring.followers import Followers

@@ -5,10 +5,10 @@ from collections.abc import Callable, Sequence
 from forebay.runtime.clock import Clock
 from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.run import Run, Span, total
-from forebay.store.queueing.counting import Counters
+from forebay.store.queueing.group_committer import Waiter
 from forebay.store.queueing.limits import Standing
+from forebay.store.queueing.queue_status import Counters
 from forebay.store.queueing.spec import QueueSpec
-from forebay.store.queueing.waiting import Waiter
 
 
 class QueueCore:

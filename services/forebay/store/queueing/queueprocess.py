@@ -13,24 +13,24 @@ from forebay.runtime.backoff import BackoffSettings
 from forebay.runtime.errors import NotFoundError, Resource, ServiceError, UnavailableError
 from forebay.runtime.responsesize import BATCH_BYTES
 from forebay.runtime.tasks import Supervisor
-from forebay.store.backing import queuefolder
+from forebay.store.backing import queue_directory as queuefolder
 from forebay.store.backing.arrivals import Arrivals
-from forebay.store.backing.optional import QueueDamage, damage_of
-from forebay.store.backing.queuefolder import in_thread
+from forebay.store.backing.protocol import QueueDamage, damage_of
+from forebay.store.backing.queue_directory import in_thread
 from forebay.store.backing.registry import Site
 from forebay.store.errors import UnknownDeliveryError
 from forebay.store.mirroring.followers import Followers
-from forebay.store.queueing import counting, prequeue
+from forebay.store.queueing import prequeue, queue_status
 from forebay.store.queueing.admission import Admission
 from forebay.store.queueing.consumers import Consumer
-from forebay.store.queueing.intake import Intake
-from forebay.store.queueing.letterbox import Forward
+from forebay.store.queueing.dead_letter_publisher import Forward
+from forebay.store.queueing.group_committer import Rounds
+from forebay.store.queueing.incoming_batch import Intake
 from forebay.store.queueing.livequeue import LiveQueue
+from forebay.store.queueing.pending_confirm import REFUSED, Ticket
 from forebay.store.queueing.responses import deliveries
-from forebay.store.queueing.rounds import Rounds
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.storage import StoredQueue
-from forebay.store.queueing.ticket import REFUSED, Ticket
 
 if TYPE_CHECKING:
     from forebay.store.backing.protocol import BackingQueue
@@ -54,7 +54,7 @@ class QueueProcess:
         self.spec = spec
         self.live: LiveQueue | None = None
         """None while it is not at work."""
-        self.counters = counting.Counters()
+        self.counters = queue_status.Counters()
         self.missing = 0
         """Messages whose bodies were missing at the start. The queue itself notices only when it reads them."""
         self.opened = asyncio.Event()
@@ -330,7 +330,7 @@ class QueueProcess:
         status.counters.lost = max(self.counters.lost + damage.messages, self.missing)
         status.counters.index_damage += damage.index_parts
         if live := self.live:
-            counting.show_contents(status, live.core.backing)
+            queue_status.show_contents(status, live.core.backing)
             status.delayed, status.dead_letters_pending = live.delivering.redelivery.delayed, live.core.losing
             status.dead_letter_problem = live.letterbox.problem
             status.unacked -= status.delayed + status.dead_letters_pending
@@ -343,8 +343,8 @@ class QueueProcess:
         """How it is, with all that goes on inside."""
         answer = pb.GetQueueResponse(status=self.status())
         if live := self.live:
-            answer.insides.extend(map(counting.show_insides, live.core.backing.insides()))
-            answer.consumers.extend(map(counting.show_consumer, live.delivering.consumers.all()))
+            answer.insides.extend(map(queue_status.show_insides, live.core.backing.insides()))
+            answer.consumers.extend(map(queue_status.show_consumer, live.delivering.consumers.all()))
         return answer
 
 

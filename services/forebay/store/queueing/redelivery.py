@@ -5,10 +5,10 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 
 from forebay.msgstore.segment import MOST_DELIVERIES
-from forebay.store.backing.optional import set_deliveries
+from forebay.store.backing.protocol import set_deliveries
 from forebay.store.backing.run import Run, Span
 from forebay.store.queueing import deadletters
-from forebay.store.queueing.letterbox import Letterbox
+from forebay.store.queueing.dead_letter_publisher import Letterbox
 from forebay.store.queueing.queuecore import QueueCore
 from forebay.store.queueing.spec import QueueSpec
 

@@ -25,10 +25,9 @@ from forebay.msgstore import (
 )
 from forebay.msgstore.indexfile import Kind
 from forebay.runtime.clock import Clock
-from forebay.store.backing import queuefolder
-from forebay.store.backing.optional import damage_of
-from forebay.store.backing.protocol import BackingQueue
-from forebay.store.backing.queuefolder import DATA, in_thread
+from forebay.store.backing import queue_directory as queuefolder
+from forebay.store.backing.protocol import BackingQueue, damage_of
+from forebay.store.backing.queue_directory import DATA, in_thread
 from forebay.store.backing.registry import Site, open_queue
 
 log = structlog.stdlib.get_logger(__name__)

@@ -16,9 +16,9 @@ from forebay.msgstore import DiskFullError, EntryBatch, Put, QueueIndex, Taken
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import finished
-from forebay.store.backing import queuefolder
+from forebay.store.backing import queue_directory as queuefolder
 from forebay.store.backing.loader import run_of
-from forebay.store.backing.queuefolder import in_thread
+from forebay.store.backing.queue_directory import in_thread
 from forebay.store.mirroring.catchup import index_of, message_id
 from forebay.store.mirroring.changes import NOWHERE, marks_digest
 from forebay.store.mirroring.ranges import chunks, held_by

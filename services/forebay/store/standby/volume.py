@@ -18,7 +18,7 @@ from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.changes import Identity
 from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import finished
-from forebay.store.backing.queuefolder import DATA, FOLDER, in_thread
+from forebay.store.backing.queue_directory import DATA, FOLDER, in_thread
 from forebay.store.standby import statefile
 from forebay.store.standby.replica import Replica
 

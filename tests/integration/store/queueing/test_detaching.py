@@ -7,7 +7,7 @@ import pytest
 
 from forebay.msgstore import RealDisk
 from forebay.runtime.errors import FailedPreconditionError, NotFoundError
-from forebay.store.backing.queuefolder import DATA, stored_queues
+from forebay.store.backing.queue_directory import DATA, stored_queues
 from support.common.powerloss import PowerLossDisk
 from support.store.hub import CONFIRMED, UNROUTED, Queues, Source, Tap, message, queue
 

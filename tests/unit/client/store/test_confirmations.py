@@ -3,7 +3,7 @@ import asyncio
 import pytest
 
 from forebay.client import ClosedError, NotKeptError
-from forebay.client.store.confirmations import Confirmations
+from forebay.client.store.publisher import Confirmations
 from forebay.pb.store.v1 import store_pb2 as pb
 
 

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.client.store.settlements import Settlements, runs
+from forebay.client.store.delivery import Settlements, runs
 from forebay.pb.store.v1 import store_pb2 as pb
 
 

@@ -2,7 +2,7 @@
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing.admission import admit
-from forebay.store.queueing.intake import Intake
+from forebay.store.queueing.incoming_batch import Intake
 from forebay.store.queueing.limits import Standing
 from forebay.store.queueing.messages import Messages
 from forebay.store.queueing.spec import QueueSpec

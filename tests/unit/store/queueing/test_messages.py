@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.queueing.intake import Intake
+from forebay.store.queueing.incoming_batch import Intake
 from forebay.store.queueing.messages import Messages, read_batch
 
 plain = st.builds(

@@ -5,7 +5,7 @@ from math import inf
 import pytest
 
 from forebay.store.queueing import memory
-from forebay.store.queueing.capacity import Capacity
+from forebay.store.queueing.consumers import Capacity
 from forebay.store.queueing.prequeue import Role, decide
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.timer import LONGEST, Timer

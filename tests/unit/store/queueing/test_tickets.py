@@ -5,8 +5,7 @@ import itertools
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.store.queueing.confirmwindow import ConfirmWindow
-from forebay.store.queueing.ticket import CONFIRMED, DUPLICATE, REFUSED, UNROUTED, Share, Ticket
+from forebay.store.queueing.pending_confirm import CONFIRMED, DUPLICATE, REFUSED, UNROUTED, ConfirmWindow, Share, Ticket
 
 
 def ticket(first, count, done=None):

@@ -6,7 +6,7 @@ import pytest
 
 from forebay.msgstore import Taken
 from forebay.store.backing.protocol import Batch
-from forebay.store.queueing.rounds import Rounds, Safety
+from forebay.store.queueing.group_committer import Rounds, Safety
 from support.common.fakeclock import FakeClock
 
 

@@ -4,7 +4,7 @@ import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing.exchange import widths
-from forebay.store.queueing.intake import Intake
+from forebay.store.queueing.incoming_batch import Intake
 from forebay.store.queueing.messages import Messages
 
 

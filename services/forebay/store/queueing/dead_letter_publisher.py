@@ -13,8 +13,8 @@ from forebay.store.backing.run import Run, Span, spans_of, total
 from forebay.store.backing.runqueue import fitting
 from forebay.store.queueing import deadletters
 from forebay.store.queueing.deadletters import Reason
+from forebay.store.queueing.group_committer import Waiter
 from forebay.store.queueing.queuecore import QueueCore
-from forebay.store.queueing.waiting import Waiter
 
 log = structlog.stdlib.get_logger(__name__)
 

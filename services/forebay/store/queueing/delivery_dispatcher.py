@@ -11,9 +11,8 @@ from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.responsesize import exceeds_receive_limit
 from forebay.store.backing.run import Run, spans_of, total
 from forebay.store.queueing import deadletters
-from forebay.store.queueing.capacity import Capacity
-from forebay.store.queueing.consumers import TURN_OCTETS, Consumer, Consumers
-from forebay.store.queueing.letterbox import Letterbox
+from forebay.store.queueing.consumers import TURN_OCTETS, Capacity, Consumer, Consumers
+from forebay.store.queueing.dead_letter_publisher import Letterbox
 from forebay.store.queueing.queuecore import QueueCore
 from forebay.store.queueing.redelivery import Redelivery
 from forebay.store.queueing.responses import ENVELOPE_BYTES

@@ -15,6 +15,7 @@ import structlog
 
 from forebay.msgstore import DiskFullError, MessageStore, Put, StoreFailedError
 from forebay.runtime.clock import Clock
+from forebay.runtime.errors import UnavailableError
 from forebay.store.backing.protocol import Batch
 
 log = structlog.stdlib.get_logger(__name__)
@@ -94,6 +95,34 @@ class _Written(NamedTuple):
     member: Member
     error: Exception | None
     seconds: float
+
+
+class Waiter(Protocol):
+    """Is told once, one way or the other."""
+
+    def kept(self) -> None:
+        """What it waits for is safe."""
+        ...
+
+    def failed(self, reason: str) -> None:
+        """The queue crashed, or was removed: what it waits for may be lost."""
+        ...
+
+
+class Call(NamedTuple):
+    """A call that returns when it is told."""
+
+    future: "asyncio.Future[None]"
+
+    def kept(self) -> None:
+        """See `Waiter`."""
+        if not self.future.done():
+            self.future.set_result(None)
+
+    def failed(self, reason: str) -> None:
+        """See `Waiter`."""
+        if not self.future.done():
+            self.future.set_exception(UnavailableError(reason, reason="QUEUE_CRASHED", retry_after=1.0))
 
 
 class Rounds:

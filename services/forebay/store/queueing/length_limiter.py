@@ -2,7 +2,7 @@
 
 from forebay.store.backing.run import total
 from forebay.store.queueing import deadletters, limits
-from forebay.store.queueing.letterbox import Letterbox
+from forebay.store.queueing.dead_letter_publisher import Letterbox
 from forebay.store.queueing.queuecore import QueueCore
 
 TRIMS = 500

@@ -4,10 +4,18 @@ from collections.abc import Callable
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError
-from forebay.store.queueing.confirmwindow import ConfirmWindow
-from forebay.store.queueing.intake import Intake
+from forebay.store.queueing.incoming_batch import Intake
 from forebay.store.queueing.messages import Messages
-from forebay.store.queueing.ticket import CONFIRMED, DUPLICATE, REFUSED, TOO_LARGE, UNROUTED, Outcomes, Ticket
+from forebay.store.queueing.pending_confirm import (
+    CONFIRMED,
+    DUPLICATE,
+    REFUSED,
+    TOO_LARGE,
+    UNROUTED,
+    ConfirmWindow,
+    Outcomes,
+    Ticket,
+)
 
 HIGHEST = (1 << 64) - 1
 """Number of a message."""

@@ -1,0 +1,93 @@
+"""How messages come into a queue: they get their numbers, and wait for the disk."""
+
+from collections import deque
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from forebay.msgstore import QueueIndex, Taken
+from forebay.store.backing.arrivals import Arrivals
+from forebay.store.backing.indexpager import entries_of
+from forebay.store.backing.protocol import Batch, Bodies
+from forebay.store.backing.rates import PUBLISHES, Rates
+from forebay.store.backing.run import Arrival, Run, Span
+
+
+class Release(NamedTuple):
+    """References that are given back once the acknowledgement is durable."""
+
+    store: Bodies
+    ids: list[bytes]
+
+
+class Unsettled:
+    """Arrivals and releases in their order, counted from the start."""
+
+    def __init__(self) -> None:
+        self.arrivals: deque[Run] = deque()
+        self.releases: deque[Release] = deque()
+        self.arrived = 0
+        """Runs that came in so far."""
+        self.released = 0
+        """Releases so far."""
+        self.octets = 0
+        """Octets of the arrivals that wait."""
+
+    def __bool__(self) -> bool:
+        return bool(self.arrivals or self.releases)
+
+    def arrive(self, run: Run) -> None:
+        """Messages came in."""
+        self.arrivals.append(run)
+        self.arrived += 1
+        self.octets += run.octets
+
+    def release(self, store: Bodies, ids: list[bytes]) -> None:
+        """References are no longer needed."""
+        self.releases.append(Release(store, ids))
+        self.released += 1
+
+    def take_arrivals(self, arrived: int) -> list[Run]:
+        """Take out what had arrived by then."""
+        count = max(0, arrived - (self.arrived - len(self.arrivals)))
+        taken = [self.arrivals.popleft() for _ in range(count)]
+        self.octets -= sum(run.octets for run in taken)
+        return taken
+
+    def take_releases(self, released: int) -> list[Release]:
+        """Take out what had been released by then."""
+        count = max(0, released - (self.released - len(self.releases)))
+        return [self.releases.popleft() for _ in range(count)]
+
+
+class Intake:
+    """Numbers what comes in. Persistent messages are in the index from then on."""
+
+    def __init__(self, index: QueueIndex, unsettled: Unsettled, rates: Rates) -> None:
+        self._index = index
+        self._unsettled = unsettled
+        self._rates = rates
+        self.next_seq = index.next_seq
+        """Number of the next message."""
+
+    def publish(self, arrivals: Sequence[Arrival]) -> list[Span]:
+        """See `BackingQueue`."""
+        first = self.next_seq
+        for run in Arrivals.of(arrivals).runs(first) if arrivals else ():
+            self._publish(run)
+        if self._rates.arrived >= PUBLISHES:
+            self._rates.update()
+        return [Span(0, first, len(arrivals))] if arrivals else []
+
+    def take(self) -> Batch | None:
+        """See `BackingQueue`."""
+        taken = self._index.take()
+        if taken is None and not self._unsettled:
+            return None
+        return Batch((taken or Taken(0),), (self._unsettled.arrived,), (self._unsettled.released,))
+
+    def _publish(self, run: Run) -> None:
+        if run.persistent:
+            self._index.publish_batch(entries_of(run))
+        self.next_seq += len(run)
+        self._rates.arrived += len(run)
+        self._unsettled.arrive(run)
