@@ -13,12 +13,12 @@ log = structlog.stdlib.get_logger(__name__)
 
 Kind = Literal["MEMORY", "DISK"]
 
-CALM = 0.1
+HYSTERESIS = 0.1
 """Part of a limit by which a figure must be better than the limit before its alarm ends, so that none flickers."""
 
 
 @dataclass(frozen=True)
-class _Raised:
+class _ActiveAlarm:
     """One alarm from its start on."""
 
     kind: Kind
@@ -36,8 +36,8 @@ class PressureAlarms:
         self._clock = clock
         self._memory = self._memory_limit = 0
         self._disk_free = self._disk_limit = 0
-        self._seen = False
-        self._raised: dict[Kind, _Raised] = {}
+        self._sampled = False
+        self._raised: dict[Kind, _ActiveAlarm] = {}
 
     @property
     def blocked(self) -> str:
@@ -46,31 +46,31 @@ class PressureAlarms:
 
     def raised(self) -> Sequence[pb.Alarm]:
         """The alarms of this moment."""
-        return [self._shown(alarm) for alarm in self._raised.values()]
+        return [self._to_proto(alarm) for alarm in self._raised.values()]
 
-    def _shown(self, alarm: _Raised) -> pb.Alarm:
-        shown = pb.Alarm(kind=alarm.kind, message=alarm.message)
-        shown.since.FromMilliseconds(int(alarm.wall * 1000))
-        shown.age.FromMilliseconds(int((self._clock.monotonic() - alarm.monotonic) * 1000))
-        return shown
+    def _to_proto(self, alarm: _ActiveAlarm) -> pb.Alarm:
+        proto = pb.Alarm(kind=alarm.kind, message=alarm.message)
+        proto.since.FromMilliseconds(int(alarm.wall * 1000))
+        proto.age.FromMilliseconds(int((self._clock.monotonic() - alarm.monotonic) * 1000))
+        return proto
 
     def set_limits(self, memory: int, disk_free: int) -> None:
         """Octets of messages in memory above which, and octets left on disk below which there is an alarm."""
         self._memory_limit, self._disk_limit = memory, disk_free
-        if self._seen:
-            self._judge()
+        if self._sampled:
+            self._evaluate()
 
     def check(self, memory: int, disk_free: int) -> None:
         """How much messages take of the memory now, and how much the disk has left."""
-        self._memory, self._disk_free, self._seen = memory, disk_free, True
-        self._judge()
+        self._memory, self._disk_free, self._sampled = memory, disk_free, True
+        self._evaluate()
 
-    def _judge(self) -> None:
+    def _evaluate(self) -> None:
         before = self.blocked
-        calm = CALM if "MEMORY" in self._raised else 0.0
-        self._set("MEMORY", self._memory > self._memory_limit * (1 - calm), self._memory_message)
-        calm = CALM if "DISK" in self._raised else 0.0
-        self._set("DISK", self._disk_free < self._disk_limit * (1 + calm), self._disk_message)
+        margin = HYSTERESIS if "MEMORY" in self._raised else 0.0
+        self._set("MEMORY", self._memory > self._memory_limit * (1 - margin), self._memory_message)
+        margin = HYSTERESIS if "DISK" in self._raised else 0.0
+        self._set("DISK", self._disk_free < self._disk_limit * (1 + margin), self._disk_message)
         if self.blocked != before:
             self.on_change()
 
@@ -78,7 +78,7 @@ class PressureAlarms:
         known = self._raised.get(kind)
         if on and known is None:
             clock = self._clock
-            self._raised[kind] = alarm = _Raised(kind, message(), clock.wall(), clock.monotonic())
+            self._raised[kind] = alarm = _ActiveAlarm(kind, message(), clock.wall(), clock.monotonic())
             log.warning("alarm: publishers wait", kind=kind, problem=alarm.message)
         elif known and not on:
             del self._raised[kind]
@@ -121,7 +121,7 @@ class Alarms(Protocol):
         ...
 
 
-class Unwatched:
+class NullAlarms:
     """`Alarms` that never are raised."""
 
     def __init__(self) -> None:

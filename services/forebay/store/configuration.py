@@ -69,7 +69,7 @@ def queue_spec(queue: StoreQueue) -> QueueSpec:
         ttl_ms=None if wanted.ttl is None else _milliseconds(wanted.ttl),
         expires_ms=None if wanted.expires is None else _milliseconds(wanted.expires),
         max_length=wanted.max_length,
-        max_octets=wanted.max_length_bytes,
+        max_bytes=wanted.max_length_bytes,
         overflow=_OVERFLOWS[wanted.overflow],
         count_unacked=wanted.count_unacknowledged,
         max_priority=wanted.max_priority,

@@ -16,11 +16,11 @@ class ConsumeStream:
 
     def __init__(self, session: ConsumerSession) -> None:
         self._session = session
-        self._news = asyncio.Event()
+        self._wakeup = asyncio.Event()
         """Something to write, or the end of the reading."""
         self._ended = False
         self._reading: asyncio.Task[None] | None = None
-        session.wake = self._news.set
+        session.wake = self._wakeup.set
 
     def end(self) -> None:
         """Deliver no more; the stream ends once what was settled is durable."""
@@ -39,13 +39,13 @@ class ConsumeStream:
         reading.add_done_callback(self._leave)
         try:
             while not (reading.done() and self._session.idle):
-                self._news.clear()
+                self._wakeup.clear()
                 if response := self._session.take():
                     yield response
                 elif self._session.failure:
                     raise self._session.failure
                 else:
-                    await self._news.wait()
+                    await self._wakeup.wait()
             if self._ended:
                 raise UnavailableError("the store stops: consume again", retry_after=RETRY_SECONDS)
             await reading
@@ -56,7 +56,7 @@ class ConsumeStream:
     def _leave(self, _: "asyncio.Task[None]") -> None:
         """Nothing more comes from the client: what it holds goes back, and what it has settled is seen to the end."""
         self._session.leave()
-        self._news.set()
+        self._wakeup.set()
 
     async def _read(self, requests: AsyncIterator[pb.ConsumeRequest]) -> None:
         session = self._session

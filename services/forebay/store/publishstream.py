@@ -13,9 +13,9 @@ from forebay.store.sessions import PublisherSession
 
 RETRY_SECONDS = 0.1
 """Short, because a mirror takes over at once when a primary stops."""
-MOST_UNCONFIRMED = 65_536
+MAX_UNCONFIRMED = 65_536
 """Messages whose outcome has not gone out, beyond which no more are read."""
-MOST_OCTETS = 64 * 1024 * 1024
+MAX_UNCONFIRMED_BYTES = 64 * 1024 * 1024
 """Octets of messages without an outcome, beyond which no more are read; a batch that crosses it is taken whole."""
 
 
@@ -27,12 +27,12 @@ class PublishStream:
         self._session = session
         session.wake = self._wake
         self._blocked = blocked
-        self._told = ""
+        self._reported_blocked = ""
         """What the client was told last of why it is blocked."""
-        self._news = asyncio.Event()
+        self._wakeup = asyncio.Event()
         """Something to write, or the end of the reading."""
-        self._room = asyncio.Event()
-        self._handed = 0
+        self._has_capacity = asyncio.Event()
+        self._submitted = 0
         """Messages that the session was given."""
         self._written = 0
         """Messages whose outcome has gone out."""
@@ -51,8 +51,8 @@ class PublishStream:
         self._wake()
 
     def _wake(self) -> None:
-        self._news.set()
-        self._room.set()
+        self._wakeup.set()
+        self._has_capacity.set()
 
     async def run(self, requests: AsyncIterator[PublishBatch]) -> AsyncGenerator[pb.PublishResponse, None]:
         """Responses to requests, of which the first has opened the session.
@@ -63,17 +63,17 @@ class PublishStream:
         self._reading = reading = asyncio.ensure_future(self._read(requests))
         reading.add_done_callback(lambda _: self._wake())
         try:
-            yield self._due()
-            while not reading.done() or self._written < self._handed:
-                self._news.clear()
-                response = self._due()
+            yield self._next_response()
+            while not reading.done() or self._written < self._submitted:
+                self._wakeup.clear()
+                response = self._next_response()
                 if response.confirms or response.HasField("blocked"):
                     for part in split(response):
                         yield part
                     self._written += sum(confirm.count for confirm in response.confirms)
-                    self._room.set()
+                    self._has_capacity.set()
                 else:
-                    await self._news.wait()
+                    await self._wakeup.wait()
             if self._ended:
                 raise UnavailableError("the store stops: publish again what has no outcome", retry_after=RETRY_SECONDS)
             await reading
@@ -81,21 +81,25 @@ class PublishStream:
             reading.cancel()
             self._session.close()
 
-    def _due(self) -> pb.PublishResponse:
+    def _next_response(self) -> pb.PublishResponse:
         """What there is to tell."""
         response = pb.PublishResponse(confirms=self._session.take())
-        if self._blocked != self._told:
-            self._told = response.blocked = self._blocked
+        if self._blocked != self._reported_blocked:
+            self._reported_blocked = response.blocked = self._blocked
         return response
 
     async def _read(self, requests: AsyncIterator[PublishBatch]) -> None:
         async for request in requests:
-            await self._until_room()
+            await self._wait_for_capacity()
             if request.messages:
                 self._session.publish(request.first, request.messages)
-                self._handed += len(request.messages)
+                self._submitted += len(request.messages)
 
-    async def _until_room(self) -> None:
-        while self._blocked or self._handed - self._written >= MOST_UNCONFIRMED or self._session.octets >= MOST_OCTETS:
-            self._room.clear()
-            await self._room.wait()
+    async def _wait_for_capacity(self) -> None:
+        while (
+            self._blocked
+            or self._submitted - self._written >= MAX_UNCONFIRMED
+            or self._session.unconfirmed_bytes >= MAX_UNCONFIRMED_BYTES
+        ):
+            self._has_capacity.clear()
+            await self._has_capacity.wait()

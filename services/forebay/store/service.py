@@ -38,7 +38,7 @@ from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.storage import INDEXES
 from forebay.store.servicemetrics import service_metrics
 from forebay.store.servicer import SERVICE, StoreServicer, add_to_server
-from forebay.store.sessions import Opening, QueueHub
+from forebay.store.sessions import HubOpener, QueueHub
 from forebay.store.standby import statefile
 from forebay.store.standby.cluster import Cluster
 from forebay.store.standby.pod import Pod
@@ -62,13 +62,13 @@ class StoreService(BaseService[Store, Selection]):
         self,
         identity: NamespacedName,
         directory: Path,
-        opening: Opening,
+        open_hub: HubOpener,
         clock: Clock | None = None,
         cluster: Cluster | None = None,
     ) -> None:
-        """`identity` is the namespace and name of the Store; `opening` opens its queues. cluster: where it has pods."""
+        """`identity` is the namespace and name of the Store; `open_hub` opens its queues. cluster: where it has pods."""
         super().__init__(identity, directory, clock)
-        self._opening = opening
+        self._open_hub = open_hub
         self._servicer = StoreServicer()
         self._pod = Pod(cluster, Volume(directory, self.resource, self._clock), self._clock) if cluster else None
         self._election: asyncio.Task[None] | None = None
@@ -102,7 +102,7 @@ class StoreService(BaseService[Store, Selection]):
         return select(document, self._identity)
 
     async def _configure(self, resource: Store, selection: Selection) -> Sequence[ResourceResult]:
-        violations = await self._set(resource, desired_queues(selection.document, resource, selection.queues))
+        violations = await self._apply_queues(resource, desired_queues(selection.document, resource, selection.queues))
         return with_violations(selection.results, KIND, self._identity[0], violations)
 
     async def plan(self, document: ConfigDocument) -> Plan:
@@ -114,7 +114,7 @@ class StoreService(BaseService[Store, Selection]):
         conflicts, changes = await self._lifecycle.preview(desired_queues(document, store, selection.queues))
         return Plan(with_violations(selection.results, KIND, self._identity[0], conflicts), changes)
 
-    async def _set(self, store: Store, desired: Desired) -> dict[str, FieldViolation]:
+    async def _apply_queues(self, store: Store, desired: Desired) -> dict[str, FieldViolation]:
         """Apply a configuration to the queues, unless this pod is a mirror. Returns the violations by name."""
         self._applied = self._backend.store = store
         self._desired = desired
@@ -135,7 +135,7 @@ class StoreService(BaseService[Store, Selection]):
     async def _open(self, spec: StoreSpec, queues: Sequence[QueueSpec]) -> QueueHub:
         followers = self._backend.followers
         storage = self._pod.volume.replica.storage if self._pod and followers else None
-        hub = await self._opening(self.directory, spec, queues, self._tasks, self._clock, followers, storage)
+        hub = await self._open_hub(self.directory, spec, queues, self._tasks, self._clock, followers, storage)
         hub.on_blocked = self._servicer.block
         self._servicer.block(hub.blocked)
         self._servicer.hub = self._hub = hub
@@ -198,8 +198,8 @@ class StoreService(BaseService[Store, Selection]):
 
     def collect(self) -> Iterable[Metric]:
         """All figures of this moment."""
-        shown = service_metrics(self._hub.figures(), self._hub.list()) if self._hub else ()
-        return chain(shown, self._lifecycle.report.collect(), self._pod.collect() if self._pod else ())
+        metrics = service_metrics(self._hub.snapshot(), self._hub.list()) if self._hub else ()
+        return chain(metrics, self._lifecycle.report.collect(), self._pod.collect() if self._pod else ())
 
     def degradations(self) -> Sequence[Degradation]:
         """What the service does without."""
@@ -221,10 +221,10 @@ async def _replicate(primary: Primary) -> None:
         error: BaseException = group
         while isinstance(error, BaseExceptionGroup):
             error = error.exceptions[0]
-        end_at_once(str(error))
+        exit_immediately(str(error))
 
 
-def end_at_once(problem: str) -> NoReturn:
+def exit_immediately(problem: str) -> NoReturn:
     """End the process of a pod that is primary no more, without a drain.
 
     What its clients wait for it may not confirm: the sooner their connections end, the sooner they find the next
@@ -240,15 +240,15 @@ _RESTORE = "check the disk, and restore a backup or publish them again"
 
 def degradations(hub: QueueHub) -> list[Degradation]:
     """What a configured store does without now."""
-    figures = hub.figures()
-    found = [Degradation(f"{alarm.kind.capitalize()}Alarm", alarm.message) for alarm in figures.alarms]
+    snapshot = hub.snapshot()
+    found = [Degradation(f"{alarm.kind.capitalize()}Alarm", alarm.message) for alarm in snapshot.alarms]
     for queue in hub.list():
         found += _problems(queue)
-    if damaged := figures.persistent.damaged:
+    if damaged := snapshot.persistent.damaged:
         found.append(Degradation("Damage", f"{damaged} records on disk were damaged and set aside: see the log"))
-    elif missing := figures.persistent.missing:
+    elif missing := snapshot.persistent.missing:
         found.append(Degradation("Damage", f"{missing} message bodies are missing on disk: {_RESTORE}"))
-    if UNCOUNTED in figures.persistent.holds:
+    if UNCOUNTED in snapshot.persistent.holds:
         problem = "a queue was unreadable at the start, so no disk space is reclaimed: repair or purge it, then restart"
         found.append(Degradation("DeletionHeld", problem))
     return found

@@ -49,9 +49,9 @@ _STATES = {
 }
 
 
-def service_metrics(figures: Figures, queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
+def service_metrics(snapshot: Figures, queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
     """Everything, all of one moment."""
-    return chain(_queues(queues), _alarms(figures), _storage(figures))
+    return chain(_queues(queues), _alarms(snapshot), _storage(snapshot))
 
 
 def _queues(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
@@ -85,21 +85,21 @@ def _head_times(queues: Sequence[pb.QueueStatus]) -> Metric:
     return heads
 
 
-def _alarms(figures: Figures) -> Iterable[Metric]:
-    raised = {alarm.kind for alarm in figures.alarms}
+def _alarms(snapshot: Figures) -> Iterable[Metric]:
+    raised = {alarm.kind for alarm in snapshot.alarms}
     alarms = GaugeMetricFamily(f"{PREFIX}_alarm", "1 while publishers wait for this.", labels=["kind"])
     for kind in KINDS:
         alarms.add_metric([kind.lower()], float(kind in raised))
     yield alarms
-    yield _gauge("messages_unconfirmed", "Messages whose outcome is not known yet.", figures.unconfirmed)
-    yield _gauge("memory_bytes", "Octets of messages in memory.", figures.memory)
-    yield _gauge("memory_limit_bytes", "Octets of them above which publishers wait.", figures.memory_limit)
-    yield _gauge("disk_free_bytes", "Octets that the disk has room for.", figures.disk_free)
-    yield _gauge("disk_limit_bytes", "Octets of it below which publishers wait.", figures.disk_limit)
+    yield _gauge("messages_unconfirmed", "Messages whose outcome is not known yet.", snapshot.unconfirmed)
+    yield _gauge("memory_bytes", "Octets of messages in memory.", snapshot.memory)
+    yield _gauge("memory_limit_bytes", "Octets of them above which publishers wait.", snapshot.memory_limit)
+    yield _gauge("disk_free_bytes", "Octets that the disk has room for.", snapshot.disk_free)
+    yield _gauge("disk_limit_bytes", "Octets of it below which publishers wait.", snapshot.disk_limit)
 
 
-def _storage(figures: Figures) -> Iterable[Metric]:
-    stats = figures.persistent
+def _storage(snapshot: Figures) -> Iterable[Metric]:
+    stats = snapshot.persistent
     yield _gauge("kept_messages", "Messages in files of their own.", stats.messages)
     yield _gauge("live_bytes", "Octets of them.", stats.live_bytes)
     yield _gauge("garbage_bytes", "Octets of messages that nobody needs any more.", stats.garbage_bytes)
@@ -108,9 +108,9 @@ def _storage(figures: Figures) -> Iterable[Metric]:
     yield _counter("cold_reads", "Messages read that the page cache did not hold.", stats.cold_reads)
     yield _counter("writes", "Messages written to files.", stats.writes)
     yield _counter("written_bytes", "Octets of them.", stats.written_bytes)
-    yield _counter("index_writes", "Writes of queue indexes.", figures.index_writes)
-    yield _counter("io_sync_ops", "Syncs of message files and indexes.", stats.syncs + figures.index_syncs)
-    seconds = stats.sync_seconds + figures.index_sync_seconds
+    yield _counter("index_writes", "Writes of queue indexes.", snapshot.index_writes)
+    yield _counter("io_sync_ops", "Syncs of message files and indexes.", stats.syncs + snapshot.index_syncs)
+    seconds = stats.sync_seconds + snapshot.index_sync_seconds
     yield _counter("io_sync_time_seconds", "Seconds spent in them.", seconds)
     yield _counter("gc_bytes", "Octets copied to give back those of messages that nobody needs.", stats.gc_bytes)
     yield _counter("damaged", "Records that were set aside.", stats.damaged)

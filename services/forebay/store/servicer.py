@@ -26,12 +26,12 @@ Context = grpc.aio.ServicerContext[Any, Any]
 
 SERVICE = pb.DESCRIPTOR.services_by_name["StoreService"].full_name
 RETRY_SECONDS = 5.0
-MOST = 1000
+MAX_COUNT = 1000
 """Messages of a response to Get or Browse."""
-BROWSED = 100
-LONGEST_NAME = 255
+DEFAULT_BROWSE_COUNT = 100
+MAX_NAME_LENGTH = 255
 """Characters of the name of a publisher or a consumer."""
-MOST_PREFETCH = 65_535
+MAX_PREFETCH = 65_535
 
 
 class StoreServicer(GeneratedServicer):
@@ -68,13 +68,13 @@ class StoreServicer(GeneratedServicer):
         self, requests: AsyncIterator[PublishBatch], context: Context
     ) -> AsyncIterator[pb.PublishResponse]:
         """Take messages in; see the proto. Requests are read as batches."""
-        hub = self._open()
-        if (opening := await opening_of(requests, self._ending, stopping)) is None:
+        hub = self._require_hub()
+        if (first_request := await opening_of(requests, self._ending, shutdown_error)) is None:
             return
-        check_name("publisher", opening.publisher)
-        stream = PublishStream(hub.publisher(opening.publisher), self._blocked)
-        with _counted(self._publishing, stream):
-            async with aclosing(stream.run(_chained(opening, requests))) as responses:
+        check_name("publisher", first_request.publisher)
+        stream = PublishStream(hub.publisher(first_request.publisher), self._blocked)
+        with _registered(self._publishing, stream):
+            async with aclosing(stream.run(_chained(first_request, requests))) as responses:
                 async for response in responses:
                     yield response
 
@@ -82,42 +82,44 @@ class StoreServicer(GeneratedServicer):
         self, requests: AsyncIterator[pb.ConsumeRequest], context: Context
     ) -> AsyncIterator[bytes]:
         """Hand messages out; see the proto. Responses are serialised."""
-        hub = self._open()
-        if (opening := await opening_of(requests, self._ending, stopping)) is None:
+        hub = self._require_hub()
+        if (first_request := await opening_of(requests, self._ending, shutdown_error)) is None:
             return
-        check_start(opening)
-        stream = ConsumeStream(hub.attach(opening.start, peer_of(context)))
-        with _counted(self._consuming, stream):
+        check_start(first_request)
+        stream = ConsumeStream(hub.attach(first_request.start, peer_name(context)))
+        with _registered(self._consuming, stream):
             async with aclosing(stream.run(requests)) as responses:
                 async for response in responses:
                     yield response
 
     async def Get(self, request: pb.GetRequest, context: Context) -> pb.GetResponse:
         """Take messages at once."""
-        return await self._open().get(request.queue, bounded("count", request.count, 1), request.max_response_bytes)
+        return await self._require_hub().get(
+            request.queue, checked_count("count", request.count, 1), request.max_response_bytes
+        )
 
     async def Browse(self, request: pb.BrowseRequest, context: Context) -> pb.BrowseResponse:
         """Show messages."""
-        count = bounded("count", request.count, BROWSED)
-        return await self._open().browse(request.queue, request.position, count)
+        count = checked_count("count", request.count, DEFAULT_BROWSE_COUNT)
+        return await self._require_hub().browse(request.queue, request.position, count)
 
     async def Purge(self, request: pb.PurgeRequest, context: Context) -> pb.PurgeResponse:
         """Empty a queue."""
-        return pb.PurgeResponse(removed=await self._open().purge(request.queue))
+        return pb.PurgeResponse(removed=await self._require_hub().purge(request.queue))
 
     async def ListQueues(self, request: pb.ListQueuesRequest, context: Context) -> pb.ListQueuesResponse:
         """Show all queues."""
-        return pb.ListQueuesResponse(queues=self._open().list())
+        return pb.ListQueuesResponse(queues=self._require_hub().list())
 
     async def GetQueue(self, request: pb.GetQueueRequest, context: Context) -> pb.GetQueueResponse:
         """Show one queue."""
-        return self._open().describe(request.queue)
+        return self._require_hub().describe(request.queue)
 
     async def GetStore(self, request: pb.GetStoreRequest, context: Context) -> pb.GetStoreResponse:
         """Tell how the store is."""
-        return store_status(self._open().figures(), self.members())
+        return store_status(self._require_hub().snapshot(), self.members())
 
-    def _open(self) -> QueueHub:
+    def _require_hub(self) -> QueueHub:
         if self.hub is None and self.standby:
             raise self.standby()
         if self.hub is None:
@@ -138,58 +140,60 @@ def add_to_server(servicer: StoreServicer, server: grpc.aio.Server) -> None:
     server.add_registered_method_handlers(SERVICE, handlers)
 
 
-def store_status(figures: Figures, members: Sequence[str] = ()) -> pb.GetStoreResponse:
+def store_status(snapshot: Figures, members: Sequence[str] = ()) -> pb.GetStoreResponse:
     """How the store is."""
-    stats = figures.persistent, figures.transient
+    stats = snapshot.persistent, snapshot.transient
     return pb.GetStoreResponse(
-        alarms=figures.alarms,
+        alarms=snapshot.alarms,
         messages=sum(each.messages for each in stats),
         live_bytes=sum(each.live_bytes for each in stats),
         garbage_bytes=sum(each.garbage_bytes for each in stats),
-        disk_free=figures.disk_free,
-        memory_bytes=figures.memory,
+        disk_free=snapshot.disk_free,
+        memory_bytes=snapshot.memory,
         members=members,
     )
 
 
-def bounded(field: str, value: int, default: int) -> int:
+def checked_count(field: str, value: int, default: int) -> int:
     """A number of messages within its bounds; 0 is the default. Raises `InvalidArgumentError`."""
-    if value > MOST:
-        raise invalid(field, f"{value} is above {MOST}: ask several times")
+    if value > MAX_COUNT:
+        raise invalid_field(field, f"{value} is above {MAX_COUNT}: ask several times")
     return value or default
 
 
 def check_name(field: str, name: str) -> None:
     """See that a name is not too long. Raises `InvalidArgumentError`."""
-    if len(name) > LONGEST_NAME:
-        raise invalid(field, f"has {len(name)} characters: at most {LONGEST_NAME}")
+    if len(name) > MAX_NAME_LENGTH:
+        raise invalid_field(field, f"has {len(name)} characters: at most {MAX_NAME_LENGTH}")
 
 
-def check_start(opening: pb.ConsumeRequest) -> None:
+def check_start(first_request: pb.ConsumeRequest) -> None:
     """See that a consumption begins as it has to. Raises `InvalidArgumentError`."""
-    if not opening.HasField("start"):
-        raise invalid("start", "is missing: the first request says what to consume")
-    if opening.settlements or opening.credit or opening.HasField("last_seen"):
-        raise invalid("start", "goes alone: credit to begin with is a field of it, and there is nothing to settle yet")
-    check_name("start.consumer", opening.start.consumer)
-    if opening.start.prefetch > MOST_PREFETCH:
-        raise invalid("start.prefetch", f"{opening.start.prefetch} is above {MOST_PREFETCH}")
+    if not first_request.HasField("start"):
+        raise invalid_field("start", "is missing: the first request says what to consume")
+    if first_request.settlements or first_request.credit or first_request.HasField("last_seen"):
+        raise invalid_field(
+            "start", "goes alone: credit to begin with is a field of it, and there is nothing to settle yet"
+        )
+    check_name("start.consumer", first_request.start.consumer)
+    if first_request.start.prefetch > MAX_PREFETCH:
+        raise invalid_field("start.prefetch", f"{first_request.start.prefetch} is above {MAX_PREFETCH}")
 
 
-def invalid(field: str, problem: str) -> InvalidArgumentError:
+def invalid_field(field: str, problem: str) -> InvalidArgumentError:
     """What is wrong with one field."""
     return InvalidArgumentError(f"{field} {problem}", violations=[FieldViolation(field, problem)])
 
 
-def peer_of(context: Context) -> str:
+def peer_name(context: Context) -> str:
     """Who calls, for people: the name in the certificate, else the address."""
-    facts = context.auth_context()
-    names = facts.get("peer_dns", ()) or facts.get("x509_common_name", ())
+    auth = context.auth_context()
+    names = auth.get("peer_dns", ()) or auth.get("x509_common_name", ())
     return next((name.decode(errors="replace") for name in names if name), "") or context.peer()
 
 
 @contextmanager
-def _counted(streams: set[S], stream: S) -> Iterator[None]:
+def _registered(streams: set[S], stream: S) -> Iterator[None]:
     streams.add(stream)
     try:
         yield
@@ -203,6 +207,6 @@ async def _chained(first: PublishBatch, others: AsyncIterator[PublishBatch]) -> 
         yield request
 
 
-def stopping() -> UnavailableError:
+def shutdown_error() -> UnavailableError:
     """The service ends."""
     return UnavailableError("the service stops", retry_after=RETRY_SECONDS)

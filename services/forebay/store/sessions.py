@@ -22,7 +22,7 @@ class PublisherSession(Protocol):
 
     wake: Callable[[], None]
     """Called when `take` has something to give, or `octets` fell. Set by the stream before anything else."""
-    octets: int
+    unconfirmed_bytes: int
     """Octets of the messages without an outcome."""
 
     def publish(self, first: int, messages: Messages) -> None:
@@ -125,7 +125,7 @@ class QueueHub(Protocol):
         """One queue."""
         ...
 
-    def figures(self) -> Figures:
+    def snapshot(self) -> Figures:
         """The figures of this moment."""
         ...
 
@@ -158,7 +158,7 @@ class QueueHub(Protocol):
         ...
 
 
-Opening = Callable[
+HubOpener = Callable[
     [Path, StoreSpec, Sequence[QueueSpec], Supervisor, Clock, Followers | None, Storage | None],
     Coroutine[Any, Any, QueueHub],
 ]

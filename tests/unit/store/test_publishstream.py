@@ -19,7 +19,7 @@ class Session:
     def __init__(self):
         self.batches = []
         self.due = []
-        self.octets = 0
+        self.unconfirmed_bytes = 0
         self.closed = False
         self.wake = None
 
@@ -131,7 +131,7 @@ async def test_a_batch_that_cannot_be_taken_ends_it_behind_the_outcomes_before(r
 
 
 async def test_too_many_without_an_outcome_that_went_out_stop_the_reading(reader, requests, session, monkeypatch):
-    monkeypatch.setattr(publishstream, "MOST_UNCONFIRMED", 4)
+    monkeypatch.setattr(publishstream, "MAX_UNCONFIRMED", 4)
     for first in (1, 3, 5, 7):
         requests.send(batch(first, 2))
     await settle()
@@ -148,11 +148,11 @@ async def test_too_many_without_an_outcome_that_went_out_stop_the_reading(reader
 
 
 async def test_too_many_octets_stop_the_reading(reader, requests, session, monkeypatch):
-    session.octets = publishstream.MOST_OCTETS
+    session.unconfirmed_bytes = publishstream.MAX_UNCONFIRMED_BYTES
     requests.send(batch(1))
     await settle()
     assert session.batches == []
-    session.octets -= 1
+    session.unconfirmed_bytes -= 1
     session.wake()
     await settle()
     assert session.batches == [(1, 1)]

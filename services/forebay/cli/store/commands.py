@@ -8,7 +8,7 @@ import typer
 
 from forebay.cli.errors import InputError
 from forebay.cli.options import DEFAULT_STORE, Output, OutputOption, StoreAddressOption, TlsOption
-from forebay.cli.store.settle_action import Ending
+from forebay.cli.store.settle_action import SettleAction
 
 group = typer.Typer(no_args_is_help=True, help="Publish to a store and consume from it; see and empty its queues.")
 QueueArgument = Annotated[str, typer.Argument(metavar="QUEUE", help="Name of the StoreQueue.")]
@@ -66,13 +66,20 @@ def publish(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Publish messages, wait until they are kept, and tell what became of them. Exit status 1 if one is not kept."""
-    from forebay.cli.store.publish import Letter, Numbering, bodies_of, headers_of, publish_messages, seconds_of
+    from forebay.cli.store.publish import (
+        MessageTemplate,
+        PublisherIdentity,
+        bodies_of,
+        parse_headers,
+        parse_seconds,
+        publish_messages,
+    )
 
     if not body and not paths:
         raise InputError("there is nothing to publish", "Give files, or - for standard input, or --body.")
-    letter = Letter(to, headers_of(header or []), seconds_of("--ttl", ttl), priority, transient)
+    template = MessageTemplate(to, parse_headers(header or []), parse_seconds("--ttl", ttl), priority, transient)
     bodies = bodies_of(body or [], paths or [], lines)
-    _run(publish_messages(letter, bodies, Numbering(publisher, first), address, tls, patience, output))
+    _run(publish_messages(template, bodies, PublisherIdentity(publisher, first), address, tls, patience, output))
 
 
 @group.command(epilog="Example: `forebay store consume orders --idle 1`")
@@ -84,7 +91,9 @@ def consume(
     idle: Annotated[
         float | None, typer.Option("--idle", metavar="SECONDS", min=0.01, help="End when none has come for so long.")
     ] = None,
-    then: Annotated[Ending, typer.Option("--then", help="What becomes of a message once it is printed.")] = Ending.ACK,
+    then: Annotated[
+        SettleAction, typer.Option("--then", help="What becomes of a message once it is printed.")
+    ] = SettleAction.ACK,
     prefetch: Annotated[
         int, typer.Option("--prefetch", metavar="NUMBER", min=1, max=65535, help="Most messages to hold at once.")
     ] = 256,
@@ -98,9 +107,9 @@ def consume(
     A message is acknowledged once it was printed. With --then requeue all are held and go back at the end, so that no
     more come than --prefetch. With --output json: an object a line, with headers and history.
     """
-    from forebay.cli.store.consume import Appetite, consume_messages
+    from forebay.cli.store.consume import ConsumeLimits, consume_messages
 
-    _run(consume_messages(queue, Appetite(count, idle, prefetch), then, exclusive, address, tls, output))
+    _run(consume_messages(queue, ConsumeLimits(count, idle, prefetch), then, exclusive, address, tls, output))
 
 
 @group.command(epilog="Example: `forebay store get orders --count 10`")

@@ -10,19 +10,20 @@ from forebay.cli.errors import UndoneError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json_line
 from forebay.cli.store.messages import plain_delivery
-from forebay.cli.store.settle_action import Ending
-from forebay.client import Consumption, Delivery, Store
+from forebay.cli.store.settle_action import SettleAction
+from forebay.client import Delivery, Store
+from forebay.client.store.consumer import Consumer
 
-_SETTLE: dict[Ending, Callable[[Delivery], None]] = {
-    Ending.ACK: Delivery.ack,
-    Ending.REJECT: Delivery.reject,
+_SETTLE: dict[SettleAction, Callable[[Delivery], None]] = {
+    SettleAction.ACK: Delivery.ack,
+    SettleAction.REJECT: Delivery.reject,
     # What is held goes back at the end: given back at once, it would come again and again.
-    Ending.REQUEUE: lambda _: None,
+    SettleAction.REQUEUE: lambda _: None,
 }
 
 
 @dataclass(frozen=True)
-class Appetite:
+class ConsumeLimits:
     """How much to consume."""
 
     count: int | None = None
@@ -31,36 +32,42 @@ class Appetite:
     """Seconds without a message after which it ends; None: never."""
     prefetch: int = 256
 
-    def holding(self) -> "Appetite":
+    def capped_at_prefetch(self) -> "ConsumeLimits":
         """The same where everything is held to the end, so that there cannot be more."""
         return replace(self, count=min(self.count or self.prefetch, self.prefetch))
 
 
 async def consume_messages(
-    queue: str, appetite: Appetite, ending: Ending, exclusive: bool, address: str, tls: Path | None, output: Output
+    queue: str,
+    limits: ConsumeLimits,
+    action: SettleAction,
+    exclusive: bool,
+    address: str,
+    tls: Path | None,
+    output: Output,
 ) -> None:
     """Print messages as they come. Raises `UndoneError` if some that were printed may come again."""
-    if ending is Ending.REQUEUE:
-        appetite = appetite.holding()
-    prefetch = min(appetite.prefetch, appetite.count or appetite.prefetch)
+    if action is SettleAction.REQUEUE:
+        limits = limits.capped_at_prefetch()
+    prefetch = min(limits.prefetch, limits.count or limits.prefetch)
     async with (
         Store.connect(address, tls) as store,
-        store.consume(queue, prefetch=prefetch, consumer="forebay store consume", exclusive=exclusive) as consumption,
+        store.consume(queue, prefetch=prefetch, consumer="forebay store consume", exclusive=exclusive) as consumer,
     ):
-        async for delivery in meal(consumption, appetite):
+        async for delivery in iter_deliveries(consumer, limits):
             print_delivery(delivery, output)
-            _SETTLE[ending](delivery)
-        if not await consumption.flush():
+            _SETTLE[action](delivery)
+        if not await consumer.flush():
             raise UndoneError("the connection was lost, or dead letters are blocked: messages may be delivered again")
 
 
-async def meal(consumption: Consumption, appetite: Appetite) -> AsyncIterator[Delivery]:
+async def iter_deliveries(consumer: Consumer, limits: ConsumeLimits) -> AsyncIterator[Delivery]:
     """Deliveries until there are enough, or none has come for long."""
-    deliveries = aiter(consumption)
+    deliveries = aiter(consumer)
     taken = 0
-    while taken != appetite.count:
+    while taken != limits.count:
         try:
-            async with asyncio.timeout(appetite.idle):
+            async with asyncio.timeout(limits.idle):
                 delivery = await anext(deliveries)
         except TimeoutError:
             return

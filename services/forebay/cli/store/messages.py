@@ -8,7 +8,7 @@ from typing import Any
 from forebay.cli.plainmessage import short_name
 from forebay.pb.store.v1 import store_pb2 as pb
 
-SHOWN = 60
+PREVIEW_LENGTH = 60
 """Characters of a body in a table."""
 COLUMNS = (">position", "address", "taken", ">priority", ">deliveries", ">octets", "body")
 _REASON = pb.Death.DESCRIPTOR.fields_by_name["reason"]
@@ -26,7 +26,7 @@ def plain_delivery(delivery: pb.Delivery) -> dict[str, Any]:
         "ttl": message.ttl_ms / 1000 if message.HasField("ttl_ms") else None,
         "priority": message.priority,
         "transient": message.transient,
-        "taken": time_of(message.taken_ms),
+        "taken": format_time(message.taken_ms),
         "deaths": [_plain_death(death) for death in message.deaths],
         "publisher": message.publisher,
         "number": message.number,
@@ -45,8 +45,8 @@ def _plain_death(death: pb.Death) -> dict[str, Any]:
         "queue": death.queue,
         "reason": short_name(_REASON, death.reason),
         "count": death.count,
-        "first": time_of(death.first_ms),
-        "last": time_of(death.last_ms),
+        "first": format_time(death.first_ms),
+        "last": format_time(death.last_ms),
         "address": death.address,
         "original_ttl": death.original_ttl_ms / 1000 if death.HasField("original_ttl_ms") else None,
     }
@@ -58,18 +58,18 @@ def delivery_row(delivery: pb.Delivery) -> tuple[object, ...]:
     return (
         delivery.position,
         message.address,
-        time_of(message.taken_ms),
+        format_time(message.taken_ms),
         message.priority,
         delivery.deliveries,
         len(message.body),
-        shown(message.body),
+        body_preview(message.body),
     )
 
 
-def shown(body: bytes) -> str:
+def body_preview(body: bytes) -> str:
     """The beginning of a body as one line of text; what cannot be printed is escaped."""
-    text = _printable(body[: 4 * SHOWN])
-    return text if len(text) <= SHOWN and len(body) <= 4 * SHOWN else f"{text[: SHOWN - 1]}…"
+    text = _printable(body[: 4 * PREVIEW_LENGTH])
+    return text if len(text) <= PREVIEW_LENGTH and len(body) <= 4 * PREVIEW_LENGTH else f"{text[: PREVIEW_LENGTH - 1]}…"
 
 
 def unabridged_table(deliveries: Sequence[pb.Delivery]) -> Iterator[str]:
@@ -92,7 +92,7 @@ def _printable(body: bytes) -> str:
     return text if text.isprintable() else "".join(each if each.isprintable() else repr(each)[1:-1] for each in text)
 
 
-def time_of(milliseconds: int) -> str:
+def format_time(milliseconds: int) -> str:
     """A time in UTC; empty for none."""
     if not milliseconds:
         return ""

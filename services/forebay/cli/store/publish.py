@@ -17,7 +17,7 @@ STANDARD_INPUT = Path("-")
 
 
 @dataclass(frozen=True)
-class Letter:
+class MessageTemplate:
     """What all messages of one command have beside their bodies."""
 
     address: str
@@ -27,7 +27,7 @@ class Letter:
     priority: int = 0
     transient: bool = False
 
-    def around(self, body: bytes) -> Message:
+    def build(self, body: bytes) -> Message:
         """A message with that body."""
         return make_message(
             self.address,
@@ -40,7 +40,7 @@ class Letter:
 
 
 @dataclass(frozen=True)
-class Numbering:
+class PublisherIdentity:
     """Who numbers the messages, from which number on."""
 
     publisher: str = ""
@@ -48,7 +48,7 @@ class Numbering:
     first: int = 1
 
 
-def headers_of(texts: Sequence[str]) -> dict[str, str]:
+def parse_headers(texts: Sequence[str]) -> dict[str, str]:
     """Headers from texts such as `kind=order`. Raises `InputError`."""
     return dict(_header(text) for text in texts)
 
@@ -60,7 +60,7 @@ def _header(text: str) -> tuple[str, str]:
     return name, value
 
 
-def seconds_of(option: str, text: str) -> float | None:
+def parse_seconds(option: str, text: str) -> float | None:
     """Seconds from a text such as `30s`; None for none. Raises `InputError`."""
     if not text:
         return None
@@ -76,13 +76,13 @@ async def bodies_of(bodies: Sequence[str], paths: Sequence[Path], lines: bool) -
         yield body.encode()
     for path in paths:
         if lines:
-            async for line in lines_of(path):
+            async for line in read_lines(path):
                 yield line
         else:
             yield await asyncio.to_thread(_read, path)
 
 
-async def lines_of(path: Path) -> AsyncIterator[bytes]:
+async def read_lines(path: Path) -> AsyncIterator[bytes]:
     """The lines of a file, without their ends, as they come. Raises `OSError`."""
     file = sys.stdin.buffer if path == STANDARD_INPUT else await asyncio.to_thread(path.open, "rb")
     try:
@@ -98,9 +98,9 @@ def _read(path: Path) -> bytes:
 
 
 async def publish_messages(
-    letter: Letter,
+    template: MessageTemplate,
     bodies: AsyncIterator[bytes],
-    numbering: Numbering,
+    identity: PublisherIdentity,
     address: str,
     tls: Path | None,
     patience: float,
@@ -110,23 +110,23 @@ async def publish_messages(
     settings = PublishSettings(patience=patience)
     problem = ""
     async with Store.connect(address, tls) as store:
-        publisher = store.publisher(numbering.publisher, numbering.first, settings)
+        publisher = store.publisher(identity.publisher, identity.first, settings)
         try:
             async with publisher:
                 async for body in bodies:
-                    await publisher.send([letter.around(body)])
+                    await publisher.send([template.build(body)])
         except NotKeptError as error:
             problem = str(error)
     if output is Output.JSON:
-        print_json(counts_of(publisher.tally) | {"publisher": publisher.name, "problem": problem})
+        print_json(outcome_counts(publisher.tally) | {"publisher": publisher.name, "problem": problem})
     else:
-        counts = counts_of(publisher.tally)
+        counts = outcome_counts(publisher.tally)
         print_table("", [f">{name}" for name in counts], [tuple(counts.values())])
     if problem:
         raise UndoneError(problem)
 
 
-def counts_of(tally: PublishTally) -> dict[str, Any]:
+def outcome_counts(tally: PublishTally) -> dict[str, Any]:
     """Messages by outcome."""
     return {
         "confirmed": tally.confirmed,

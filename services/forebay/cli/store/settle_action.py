@@ -3,7 +3,7 @@
 from enum import StrEnum
 
 
-class Ending(StrEnum):
+class SettleAction(StrEnum):
     """What becomes of it."""
 
     ACK = "ack"

@@ -12,7 +12,7 @@ from forebay.client import QueueStatus, Store
 from forebay.pb.store.v1 import store_pb2 as pb
 
 _STATE = pb.QueueStatus.DESCRIPTOR.fields_by_name["state"]
-_FIGURES = ("ready", "unacked", "consumers")
+_GAUGES = ("ready", "unacked", "consumers")
 _COUNTS = ("published", "delivered", "acked", "dead_lettered")
 
 
@@ -23,7 +23,7 @@ async def show_queues(address: str, tls: Path | None, output: Output) -> None:
     if output is Output.JSON:
         print_json([plain(queue) for queue in queues])
         return
-    columns = ("queue", "state", *(f">{name.replace('_', ' ')}" for name in (*_FIGURES, "octets", *_COUNTS)))
+    columns = ("queue", "state", *(f">{name.replace('_', ' ')}" for name in (*_GAUGES, "octets", *_COUNTS)))
     print_table("", columns, map(queue_row, queues))
     for queue in queues:
         if queue.reason:
@@ -38,10 +38,10 @@ async def show_queues(address: str, tls: Path | None, output: Output) -> None:
 
 def queue_row(queue: QueueStatus) -> tuple[object, ...]:
     """A queue as a row of a table."""
-    figures = (getattr(queue, name) for name in _FIGURES)
+    gauges = (getattr(queue, name) for name in _GAUGES)
     counts = (getattr(queue.counters, name) for name in _COUNTS)
-    octets = queue.ready_bytes + queue.unacked_bytes
-    return (queue.name, short_name(_STATE, queue.state), *figures, octets, *counts)
+    size = queue.ready_bytes + queue.unacked_bytes
+    return (queue.name, short_name(_STATE, queue.state), *gauges, size, *counts)
 
 
 async def show_queue(name: str, address: str, tls: Path | None, output: Output) -> None:
@@ -51,7 +51,7 @@ async def show_queue(name: str, address: str, tls: Path | None, output: Output) 
     if output is Output.JSON:
         print_json(plain(queue))
         return
-    print_table("", ("", ">"), figures_of(queue.status))
+    print_table("", ("", ">"), status_rows(queue.status))
     if queue.consumers:
         columns = ("consumer", "peer", ">unacked", ">prefetch", ">credit", ">priority", "active", "exclusive")
         print()
@@ -62,7 +62,7 @@ async def show_queue(name: str, address: str, tls: Path | None, output: Output) 
     print_table("Inside", headings, ([_rounded(plain(inside)[name]) for name in names] for inside in queue.insides))
 
 
-def figures_of(status: QueueStatus) -> Iterator[tuple[str, object]]:
+def status_rows(status: QueueStatus) -> Iterator[tuple[str, object]]:
     """The figures of a queue by name; counts that are 0 are left out."""
     values = plain(status)
     counters: dict[str, int] = values.pop("counters")

@@ -8,7 +8,7 @@ from grpc.aio import AioRpcError
 
 from forebay.client.channels import open_channel, service_errors
 from forebay.client.settings import ConsumeSettings, PublishSettings
-from forebay.client.store.consumer import Consumption
+from forebay.client.store.consumer import Consumer
 from forebay.client.store.primary_discovery import PrimaryRoute, cut_off
 from forebay.client.store.publisher import Publisher
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -21,10 +21,10 @@ R = TypeVar("R")
 
 TIMEOUT = 30.0
 """Seconds that a call may take; streams have no end."""
-HOPS = 3
+MAX_REDIRECTS = 3
 """Times that a call is led to another pod."""
-PREFETCH = 256
-PAGE = 100
+DEFAULT_PREFETCH = 256
+BROWSE_PAGE_SIZE = 100
 
 
 def make_message(
@@ -74,8 +74,8 @@ class Store(Closing):
         A connection is made when it is needed. Raises `AddressError` or `CertificateError`.
         """
 
-        def connect(where: str) -> ClientChannel:
-            return open_channel(where, tls, LARGE_MESSAGE_LIMIT)
+        def connect(target: str) -> ClientChannel:
+            return open_channel(target, tls, LARGE_MESSAGE_LIMIT)
 
         return cls(PrimaryRoute(connect(address), connect))
 
@@ -118,13 +118,13 @@ class Store(Closing):
         self,
         queue: str,
         *,
-        prefetch: int = PREFETCH,
+        prefetch: int = DEFAULT_PREFETCH,
         consumer: str = "",
         exclusive: bool = False,
         no_ack: bool = False,
         priority: int = 0,
         settings: ConsumeSettings | None = None,
-    ) -> Consumption:
+    ) -> Consumer:
         """The messages of a queue, to iterate over by `async for` within `async with`.
 
         `prefetch`, 1 to 65535, is how many may be unsettled at once. `consumer` is a name for people; of consumers the
@@ -140,19 +140,19 @@ class Store(Closing):
             priority=priority,
             max_response_bytes=LARGE_MESSAGE_LIMIT,
         )
-        return Consumption(self._route, start, settings)
+        return Consumer(self._route, start, settings)
 
     async def get(self, queue: str, count: int = 1) -> list[pb.Delivery]:
         """Take up to `count` messages, 1 to 1000, from the head of a queue; they count as acknowledged."""
         request = pb.GetRequest(queue=queue, count=count, max_response_bytes=LARGE_MESSAGE_LIMIT)
-        response = await self._ask(lambda stub: stub.Get(request, timeout=TIMEOUT))
+        response = await self._call(lambda stub: stub.Get(request, timeout=TIMEOUT))
         return list(response.deliveries)
 
     async def browse(self, queue: str, position: int = 0) -> AsyncIterator[pb.Delivery]:
         """Messages of a queue from a position on, those that consumers hold too; nothing is taken. Read by pages."""
-        request = pb.BrowseRequest(queue=queue, position=position, count=PAGE)
+        request = pb.BrowseRequest(queue=queue, position=position, count=BROWSE_PAGE_SIZE)
         while True:
-            response = await self._ask(lambda stub: stub.Browse(request, timeout=TIMEOUT))
+            response = await self._call(lambda stub: stub.Browse(request, timeout=TIMEOUT))
             for delivery in response.deliveries:
                 yield delivery
             if not response.next:
@@ -161,30 +161,30 @@ class Store(Closing):
 
     async def purge(self, queue: str) -> int:
         """Remove all messages of a queue that no consumer holds; how many that were."""
-        return (await self._ask(lambda stub: stub.Purge(pb.PurgeRequest(queue=queue), timeout=TIMEOUT))).removed
+        return (await self._call(lambda stub: stub.Purge(pb.PurgeRequest(queue=queue), timeout=TIMEOUT))).removed
 
     async def queues(self) -> list[pb.QueueStatus]:
         """All queues as they are now, by name."""
-        return list((await self._ask(lambda stub: stub.ListQueues(pb.ListQueuesRequest(), timeout=TIMEOUT))).queues)
+        return list((await self._call(lambda stub: stub.ListQueues(pb.ListQueuesRequest(), timeout=TIMEOUT))).queues)
 
     async def queue(self, name: str) -> pb.GetQueueResponse:
         """One queue, its consumers, and what goes on inside."""
-        return await self._ask(lambda stub: stub.GetQueue(pb.GetQueueRequest(queue=name), timeout=TIMEOUT))
+        return await self._call(lambda stub: stub.GetQueue(pb.GetQueueRequest(queue=name), timeout=TIMEOUT))
 
     async def status(self) -> pb.GetStoreResponse:
         """How the store is: alarms, disk and memory."""
-        return await self._ask(lambda stub: stub.GetStore(pb.GetStoreRequest(), timeout=TIMEOUT))
+        return await self._call(lambda stub: stub.GetStore(pb.GetStoreRequest(), timeout=TIMEOUT))
 
-    async def _ask(self, call: Callable[[StoreServiceStub], Awaitable[R]]) -> R:
+    async def _call(self, call: Callable[[StoreServiceStub], Awaitable[R]]) -> R:
         """Make a call, at another pod when the first one asked only keeps a copy."""
         with service_errors():
-            for _ in range(HOPS):
-                way = self._route.way()
+            for _ in range(MAX_REDIRECTS):
+                endpoint = self._route.endpoint()
                 try:
                     with cut_off():
-                        return await call(way.stub)
+                        return await call(endpoint.stub)
                 except AioRpcError as error:
-                    if not await self._route.failed(error, way):
+                    if not await self._route.failed(error, endpoint):
                         raise
             with cut_off():
-                return await call(self._route.way().stub)
+                return await call(self._route.endpoint().stub)

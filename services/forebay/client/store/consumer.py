@@ -13,8 +13,8 @@ from grpc.aio import AioRpcError
 from forebay.client.errors import ProtocolError
 from forebay.client.retrying import Retrying
 from forebay.client.settings import ConsumeSettings
-from forebay.client.store.delivery import Delivery, Settlements
-from forebay.client.store.primary_discovery import PrimaryRoute, Turn, cut_off
+from forebay.client.store.delivery import Delivery, SettlementBuffer
+from forebay.client.store.primary_discovery import PrimaryRoute, Redirect, cut_off
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import Clock, SystemClock, from_rpc_error
@@ -26,7 +26,7 @@ CLOSE_SECONDS = 5.0
 """How long the store may take to make settlements durable, and then to end a stream that we have ended."""
 
 
-class Consumption(Closing):
+class Consumer(Closing):
     """The messages of a queue: iterate over it by `async for`, within `async with`; made by `Store.consume`.
 
     When a connection is lost, it goes on over the next: what was not settled by then is delivered again. Memory holds
@@ -49,7 +49,7 @@ class Consumption(Closing):
         self._settings = settings or ConsumeSettings()
         self._retrying = Retrying("consuming", self._settings.backoff, self._settings.patience, clock or SystemClock())
         self._ready: deque[Delivery] = deque()
-        self._some = asyncio.Event()
+        self._available = asyncio.Event()
         """Something to be handed out, or the end of the consumption."""
         self._due = asyncio.Event()
         """Something to be sent."""
@@ -64,12 +64,12 @@ class Consumption(Closing):
         """The application is waiting for a delivery."""
         self._received = 0
         """Deliveries that the current stream has put into `_ready`."""
-        self._settlements = Settlements(1, self._due.set, self._due.set, self._miss)
+        self._settlements = SettlementBuffer(1, self._due.set, self._due.set, self._miss)
         self._ending = False
         self._running: asyncio.Task[None] | None = None
 
     async def __aenter__(self) -> Self:
-        self._running = asyncio.get_running_loop().create_task(self._run(), name="consumption")
+        self._running = asyncio.get_running_loop().create_task(self._run(), name="consumer")
         self._running.add_done_callback(self._ended)
         return self
 
@@ -81,15 +81,15 @@ class Consumption(Closing):
                     yield delivery
             return
         ready = self._ready
-        while await self._until_some():
-            settlements, handed = self._settlements, 0
+        while await self._wait_for_deliveries():
+            settlements, yielded = self._settlements, 0
             while ready:
-                handed += 1
+                yielded += 1
                 yield ready.popleft()
             if not settlements.lost:
-                settlements.grant(handed)
+                settlements.grant(yielded)
 
-    async def _until_some(self) -> bool:
+    async def _wait_for_deliveries(self) -> bool:
         """Wait for deliveries; False at the end."""
         assert self._running is not None  # noqa: S101 as `__aiter__` sees to
         while not self._ready:
@@ -97,10 +97,10 @@ class Consumption(Closing):
                 if not self._running.cancelled():
                     self._running.result()
                 return False
-            self._some.clear()
+            self._available.clear()
             self._wanted.set()
             try:
-                await self._some.wait()
+                await self._available.wait()
             finally:
                 self._wanted.clear()
         return True
@@ -124,7 +124,7 @@ class Consumption(Closing):
         while settlements.unanswered:
             self._durable.clear()
             await self._durable.wait()
-        missed |= self._missed or (not was_lost and settlements.durable < settlements.given)
+        missed |= self._missed or (not was_lost and settlements.durable < settlements.submitted)
         self._missed = False
         if caller in self._missed_by:
             self._missed_by.remove(caller)
@@ -152,35 +152,35 @@ class Consumption(Closing):
         await asyncio.gather(running, return_exceptions=True)
 
     def _ended(self, running: "asyncio.Task[None]") -> None:
-        self._settlements.lose()
+        self._settlements.mark_lost()
         self._wake()
         if self._timer:
             self._timer.cancel()
 
     def _wake(self) -> None:
-        self._some.set()
+        self._available.set()
         self._durable.set()
 
     async def _run(self) -> None:
         while True:
-            way = self._route.way()
+            endpoint = self._route.endpoint()
             try:
                 with cut_off():
-                    await self._stream(way.stub)
+                    await self._stream(endpoint.stub)
                 return
             except AioRpcError as error:
-                self._lose()
+                self._on_connection_lost()
                 if self._ending:
                     return
-                turn = await self._route.failed(error, way)
-                await self._retrying.wait_after(error, led=turn is Turn.PRIMARY)
+                redirect = await self._route.failed(error, endpoint)
+                await self._retrying.wait_after(error, led=redirect is Redirect.PRIMARY)
                 if from_rpc_error(error).reason == "ACK_TIMEOUT":
                     # A stuck application must not take the messages away from other consumers again.
                     await self._wanted.wait()
 
-    def _lose(self) -> None:
+    def _on_connection_lost(self) -> None:
         """The connection is gone: what it has brought comes again, but for what counts as acknowledged."""
-        self._settlements.lose()
+        self._settlements.mark_lost()
         if not self._start.no_ack:
             self._ready.clear()
         self._wake()
@@ -188,14 +188,16 @@ class Consumption(Closing):
     async def _stream(self, stub: StoreServiceStub) -> None:
         """One connection, to its end."""
         call: Call = stub.Consume()
-        enough = max(1, min(self._start.prefetch // 4, 256))
+        batch_size = max(1, min(self._start.prefetch // 4, 256))
         current_task = partial(asyncio.current_task, asyncio.get_running_loop())
-        self._settlements = settlements = Settlements(enough, self._send_soon, self._due.set, self._miss, current_task)
+        self._settlements = settlements = SettlementBuffer(
+            batch_size, self._send_soon, self._due.set, self._miss, current_task
+        )
         self._received = 0
         writing = asyncio.ensure_future(self._write(call, settlements))
         try:
             async for response in call:
-                self._take(response, settlements)
+                self._handle_response(response, settlements)
         finally:
             writing.cancel()
             await asyncio.gather(writing, return_exceptions=True)
@@ -206,7 +208,7 @@ class Consumption(Closing):
     def _send_soon(self) -> None:
         self._timer = asyncio.get_running_loop().call_later(self._settings.settle_seconds, self._due.set)
 
-    async def _write(self, call: Any, settlements: Settlements) -> None:
+    async def _write(self, call: Any, settlements: SettlementBuffer) -> None:
         start = pb.ConsumeStart()
         start.CopyFrom(self._start)
         start.credit = 2 * start.prefetch
@@ -223,7 +225,7 @@ class Consumption(Closing):
         await call.write(last)
         await call.done_writing()
 
-    def _take(self, response: pb.ConsumeResponse, settlements: Settlements) -> None:
+    def _handle_response(self, response: pb.ConsumeResponse, settlements: SettlementBuffer) -> None:
         self._retrying.heard()
         if response.HasField("active"):
             self.active = response.active
@@ -234,4 +236,8 @@ class Consumption(Closing):
             self._received += len(response.deliveries)
             to_settle = None if self._start.no_ack else settlements
             self._ready += [Delivery(delivery, to_settle) for delivery in response.deliveries]
-            self._some.set()
+            self._available.set()
+
+
+Consumption = Consumer
+"""Former name of `Consumer`."""

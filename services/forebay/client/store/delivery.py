@@ -7,25 +7,25 @@ from forebay.client.errors import SettledError
 from forebay.pb.store.v1 import store_pb2 as pb
 
 
-class Settlements:
+class SettlementBuffer:
     """Numbers of deliveries by what became of them, until they are taken for a request."""
 
     def __init__(
         self,
-        enough: int,
-        first: Callable[[], None],
-        many: Callable[[], None],
-        missed: Callable[[Iterable[object]], None],
+        batch_size: int,
+        on_first: Callable[[], None],
+        on_batch: Callable[[], None],
+        on_missed: Callable[[Iterable[object]], None],
         current_task: Callable[[], object] = lambda: None,
     ) -> None:
-        """`first` is called when the first is given after a request, `many` when `enough` have gathered.
+        """`first` is called when the first is given after a request, `on_batch` when `batch_size` have gathered.
 
-        `missed` is called when it is known that the store may not have some of them, with the tasks that gave them.
+        `on_missed` is called when it is known that the store may not have some of them, with the tasks that gave them.
         """
-        self._enough = enough
-        self._first = first
-        self._many = many
-        self._missed = missed
+        self._batch_size = batch_size
+        self._on_first = on_first
+        self._on_batch = on_batch
+        self._on_missed = on_missed
         self._current_task = current_task
         self._tasks: WeakSet[object] = WeakSet()
         """The tasks that have settled since everything was last durable."""
@@ -35,9 +35,9 @@ class Settlements:
         self._acked: list[int] = []
         self._requeued: list[int] = []
         self._rejected: list[int] = []
-        self._gathered = 0
+        self._buffered = 0
         self._credit = 0
-        self.given = 0
+        self.submitted = 0
         """Deliveries that were settled."""
         self.durable = 0
         """Deliveries whose settlement the store has on disk."""
@@ -59,16 +59,16 @@ class Settlements:
         self._rejected.append(number)
         self._count()
 
-    def lose(self) -> None:
+    def mark_lost(self) -> None:
         """The stream is gone."""
-        if not self.lost and self.durable < self.given:
+        if not self.lost and self.durable < self.submitted:
             self._report_missed()
         self.lost = True
 
     @property
     def unanswered(self) -> bool:
         """The store has yet to report some settlements as durable or deferred."""
-        return not self.lost and self.durable + len(self._deferred) < self.given
+        return not self.lost and self.durable + len(self._deferred) < self.submitted
 
     def answer(self, response: pb.ConsumeResponse) -> None:
         """Note the settlements that the store reports."""
@@ -78,11 +78,11 @@ class Settlements:
             self.durable += run.count
             if self._deferred:
                 self._deferred.difference_update(range(run.first, run.first + run.count))
-        if self.durable == self.given:
+        if self.durable == self.submitted:
             self._forget_tasks()
 
     def _report_missed(self) -> None:
-        self._missed(list(self._tasks))
+        self._on_missed(list(self._tasks))
         self._forget_tasks()
 
     def _forget_tasks(self) -> None:
@@ -90,27 +90,27 @@ class Settlements:
         self._last_task = None
 
     def _count(self) -> None:
-        self.given += 1
+        self.submitted += 1
         if (task := self._current_task()) is not self._last_task and task is not None:
             self._last_task = task
             self._tasks.add(task)
         if self.lost:
             self._report_missed()
-        self._gathered += 1
-        if self._gathered == 1:
-            self._first()
-        if self._gathered == self._enough:
-            self._many()
+        self._buffered += 1
+        if self._buffered == 1:
+            self._on_first()
+        if self._buffered == self._batch_size:
+            self._on_batch()
 
     def grant(self, credit: int) -> None:
         """Allow so many more deliveries."""
         self._credit += credit
-        if self._credit >= self._enough:
-            self._many()
+        if self._credit >= self._batch_size:
+            self._on_batch()
 
     def take(self) -> pb.ConsumeRequest | None:
         """All that has gathered; None when that is nothing."""
-        if not self._gathered and not self._credit:
+        if not self._buffered and not self._credit:
             return None
         request = pb.ConsumeRequest(credit=self._credit)
         for numbers, disposition in (
@@ -118,14 +118,14 @@ class Settlements:
             (self._requeued, pb.DISPOSITION_REQUEUE),
             (self._rejected, pb.DISPOSITION_REJECT),
         ):
-            for first, count in runs(numbers):
+            for first, count in consecutive_runs(numbers):
                 request.settlements.add(first=first, count=count, disposition=disposition)
             numbers.clear()
-        self._gathered = self._credit = 0
+        self._buffered = self._credit = 0
         return request
 
 
-def runs(numbers: list[int]) -> Iterator[tuple[int, int]]:
+def consecutive_runs(numbers: list[int]) -> Iterator[tuple[int, int]]:
     """First number and length of each run of consecutive ones; sorts the list."""
     if not numbers:
         return
@@ -146,13 +146,13 @@ class Delivery:
     """One message of a consumption. Settle each once: until then it counts against the prefetch.
 
     What is settled after its connection was lost, or never, is delivered again. All three ways return at once and are
-    gathered; `Consumption.flush` waits until they are durable. They raise `SettledError` the second time, and where
+    gathered; `Consumer.flush` waits until they are durable. They raise `SettledError` the second time, and where
     deliveries count as acknowledged when they are sent.
     """
 
     __slots__ = ("_delivery", "_settlements")
 
-    def __init__(self, delivery: pb.Delivery, settlements: Settlements | None) -> None:
+    def __init__(self, delivery: pb.Delivery, settlements: SettlementBuffer | None) -> None:
         """`settlements` of its stream; None: it is settled already."""
         self._delivery = delivery
         self._settlements = settlements
@@ -194,7 +194,7 @@ class Delivery:
         """Not wanted: it is dead-lettered, or removed where the queue has no dead letters."""
         self._settled().reject(self._delivery.number)
 
-    def _settled(self) -> Settlements:
+    def _settled(self) -> SettlementBuffer:
         settlements, self._settlements = self._settlements, None
         if settlements is None:
             raise SettledError(f"delivery {self._delivery.number} is settled already: settle each once")

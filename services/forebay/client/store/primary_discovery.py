@@ -20,7 +20,7 @@ ADDRESS = "address"
 """Fact beside it: where the primary is."""
 
 
-class Way(NamedTuple):
+class Endpoint(NamedTuple):
     """To one pod, for one call or stream."""
 
     stub: StoreServiceStub
@@ -28,11 +28,11 @@ class Way(NamedTuple):
     """Where the pod is, as another has told; empty: where the client was sent first."""
 
 
-class Turn(IntEnum):
+class Redirect(IntEnum):
     """Where a call that has failed may be made instead, at once."""
 
-    NOWHERE = 0
-    FIRST = 1
+    NONE = 0
+    BOOTSTRAP = 1
     """Where the client was sent first: whoever answers there knows the primary, or will soon."""
     PRIMARY = 2
     """At the pod that was named as primary."""
@@ -43,44 +43,44 @@ class PrimaryRoute:
 
     def __init__(self, channel: ClientChannel, connect: Callable[[str], ClientChannel]) -> None:
         """The channel is the route's from now on, and closed with it. connect: a channel to an address."""
-        self._entry = channel
+        self._bootstrap = channel
         self._connect = connect
         self._primary: ClientChannel | None = None
         self._address = ""
         self._closed = False
 
-    def way(self) -> Way:
+    def endpoint(self) -> Endpoint:
         """For the next call or stream, which has to be within `cut_off`: when one fails, others may be ended too."""
-        return Way(_stub((self._primary or self._entry).get()), self._address)
+        return Endpoint(_stub((self._primary or self._bootstrap).get()), self._address)
 
-    async def failed(self, error: AioRpcError, way: Way) -> Turn:
+    async def failed(self, error: AioRpcError, endpoint: Endpoint) -> Redirect:
         """Learn from a call that went that way and has failed. Raises `ClosedError` once the route is closed."""
         if self._closed:
             raise ClosedError("the client of the store was closed") from error
-        if way.address != self._address:  # another call has found out before
-            return Turn.PRIMARY if self._address else Turn.FIRST
+        if endpoint.address != self._address:  # another call has found out before
+            return Redirect.PRIMARY if self._address else Redirect.BOOTSTRAP
         failure = from_rpc_error(error)
         if failure.reason == NOT_PRIMARY and (address := failure.facts.get(ADDRESS)):
-            return await self._lead_to(address)
+            return await self._redirect_to(address)
         if self._primary and error.code() is grpc.StatusCode.UNAVAILABLE:
-            await self._leave()
-            return Turn.FIRST
-        return Turn.NOWHERE
+            await self._forget_primary()
+            return Redirect.BOOTSTRAP
+        return Redirect.NONE
 
     async def close(self) -> None:
         """End all calls and connections."""
         self._closed = True
-        await self._leave()
-        await self._entry.close()
+        await self._forget_primary()
+        await self._bootstrap.close()
 
-    async def _lead_to(self, address: str) -> Turn:
+    async def _redirect_to(self, address: str) -> Redirect:
         if address == self._address:
-            return Turn.NOWHERE
-        await self._leave()
+            return Redirect.NONE
+        await self._forget_primary()
         self._primary, self._address = self._connect(address), address
-        return Turn.PRIMARY
+        return Redirect.PRIMARY
 
-    async def _leave(self) -> None:
+    async def _forget_primary(self) -> None:
         primary, self._primary, self._address = self._primary, None, ""
         if primary:
             await primary.close()

@@ -16,7 +16,7 @@ from grpc.aio import AioRpcError
 from forebay.client.errors import ClosedError, OversizedError, ProtocolError, not_kept
 from forebay.client.retrying import Retrying
 from forebay.client.settings import PublishSettings
-from forebay.client.store.primary_discovery import PrimaryRoute, Turn, cut_off
+from forebay.client.store.primary_discovery import PrimaryRoute, Redirect, cut_off
 from forebay.client.tally import PublishTally
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
@@ -35,41 +35,41 @@ KEPT = frozenset({pb.OUTCOME_CONFIRMED, pb.OUTCOME_DUPLICATE})
 Waiter = asyncio.Future[pb.Confirm | None]
 
 
-class Confirmations:
+class ConfirmWaiters:
     """Futures by the number of the last message that they wait for; confirms have to come in order."""
 
     def __init__(self) -> None:
         self._waiting: list[tuple[int, int, bool, Waiter]] = []
         """A heap: number, order of coming, whether it takes care of that message's outcome."""
         self._order = count()
-        self._unkept = 0
+        self._failed = 0
         """Messages that are not kept, and that nobody took care of."""
         self._first: pb.Confirm | None = None
         """What became of the first of them."""
 
-    def outcome_of(self, number: int) -> Waiter:
+    def wait_for_outcome(self, number: int) -> Waiter:
         """Gives the confirm that the message is in; whoever asks takes care of it."""
-        return self._wait(number, cares=True)
+        return self._wait(number, claims=True)
 
-    def all_up_to(self, number: int) -> Waiter:
+    def wait_through(self, number: int) -> Waiter:
         """Gives None once all messages up to that number have their outcomes."""
-        return self._wait(number, cares=False)
+        return self._wait(number, claims=False)
 
-    def _wait(self, number: int, *, cares: bool) -> Waiter:
+    def _wait(self, number: int, *, claims: bool) -> Waiter:
         waiter: Waiter = asyncio.get_running_loop().create_future()
-        heapq.heappush(self._waiting, (number, next(self._order), cares, waiter))
+        heapq.heappush(self._waiting, (number, next(self._order), claims, waiter))
         return waiter
 
     def confirm(self, confirm: pb.Confirm) -> None:
         """A run of messages has its outcome."""
-        cared = 0
+        claimed = 0
         while self._waiting and self._waiting[0][0] < confirm.first + confirm.count:
-            _, _, cares, waiter = heapq.heappop(self._waiting)
-            cared += cares
+            _, _, claims, waiter = heapq.heappop(self._waiting)
+            claimed += claims
             if not waiter.done():
-                waiter.set_result(confirm if cares else None)
-        if confirm.outcome not in KEPT and cared < confirm.count:
-            self._unkept += confirm.count - cared
+                waiter.set_result(confirm if claims else None)
+        if confirm.outcome not in KEPT and claimed < confirm.count:
+            self._failed += confirm.count - claimed
             self._first = self._first or confirm
 
     def fail(self, error: Exception) -> None:
@@ -79,12 +79,12 @@ class Confirmations:
                 waiter.set_exception(error)
         self._waiting.clear()
 
-    def settle_accounts(self) -> None:
+    def raise_if_failed(self) -> None:
         """Raise `NotKeptError` if messages were not kept since the last time, but for those that were taken care of."""
-        unkept, first = self._unkept, self._first
-        self._unkept, self._first = 0, None
+        failed, first = self._failed, self._first
+        self._failed, self._first = 0, None
         if first is not None:
-            raise not_kept(unkept, first)
+            raise not_kept(failed, first)
 
 
 MESSAGES = pb.PublishRequest.DESCRIPTOR.fields_by_name["messages"].number
@@ -99,10 +99,10 @@ class Request(NamedTuple):
     """Number of the first."""
     contents: list[bytes]
     """Each message, serialised."""
-    octets: int
+    size_bytes: int
 
     @property
-    def behind(self) -> int:
+    def end(self) -> int:
         """Number behind the last."""
         return self.first + len(self.contents)
 
@@ -121,11 +121,11 @@ class PublishWindow:
         """Number that the next message gets."""
         self.settled = first
         """Number of the first message without an outcome."""
-        self.octets = 0
+        self.size_bytes = 0
         """Octets of the messages without an outcome."""
         self._waiting: list[bytes] = []
         """Not in a request yet, each serialised."""
-        self._cut = first
+        self._next_unbatched = first
         """Number of the first of them."""
         self._requests: deque[Request] = deque()
         """What was taken."""
@@ -140,7 +140,7 @@ class PublishWindow:
     @property
     def full(self) -> bool:
         """Nothing should be added now."""
-        return len(self) >= self._settings.window_messages or self.octets >= self._settings.window_octets
+        return len(self) >= self._settings.window_messages or self.size_bytes >= self._settings.window_octets
 
     @property
     def ready(self) -> bool:
@@ -161,27 +161,27 @@ class PublishWindow:
                 raise OversizedError(1, refusal)
         self._waiting += contents
         self.next += len(contents)
-        self.octets += size
+        self.size_bytes += size
         return self.next - 1
 
     def take(self) -> bytes:
         """The next request to send, serialised; only when there is one."""
         if self._sent == len(self._requests):
-            self._requests.append(self._cut_off())
+            self._requests.append(self._build_request())
         request = self._requests[self._sent]
         self._sent += 1
-        self._end = request.behind
+        self._end = request.end
         return request.encoded()
 
-    def _cut_off(self) -> Request:
-        count = octets = 0
+    def _build_request(self) -> Request:
+        count = size_bytes = 0
         for size in map(len, self._waiting[: self._settings.batch_messages]):
-            if count and octets + size > self._settings.batch_octets:
+            if count and size_bytes + size > self._settings.batch_octets:
                 break
-            count, octets = count + 1, octets + size
-        request = Request(self._cut, self._waiting[:count], octets)
+            count, size_bytes = count + 1, size_bytes + size
+        request = Request(self._next_unbatched, self._waiting[:count], size_bytes)
         del self._waiting[:count]
-        self._cut += count
+        self._next_unbatched += count
         return request
 
     def settle(self, confirm: pb.Confirm) -> None:
@@ -197,17 +197,17 @@ class PublishWindow:
                 f"those from {self.settled} to {self._end - 1}"
             )
         self.settled += confirm.count
-        while self._requests and self._requests[0].behind <= self.settled:
-            self.octets -= self._requests.popleft().octets
+        while self._requests and self._requests[0].end <= self.settled:
+            self.size_bytes -= self._requests.popleft().size_bytes
             self._sent -= 1
 
-    def begin_again(self) -> None:
+    def rewind(self) -> None:
         """The stream is lost: all that has no outcome is to be sent again, the first request without what has one."""
         self._sent, self._end = 0, self.settled
         if self._requests and self._requests[0].first < self.settled:
             request = self._requests[0]
             left = request.contents[self.settled - request.first :]
-            self._requests[0] = Request(self.settled, left, request.octets)
+            self._requests[0] = Request(self.settled, left, request.size_bytes)
 
 
 _OUTCOMES = {pb.OUTCOME_CONFIRMED, pb.OUTCOME_UNROUTED, pb.OUTCOME_REFUSED, pb.OUTCOME_DUPLICATE}
@@ -237,10 +237,10 @@ class Publisher:
         self._route = route
         self._settings = settings or PublishSettings()
         self._window = PublishWindow(self._settings, first)
-        self._confirmations = Confirmations()
+        self._confirmations = ConfirmWaiters()
         self._retrying = Retrying("publishing", self._settings.backoff, self._settings.patience, clock or SystemClock())
-        self._some = asyncio.Event()
-        self._room = asyncio.Event()
+        self._has_work = asyncio.Event()
+        self._has_capacity = asyncio.Event()
         self._ending = False
         self._error: Exception = ClosedError("the publisher is used before it is entered: use `async with`")
         self._running: asyncio.Task[None] | None = None
@@ -277,10 +277,10 @@ class Publisher:
         """
         step = self._settings.batch_messages
         number = self._window.next - 1
-        for place in range(0, len(messages), step):
-            await self._until_room()
-            self._some.set()
-            number = self._window.add(messages[place : place + step])
+        for offset in range(0, len(messages), step):
+            await self._wait_for_capacity()
+            self._has_work.set()
+            number = self._window.add(messages[offset : offset + step])
         return number
 
     async def publish(self, message: pb.Message) -> pb.Outcome:
@@ -288,11 +288,11 @@ class Publisher:
 
         Raises `NotKeptError` for any other, and what `send` raises.
         """
-        await self._until_room()
-        waiter = self._confirmations.outcome_of(self._window.add([message]))
-        self._some.set()
+        await self._wait_for_capacity()
+        waiter = self._confirmations.wait_for_outcome(self._window.add([message]))
+        self._has_work.set()
         confirm = await waiter
-        assert confirm is not None  # noqa: S101 what `outcome_of` promises
+        assert confirm is not None  # noqa: S101 what `wait_for_outcome` promises
         if confirm.outcome not in KEPT:
             raise not_kept(1, confirm)
         return confirm.outcome
@@ -301,7 +301,7 @@ class Publisher:
         """Wait until every message up to that number has its outcome. Raises what `send` raises."""
         self._check()
         if number >= self._window.settled:
-            await self._confirmations.all_up_to(number)
+            await self._confirmations.wait_through(number)
 
     async def flush(self) -> None:
         """Wait until every message has its outcome.
@@ -310,24 +310,24 @@ class Publisher:
         raises.
         """
         await self.settled(self._window.next - 1)
-        self._confirmations.settle_accounts()
+        self._confirmations.raise_if_failed()
 
     async def close(self) -> None:
         """End the stream. What has no outcome by then may or may not be kept."""
         if self._running is None:
             return
         self._ending = True
-        self._some.set()
+        self._has_work.set()
         if not self._window and not self._running.done():
             await asyncio.wait([self._running], timeout=CLOSE_SECONDS)
         self._running.cancel()
         await asyncio.gather(self._running, return_exceptions=True)
 
-    async def _until_room(self) -> None:
+    async def _wait_for_capacity(self) -> None:
         self._check()
         while self._window.full:
-            self._room.clear()
-            await self._room.wait()
+            self._has_capacity.clear()
+            await self._has_capacity.wait()
             self._check()
 
     def _check(self) -> None:
@@ -339,19 +339,19 @@ class Publisher:
         error = None if running.cancelled() else running.exception()
         self._error = error if isinstance(error, Exception) else ClosedError("the publisher has ended")
         self._confirmations.fail(self._error)
-        self._room.set()
+        self._has_capacity.set()
 
     async def _run(self) -> None:
         while True:
-            way = self._route.way()
+            endpoint = self._route.endpoint()
             try:
                 with cut_off():
-                    await self._stream(way.stub)
+                    await self._stream(endpoint.stub)
                 return
             except AioRpcError as error:
-                self._window.begin_again()
-                turn = await self._route.failed(error, way)
-                await self._retrying.wait_after(error, led=turn is Turn.PRIMARY)
+                self._window.rewind()
+                redirect = await self._route.failed(error, endpoint)
+                await self._retrying.wait_after(error, led=redirect is Redirect.PRIMARY)
 
     async def _stream(self, stub: StoreServiceStub) -> None:
         """One connection, to its end."""
@@ -359,7 +359,7 @@ class Publisher:
         writing = asyncio.ensure_future(self._write(call))
         try:
             async for response in call:
-                self._take(response)
+                self._handle_response(response)
         finally:
             writing.cancel()
             await asyncio.gather(writing, return_exceptions=True)
@@ -375,10 +375,10 @@ class Publisher:
             if self._ending:
                 await call.done_writing()
                 return
-            self._some.clear()
-            await self._some.wait()
+            self._has_work.clear()
+            await self._has_work.wait()
 
-    def _take(self, response: pb.PublishResponse) -> None:
+    def _handle_response(self, response: pb.PublishResponse) -> None:
         self._retrying.heard()
         if response.HasField("blocked"):
             self.blocked = response.blocked
@@ -388,4 +388,4 @@ class Publisher:
             self.tally.count(confirm)
             self._confirmations.confirm(confirm)
         if not self._window.full:
-            self._room.set()
+            self._has_capacity.set()

@@ -46,7 +46,7 @@ class Arrivals(Sequence[Arrival]):
             list(contents),
             list(ids),
             array("I", map(len, contents)),
-            stored=None if all(embedded) else bytes(not here for here in embedded),
+            stored=None if all(embedded) else bytes(not is_embedded for is_embedded in embedded),
             expiries=array("Q", expiries) if any(expiries) else None,
             priorities=list(priorities) if any(priorities) else None,
             persistent=bytes(persistent),
@@ -56,19 +56,19 @@ class Arrivals(Sequence[Arrival]):
         return len(self.contents)
 
     @overload
-    def __getitem__(self, place: int) -> Arrival: ...
+    def __getitem__(self, index: int) -> Arrival: ...
     @overload
-    def __getitem__(self, place: slice) -> list[Arrival]: ...
-    def __getitem__(self, place: int | slice) -> Arrival | list[Arrival]:
-        if isinstance(place, slice):
-            return [self[at] for at in range(*place.indices(len(self)))]
+    def __getitem__(self, index: slice) -> list[Arrival]: ...
+    def __getitem__(self, index: int | slice) -> Arrival | list[Arrival]:
+        if isinstance(index, slice):
+            return [self[at] for at in range(*index.indices(len(self)))]
         return Arrival(
-            self.contents[place],
-            self.ids[place],
-            not (self.stored and self.stored[place]),
-            self.expiries[place] if self.expiries else 0,
-            self.priorities[place] if self.priorities else 0,
-            bool(self.persistent if isinstance(self.persistent, bool) else self.persistent[place]),
+            self.contents[index],
+            self.ids[index],
+            not (self.stored and self.stored[index]),
+            self.expiries[index] if self.expiries else 0,
+            self.priorities[index] if self.priorities else 0,
+            bool(self.persistent if isinstance(self.persistent, bool) else self.persistent[index]),
         )
 
     def runs(self, first: int) -> Iterator[Run]:
@@ -83,14 +83,14 @@ class Arrivals(Sequence[Arrival]):
             start = stop
 
     def _run(self, first: int, start: int, stop: int, *, persistent: bool) -> Run:
-        cut = slice(start, stop)
+        part = slice(start, stop)
         return Run(
             first,
-            self.ids[cut],
-            self.sizes[cut],
-            self.contents[cut],
-            expiries=self.expiries[cut] if self.expiries else None,
-            stored=self.stored[cut] if self.stored else None,
+            self.ids[part],
+            self.sizes[part],
+            self.contents[part],
+            expiries=self.expiries[part] if self.expiries else None,
+            stored=self.stored[part] if self.stored else None,
             persistent=persistent,
             filed=persistent,
         )

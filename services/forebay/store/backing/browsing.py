@@ -2,41 +2,43 @@
 
 from collections.abc import Iterable
 
-from forebay.store.backing.held_messages import Pending
-from forebay.store.backing.loader import Loader
+from forebay.store.backing.held_messages import HeldMessages
+from forebay.store.backing.loader import MessageLoader
 from forebay.store.backing.protocol import Browsed
 from forebay.store.backing.run import Run, total
-from forebay.store.backing.runqueue import fitting
-from forebay.store.backing.stages import Stages
+from forebay.store.backing.runqueue import count_fitting
+from forebay.store.backing.stages import QueueStages
 
 WINDOW = 512
 """Numbers on disk that are read at once."""
 
 
-async def browse(stages: Stages, pending: Pending, loader: Loader, seq: int, count: int, octets: int) -> Browsed:
+async def browse(
+    stages: QueueStages, pending: HeldMessages, loader: MessageLoader, seq: int, count: int, max_bytes: int
+) -> Browsed:
     """Messages from a number on, at most so many and so many octets, but one. `next` is a number, too."""
-    near = [*stages.q4, *stages.q3, *pending, *stages.q2, *stages.q1]
+    candidates = [*stages.q4, *stages.q3, *pending, *stages.q2, *stages.q1]
     delta = stages.delta
-    if delta.count and total(_first((run for run in near if run.first < delta.start), seq, count + 1)) <= count:
-        near += await _of_delta(delta.seqs, loader, seq, count + 1)
-    found = _first(near, seq, count + 1)
-    shown: list[Run] = []
+    if delta.count and total(_first((run for run in candidates if run.first < delta.start), seq, count + 1)) <= count:
+        candidates += await _read_delta(delta.seqs, loader, seq, count + 1)
+    found = _first(candidates, seq, count + 1)
+    page: list[Run] = []
     for run in found:
-        part = fitting(run, count, octets) or (0 if shown else 1)
+        part = count_fitting(run, count, max_bytes) or (0 if page else 1)
         if part:
-            shown.append(run.part(0, part))
+            page.append(run.part(0, part))
             count -= part
-            octets -= shown[-1].octets
+            max_bytes -= page[-1].octets
         if part < len(run):
-            return Browsed(await loader.contents(shown), run.first + part)
-    return Browsed(await loader.contents(shown), 0)
+            return Browsed(await loader.contents(page), run.first + part)
+    return Browsed(await loader.contents(page), 0)
 
 
-async def _of_delta(seqs: range, loader: Loader, seq: int, count: int) -> list[Run]:
+async def _read_delta(seqs: range, loader: MessageLoader, seq: int, count: int) -> list[Run]:
     found: list[Run] = []
     start = max(seq, seqs.start)
     while start < seqs.stop and total(found) < count:
-        found += await loader.stretch(range(start, min(seqs.stop, start + WINDOW)))
+        found += await loader.read_range(range(start, min(seqs.stop, start + WINDOW)))
         start += WINDOW
     return found
 

@@ -7,7 +7,7 @@ from forebay.store.backing.run import Run, Span
 from forebay.store.errors import UnknownSpanError
 
 
-class Pending:
+class HeldMessages:
     """Held messages by sequence number; contents in memory or not."""
 
     def __init__(self) -> None:
@@ -15,10 +15,10 @@ class Pending:
         self._runs: list[Run] = []
         self.count = 0
         """Messages."""
-        self.octets = 0
+        self.size_bytes = 0
         self.ram_count = 0
         """Messages whose contents are in memory."""
-        self.ram_octets = 0
+        self.ram_bytes = 0
 
     def __iter__(self) -> Iterator[Run]:
         return iter(self._runs)
@@ -47,18 +47,18 @@ class Pending:
         start, stop = self._bounds(span)
         last = span.first + span.count
         taken: list[Run] = []
-        kept: list[Run] = []
+        remaining: list[Run] = []
         for run in self._runs[start:stop]:
             self._count(run, -1)
-            before, behind = span.first - run.first, last - run.first
+            before, end = span.first - run.first, last - run.first
             if before > 0:
-                kept.append(run.part(0, before))
-            taken.append(run.part(max(0, before), min(len(run), behind)))
-            if behind < len(run):
-                kept.append(run.part(behind, len(run)))
-        self._runs[start:stop] = kept
-        self._firsts[start:stop] = [run.first for run in kept]
-        for run in kept:
+                remaining.append(run.part(0, before))
+            taken.append(run.part(max(0, before), min(len(run), end)))
+            if end < len(run):
+                remaining.append(run.part(end, len(run)))
+        self._runs[start:stop] = remaining
+        self._firsts[start:stop] = [run.first for run in remaining]
+        for run in remaining:
             self._count(run, 1)
         return taken
 
@@ -111,7 +111,7 @@ class Pending:
 
     def _count(self, run: Run, sign: int) -> None:
         self.count += sign * len(run.ids)
-        self.octets += sign * run.octets
+        self.size_bytes += sign * run.octets
         if run.contents is not None:
             self.ram_count += sign * len(run.ids)
-            self.ram_octets += sign * run.octets
+            self.ram_bytes += sign * run.octets

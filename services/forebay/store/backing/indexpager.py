@@ -15,7 +15,7 @@ class IndexPager:
     def __init__(self, index: QueueIndex) -> None:
         self._index = index
         self.soonest = 0
-        """The first expiry of all that went to delta since `seek`, or one before it; 0 for none."""
+        """The first expiry of all that went to delta since `refresh_soonest`, or one before it; 0 for none."""
 
     def page_out(self, run: Run) -> Run:
         """The messages without their contents."""
@@ -26,7 +26,7 @@ class IndexPager:
             run = run.in_index()
         return run.with_contents(None)
 
-    def file(self, run: Run) -> None:
+    def ensure_indexed(self, run: Run) -> None:
         """Make sure that the index has all of the messages, when they expire included."""
         if not run.filed:
             self._publish(run)
@@ -35,16 +35,16 @@ class IndexPager:
             if run.soonest:
                 self.soonest = min(self.soonest or run.soonest, run.soonest)
 
-    def seek(self, seqs: range) -> None:
+    def refresh_soonest(self, seqs: range) -> None:
         """Look up when the first of these expires."""
         self.soonest = self._index.soonest(seqs)
 
     def _publish(self, run: Run) -> None:
-        self._index.publish_batch(entries_of(run))
-        note_deliveries(self._index, run.first, run.deliveries or ())
+        self._index.publish_batch(run_to_batch(run))
+        record_deliveries(self._index, run.first, run.deliveries or ())
 
 
-def entries_of(run: Run) -> EntryBatch:
+def run_to_batch(run: Run) -> EntryBatch:
     """A run as the index takes it."""
     bodies: list[bytes | None] | None = None
     if run.contents is not None:
@@ -61,10 +61,10 @@ def count_delivery(index: QueueIndex, run: Run) -> None:
     if run.deliveries is None:
         index.deliver(run.seqs, 1)
     else:
-        note_deliveries(index, run.first, (times + 1 for times in run.deliveries))
+        record_deliveries(index, run.first, (times + 1 for times in run.deliveries))
 
 
-def deliveries_of(run: Run) -> "array[int] | None":
+def deliveries_after_requeue(run: Run) -> "array[int] | None":
     """Deliveries of messages that go back, the one that ends now included."""
     if not run.counted:
         return run.deliveries
@@ -73,7 +73,7 @@ def deliveries_of(run: Run) -> "array[int] | None":
     return array("H", [min(times + 1, MOST_DELIVERIES) for times in run.deliveries])
 
 
-def note_deliveries(index: QueueIndex, first: int, deliveries: Iterable[int]) -> None:
+def record_deliveries(index: QueueIndex, first: int, deliveries: Iterable[int]) -> None:
     """Tell the index how often each of some consecutive messages was delivered; those that never were are left out."""
     for times, group in groupby(deliveries):
         count = sum(1 for _ in group)

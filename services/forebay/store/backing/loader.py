@@ -8,17 +8,17 @@ from forebay.store.backing.queue_directory import in_thread
 from forebay.store.backing.run import Run
 
 
-class Loader:
+class MessageLoader:
     """Reads from the index in threads, and from the message stores as those have it."""
 
-    def __init__(self, index: QueueIndex, bodies: Bodies, passing: Bodies) -> None:
+    def __init__(self, index: QueueIndex, bodies: Bodies, transient: Bodies) -> None:
         self._index = index
         self._bodies = bodies
-        self._passing = passing
+        self._transient = transient
 
-    async def stretch(self, seqs: range) -> list[Run]:
+    async def read_range(self, seqs: range) -> list[Run]:
         """What the index has in a range, in order; contents are in memory where all of a run are embedded."""
-        return [run_of(batch) for batch in await in_thread(lambda: self._index.read_batches(seqs))]
+        return [batch_to_run(batch) for batch in await in_thread(lambda: self._index.read_batches(seqs))]
 
     async def contents(self, runs: Sequence[Run]) -> list[Run]:
         """The same messages, in order, with their contents in memory; those that cannot be read are missing."""
@@ -31,20 +31,20 @@ class Loader:
             if run.contents is not None:
                 loaded.append(run)
             else:
-                loaded += _filled(run, read.get(run.first, []), stored)
+                loaded += _with_loaded_contents(run, read.get(run.first, []), stored)
         return loaded
 
     async def _fetch(self, runs: Sequence[Run]) -> dict[bytes, bytes | None]:
         """Contents by id of what the message stores have."""
         found: dict[bytes, bytes | None] = {}
-        for persistent, store in ((True, self._bodies), (False, self._passing)):
+        for persistent, store in ((True, self._bodies), (False, self._transient)):
             wanted = [run for run in runs if run.contents is None and run.persistent is persistent]
             if ids := [id for run in wanted for id in run.released()]:
                 found.update(zip(ids, await store.fetch(ids), strict=True))
         return found
 
 
-def run_of(batch: EntryBatch) -> Run:
+def batch_to_run(batch: EntryBatch) -> Run:
     """Entries of the index as a run."""
     first, ids, sizes, expiries, bodies, persistent, deliveries = batch
     stored = bytes(body is None for body in bodies) if bodies else b"\x01" * len(ids)
@@ -65,7 +65,7 @@ def _all_stored(run: Run) -> bool:
     return run.stored is not None and 0 not in run.stored
 
 
-def _filled(run: Run, batches: list[EntryBatch], stored: dict[bytes, bytes | None]) -> Iterator[Run]:
+def _with_loaded_contents(run: Run, batches: list[EntryBatch], stored: dict[bytes, bytes | None]) -> Iterator[Run]:
     """What of a run was read."""
     if run.stored is None and len(batches) == 1 and len(batches[0].ids) == len(run):
         bodies = [body for body in batches[0].bodies or () if body is not None]
@@ -74,13 +74,13 @@ def _filled(run: Run, batches: list[EntryBatch], stored: dict[bytes, bytes | Non
             return
     embedded = {seq: body for batch in batches for seq, body in zip(batch.seqs, batch.bodies or (), strict=False)}
     contents = [
-        stored.get(id) if kept else embedded.get(seq)
-        for seq, id, kept in zip(run.seqs, run.ids, run.stored or bytes(len(run)), strict=True)
+        stored.get(id) if in_store else embedded.get(seq)
+        for seq, id, in_store in zip(run.seqs, run.ids, run.stored or bytes(len(run)), strict=True)
     ]
-    yield from _whole(run, contents)
+    yield from _readable_parts(run, contents)
 
 
-def _whole(run: Run, contents: list[bytes | None]) -> Iterator[Run]:
+def _readable_parts(run: Run, contents: list[bytes | None]) -> Iterator[Run]:
     """The parts of a run without a hole in its contents."""
     start = 0
     for stop in range(len(contents) + 1):

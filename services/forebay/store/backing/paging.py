@@ -2,28 +2,28 @@
 
 from math import inf
 
-from forebay.store.backing.held_messages import Pending
+from forebay.store.backing.held_messages import HeldMessages
 from forebay.store.backing.indexpager import IndexPager
-from forebay.store.backing.rates import Rates
-from forebay.store.backing.stages import Stages
+from forebay.store.backing.rates import QueueRates
+from forebay.store.backing.stages import QueueStages
 
-STEP = 8000
+PAGE_OUT_MESSAGES = 8000
 """Messages whose contents go at once."""
 
-BETAS = 16384
+MIN_BETAS = 16384
 """Messages of which all but the content may be in memory, whatever the target."""
 
-TO_DELTA = 4096
+MIN_DELTA_BATCH = 4096
 """Messages that leave the memory altogether, at least, once there are too many of these."""
 
-KEEP = 256
+Q3_HEAD_MESSAGES = 256
 """Messages at the head of q3 that stay: they are needed next."""
 
 
-class Paging:
+class PagingPolicy:
     """Keeps a queue near its target."""
 
-    def __init__(self, stages: Stages, pending: Pending, rates: Rates, pager: IndexPager) -> None:
+    def __init__(self, stages: QueueStages, pending: HeldMessages, rates: QueueRates, pager: IndexPager) -> None:
         self._stages = stages
         self._pending = pending
         self._rates = rates
@@ -35,7 +35,7 @@ class Paging:
         return self._stages.ram_count + self._pending.ram_count
 
     @property
-    def tight(self) -> bool:
+    def under_pressure(self) -> bool:
         """More than the target is in memory, or something had to go."""
         stages = self._stages
         return self.ram_count >= self._rates.target or stages.q3.count > 0
@@ -45,13 +45,13 @@ class Paging:
         if self._rates.target == inf:
             return False
         before = self.ram_count, self._stages.delta.count
-        quota = min(STEP, self.ram_count - int(self._rates.target))
+        quota = min(PAGE_OUT_MESSAGES, self.ram_count - int(self._rates.target))
         if quota > 0:
             self._page_out(quota)
         stages = self._stages
-        excess = stages.q2.count + stages.q3.count - self._permitted()
-        if excess >= TO_DELTA:
-            stages.betas_to_delta(excess, KEEP)
+        excess = stages.q2.count + stages.q3.count - self._max_betas()
+        if excess >= MIN_DELTA_BATCH:
+            stages.betas_to_delta(excess, Q3_HEAD_MESSAGES)
         return before != (self.ram_count, stages.delta.count)
 
     def reduce_fully(self) -> None:
@@ -68,7 +68,7 @@ class Paging:
             quota = self._stages.alphas_to_betas(quota)
             self._pending.page_out(quota, self._pager.page_out)
 
-    def _permitted(self) -> int:
+    def _max_betas(self) -> int:
         stages, target = self._stages, int(self._rates.target)
         below = stages.q2.count + stages.delta.count + stages.q3.count
-        return max(BETAS, below - below * below // (below + target)) if below else BETAS
+        return max(MIN_BETAS, below - below * below // (below + target)) if below else MIN_BETAS

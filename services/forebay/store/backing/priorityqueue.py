@@ -7,7 +7,15 @@ from typing import TypeVar
 
 from forebay.msgstore import Taken
 from forebay.msgstore.queuemarks import PINNED
-from forebay.store.backing.protocol import BackingQueue, Batch, Browsed, Insides, QueueDamage, damage_of, set_deliveries
+from forebay.store.backing.protocol import (
+    BackingQueue,
+    Batch,
+    Browsed,
+    Insides,
+    QueueDamage,
+    get_damage,
+    set_deliveries,
+)
 from forebay.store.backing.run import Arrival, Run, Span, total
 
 T = TypeVar("T")
@@ -80,7 +88,7 @@ class PriorityQueue:
     def fetch(self, count: int, octets: int, *, counted: bool = True) -> list[Run]:
         """See `BackingQueue`."""
         fetched: list[Run] = []
-        for level, queue in self._from_the_top():
+        for level, queue in self._highest_first():
             while count > 0 and (not fetched or ((head := queue.head()) and head.octets <= octets)):
                 runs = queue.fetch(count, max(octets, 0), counted=counted)
                 if not runs:
@@ -124,16 +132,18 @@ class PriorityQueue:
 
     def set_deliveries(self, span: Span, times: int, *, on_disk_only: bool) -> None:
         """See `optional.set_deliveries`."""
-        set_deliveries(self._levels[span.level], _bare(span), times, on_disk_only=on_disk_only)
+        set_deliveries(self._levels[span.level], _without_level(span), times, on_disk_only=on_disk_only)
 
     @property
     def damage(self) -> QueueDamage:
-        """See `optional.damage_of`."""
-        return QueueDamage(*map(sum, zip(*map(damage_of, self._levels), strict=True)))
+        """See `optional.get_damage`."""
+        return QueueDamage(*map(sum, zip(*map(get_damage, self._levels), strict=True)))
 
     def held(self, spans: Sequence[Span]) -> list[Run]:
         """See `BackingQueue`."""
-        return [run.at_level(span.level) for span in spans for run in self._levels[span.level].held([_bare(span)])]
+        return [
+            run.at_level(span.level) for span in spans for run in self._levels[span.level].held([_without_level(span)])
+        ]
 
     def drop(self, count: int) -> list[Run]:
         """See `BackingQueue`."""
@@ -154,12 +164,12 @@ class PriorityQueue:
 
     def expire(self, now_ms: int) -> list[Run]:
         """See `BackingQueue`."""
-        return [run.at_level(level) for level, queue in self._from_the_top() for run in queue.expire(now_ms)]
+        return [run.at_level(level) for level, queue in self._highest_first() for run in queue.expire(now_ms)]
 
     async def expire_deep(self, now_ms: int) -> list[Run]:
         """See `BackingQueue`."""
         expired: list[Run] = []
-        for level, queue in self._from_the_top():
+        for level, queue in self._highest_first():
             expired += [run.at_level(level) for run in await queue.expire_deep(now_ms)]
         return expired
 
@@ -176,7 +186,7 @@ class PriorityQueue:
 
     def head(self) -> Run | None:
         """See `BackingQueue`."""
-        for level, queue in self._from_the_top():
+        for level, queue in self._highest_first():
             if head := queue.head():
                 return head.at_level(level)
         return None
@@ -187,21 +197,21 @@ class PriorityQueue:
 
     async def browse(self, position: int, count: int, octets: int) -> Browsed:
         """See `BackingQueue`."""
-        shown: list[Run] = []
+        page: list[Run] = []
         for rank in range(position >> RANK, len(self._levels)):
             level = self._top - rank
             first = position & ((1 << RANK) - 1) if rank == position >> RANK else 0
             if count <= 0 or octets <= 0:
-                return Browsed(shown, rank << RANK | first)
+                return Browsed(page, rank << RANK | first)
             browsed = await self._levels[level].browse(first, count, octets)
-            if shown and sum(run.octets for run in browsed.runs) > octets:
-                return Browsed(shown, rank << RANK | first)
-            shown += [run.at_level(level) for run in browsed.runs]
+            if page and sum(run.octets for run in browsed.runs) > octets:
+                return Browsed(page, rank << RANK | first)
+            page += [run.at_level(level) for run in browsed.runs]
             count -= total(browsed.runs)
             octets -= sum(run.octets for run in browsed.runs)
             if browsed.next:
-                return Browsed(shown, rank << RANK | browsed.next)
-        return Browsed(shown, 0)
+                return Browsed(page, rank << RANK | browsed.next)
+        return Browsed(page, 0)
 
     async def purge(self) -> int:
         """See `BackingQueue`."""
@@ -233,7 +243,7 @@ class PriorityQueue:
     def insides(self) -> list[Insides]:
         """See `BackingQueue`."""
         found: list[Insides] = []
-        for level, queue in self._from_the_top():
+        for level, queue in self._highest_first():
             (insides,) = queue.insides()
             insides.level = level
             found.append(insides)
@@ -283,7 +293,7 @@ class PriorityQueue:
 
     async def unmarked(self) -> list[Run]:
         """See `BackingQueue`."""
-        return [run.at_level(level) for level, queue in self._from_the_top() for run in await queue.unmarked()]
+        return [run.at_level(level) for level, queue in self._highest_first() for run in await queue.unmarked()]
 
     def references(self) -> Iterator[tuple[bytes, int]]:
         """See `BackingQueue`."""
@@ -305,19 +315,19 @@ class PriorityQueue:
         for queue in self._levels:
             queue.check()
 
-    def _from_the_top(self) -> Iterator[tuple[int, BackingQueue]]:
+    def _highest_first(self) -> Iterator[tuple[int, BackingQueue]]:
         return ((level, self._levels[level]) for level in range(self._top, -1, -1))
 
     def _highest(self) -> BackingQueue | None:
         """The highest level that has ready messages."""
-        return next((queue for _, queue in self._from_the_top() if len(queue)), None)
+        return next((queue for _, queue in self._highest_first() if len(queue)), None)
 
     def _by_level(self, spans: Sequence[Span]) -> Iterator[tuple[BackingQueue, list[Span]]]:
         for level, group in groupby(spans, key=lambda span: span.level):
-            yield self._levels[level], [_bare(span) for span in group]
+            yield self._levels[level], [_without_level(span) for span in group]
 
-    def _sum(self, figure: Callable[[BackingQueue], int]) -> int:
-        return sum(map(figure, self._levels))
+    def _sum(self, value: Callable[[BackingQueue], int]) -> int:
+        return sum(map(value, self._levels))
 
 
 def _parts(batch: Batch) -> Iterator[Batch]:
@@ -326,6 +336,6 @@ def _parts(batch: Batch) -> Iterator[Batch]:
         yield Batch((taken,), (arrivals,), (releases,))
 
 
-def _bare(span: Span) -> Span:
+def _without_level(span: Span) -> Span:
     """A span as the queue of its level knows it."""
     return Span(0, span.first, span.count)

@@ -276,7 +276,7 @@ class QueueDamage(NamedTuple):
     """Files or byte ranges of the index, with an unknown number of messages."""
 
 
-def damage_of(queue: BackingQueue) -> QueueDamage:
+def get_damage(queue: BackingQueue) -> QueueDamage:
     """Return the queue's `damage` property."""
     return getattr(queue, "damage", QueueDamage())
 

@@ -2,7 +2,15 @@
 
 from collections.abc import Iterator, Sequence
 
-from forebay.store.backing.protocol import BackingQueue, Batch, Browsed, Insides, QueueDamage, damage_of, set_deliveries
+from forebay.store.backing.protocol import (
+    BackingQueue,
+    Batch,
+    Browsed,
+    Insides,
+    QueueDamage,
+    get_damage,
+    set_deliveries,
+)
 from forebay.store.backing.run import Arrival, Run, Span
 
 
@@ -69,8 +77,8 @@ class QueueProxy:
 
     @property
     def damage(self) -> QueueDamage:
-        """See `optional.damage_of`."""
-        return damage_of(self._under)
+        """See `optional.get_damage`."""
+        return get_damage(self._under)
 
     def held(self, spans: Sequence[Span]) -> list[Run]:
         """Handed on."""

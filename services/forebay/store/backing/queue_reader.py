@@ -9,41 +9,41 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from forebay.msgstore import QueueIndex
 from forebay.msgstore.queuerecord import ranges
-from forebay.store.backing.held_messages import Pending
+from forebay.store.backing.held_messages import HeldMessages
 from forebay.store.backing.indexpager import IndexPager
-from forebay.store.backing.loader import Loader
-from forebay.store.backing.rates import Rates
+from forebay.store.backing.loader import MessageLoader
+from forebay.store.backing.rates import QueueRates
 from forebay.store.backing.run import Run, total
-from forebay.store.backing.stages import Stages
+from forebay.store.backing.stages import QueueStages
 
-LOAD = 2048
+LOAD_MESSAGES = 2048
 """Messages that are loaded at once."""
 
-LOAD_OCTETS = 4 << 20
+LOAD_BYTES = 4 << 20
 """Octets of contents that are loaded at once, but for the last message and for embedded ones."""
 
-FEWEST = 256
+MIN_LOAD_MESSAGES = 256
 """Messages that are loaded at once, however low the target."""
 
-TOE = 64
+Q3_RESERVE = 64
 """Messages that q3 keeps while there is a delta."""
 
 WINDOW = 4096
 """Messages on disk whose expiry is looked at together."""
 
 
-class Warming:
+class QueueReader:
     """Reads for one queue."""
 
     def __init__(
         self,
         index: QueueIndex,
-        stages: Stages,
-        pending: Pending,
-        rates: Rates,
+        stages: QueueStages,
+        pending: HeldMessages,
+        rates: QueueRates,
         pager: IndexPager,
-        loader: Loader,
-        lose: Callable[[Run], None],
+        loader: MessageLoader,
+        on_unreadable: Callable[[Run], None],
     ) -> None:
         self._index = index
         self._stages = stages
@@ -51,46 +51,46 @@ class Warming:
         self._rates = rates
         self._pager = pager
         self._loader = loader
-        self._lose = lose
-        self._turn = asyncio.Lock()
+        self._on_unreadable = on_unreadable
+        self._lock = asyncio.Lock()
 
     async def warm(self) -> None:
         """Bring the head of q3 into q4, and what follows from delta where q3 ends."""
         stages = self._stages
-        async with self._turn:
-            wanted = int(max(FEWEST, min(LOAD, self._rates.target)))
-            asked = _peek(stages.q3, wanted, LOAD_OCTETS)
-            loaded = await self._loader.contents(asked)
+        async with self._lock:
+            wanted = int(max(MIN_LOAD_MESSAGES, min(LOAD_MESSAGES, self._rates.target)))
+            requested = _peek(stages.q3, wanted, LOAD_BYTES)
+            loaded = await self._loader.contents(requested)
             more: list[Run] = []
-            if stages.q3.count - total(asked) <= TOE:
-                octets = LOAD_OCTETS - sum(run.octets for run in loaded)
-                more = await self._advance(max(wanted - total(asked), TOE) + TOE, octets)
-            self._place_loaded(asked, loaded)
-            self._place_stretch(more)
+            if stages.q3.count - total(requested) <= Q3_RESERVE:
+                max_bytes = LOAD_BYTES - sum(run.octets for run in loaded)
+                more = await self._advance(max(wanted - total(requested), Q3_RESERVE) + Q3_RESERVE, max_bytes)
+            self._place_loaded(requested, loaded)
+            self._place_from_delta(more)
             stages.move_up()
 
     async def refill(self) -> None:
         """Bring into q3 what follows from delta, when q3 is about to end."""
-        async with self._turn:
+        async with self._lock:
             if self._stages.q3.count <= 1 and self._stages.delta.count:
-                self._place_stretch(await self._advance(LOAD, 0))
+                self._place_from_delta(await self._advance(LOAD_MESSAGES, 0))
             self._stages.move_up()
 
     async def expired(self, now: int) -> list[Run]:
         """Take the messages of delta that have expired, of one window."""
-        async with self._turn:
+        async with self._lock:
             taken = await self._take_expired(now)
             self._stages.move_up()
-            self._pager.seek(self._stages.delta.seqs)
+            self._pager.refresh_soonest(self._stages.delta.seqs)
         return taken
 
     async def purge(self, upto: int, done: Callable[[Run], None]) -> int:
         """Take the messages of delta with a number below that; how many."""
         removed = 0
         delta = self._stages.delta
-        async with self._turn:
+        async with self._lock:
             while delta.count and delta.start < upto:
-                seqs = range(delta.start, min(delta.stop, delta.start + LOAD))
+                seqs = range(delta.start, min(delta.stop, delta.start + LOAD_MESSAGES))
                 for run in await self._read(seqs):
                     removed += len(run)
                     done(run)
@@ -100,24 +100,24 @@ class Warming:
         """How many of these the index has, acknowledged by nobody and not held."""
         return sum(map(len, self._pending.without(self._index.holding(seqs))))
 
-    async def _advance(self, count: int, octets: int) -> list[Run]:
+    async def _advance(self, count: int, max_bytes: int) -> list[Run]:
         """Take about so many messages from the head of delta, some if there are any; contents for so many octets."""
         delta = self._stages.delta
         while delta.count:
-            if runs := await self._read(range(delta.start, min(delta.stop, delta.start + count)), octets):
+            if runs := await self._read(range(delta.start, min(delta.stop, delta.start + count)), max_bytes):
                 return runs
         return []
 
-    async def _read(self, seqs: range, octets: int = 0) -> list[Run]:
+    async def _read(self, seqs: range, max_bytes: int = 0) -> list[Run]:
         """Take the messages of that first part of delta, with contents for so many octets."""
         delta = self._stages.delta
         insertions = delta.insertions
-        runs = await self._loader.stretch(seqs)
-        near, far = _divide(runs, octets)
+        runs = await self._loader.read_range(seqs)
+        near, far = _divide(runs, max_bytes)
         loaded = await self._loader.contents(near)
         if (delta.start, delta.insertions) != (seqs.start, insertions) or not delta.count:
             return []
-        self._lose_missing(near, loaded)
+        self._drop_unreadable(near, loaded)
         found = [part for run in (*loaded, *far) for part in self._ready(run)]
         self._shrink(seqs.stop, sum(run.octets for run in found))
         return found
@@ -127,7 +127,7 @@ class Warming:
         for start in range(delta.start, delta.stop, WINDOW):
             window = range(start, min(start + WINDOW, delta.stop))
             if expired := list(self._pending.without(ranges(self._index.take_expired(window, now)))):
-                runs = await self._loader.stretch(range(expired[0].start, expired[-1].stop))
+                runs = await self._loader.read_range(range(expired[0].start, expired[-1].stop))
                 found = [part for run in _within(runs, expired) for part in self._ready(run)]
                 self._forget(found)
                 return found
@@ -138,12 +138,12 @@ class Warming:
         for seqs in self._pending.without(self._index.holding(run.seqs)):
             yield run.part(seqs.start - run.first, seqs.stop - run.first)
 
-    def _shrink(self, start: int, octets: int) -> None:
+    def _shrink(self, start: int, removed_bytes: int) -> None:
         """Delta begins there from now on."""
         delta = self._stages.delta
         delta.start = start
         delta.count = self.count(delta.seqs)
-        delta.octets -= octets
+        delta.size_bytes -= removed_bytes
         if not delta.count:
             delta.clear()
 
@@ -151,30 +151,30 @@ class Warming:
         """These are no longer in delta."""
         delta = self._stages.delta
         delta.count -= total(runs)
-        delta.octets -= sum(run.octets for run in runs)
+        delta.size_bytes -= sum(run.octets for run in runs)
         if not delta.count:
             delta.clear()
 
-    def _place_stretch(self, runs: Sequence[Run]) -> None:
+    def _place_from_delta(self, runs: Sequence[Run]) -> None:
         """What was in delta goes on: into q4 where contents are there, but for the toe that q3 keeps in delta."""
         stages = self._stages
-        room = total(runs) - (TOE if stages.delta.count else 0)
+        q4_budget = total(runs) - (Q3_RESERVE if stages.delta.count else 0)
         for run in runs:
-            stages.note(run)
+            stages.track_expiry(run)
             count = len(run) if run.contents is not None and not stages.q3.count else 0
-            count = max(0, min(count, room))
+            count = max(0, min(count, q4_budget))
             if count:
-                self._hand(run.part(0, count))
-                room -= count
+                self._append_to_q4(run.part(0, count))
+                q4_budget -= count
             if count < len(run):
                 stages.q3.append(self._pager.page_out(run.part(count, len(run))))
 
-    def _place_loaded(self, asked: Sequence[Run], loaded: Sequence[Run]) -> None:
+    def _place_loaded(self, requested: Sequence[Run], loaded: Sequence[Run]) -> None:
         """The head of q3 goes on to q4, as far as its contents were loaded; what could not be read is lost."""
         q3 = self._stages.q3
         while q3.count:
             head = q3.pop_first()
-            known = _covering(asked, head.first)
+            known = _covering(requested, head.first)
             if known is None:
                 q3.prepend(head)
                 return
@@ -184,48 +184,48 @@ class Warming:
                 stop = min([stop, *(run.first for run in loaded if run.first > head.first)])
             count = stop - head.first
             if found is None or found.contents is None:
-                self._lose(head.part(0, count))
+                self._on_unreadable(head.part(0, count))
             else:
                 start = head.first - found.first
-                self._hand(head.part(0, count).with_contents(found.contents[start : start + count]))
+                self._append_to_q4(head.part(0, count).with_contents(found.contents[start : start + count]))
             if count < len(head):
                 q3.prepend(head.part(count, len(head)))
 
-    def _hand(self, run: Run) -> None:
+    def _append_to_q4(self, run: Run) -> None:
         self._stages.q4.append(run)
         self._stages.warmed = run.last
 
-    def _lose_missing(self, asked: Sequence[Run], loaded: Sequence[Run]) -> None:
+    def _drop_unreadable(self, requested: Sequence[Run], loaded: Sequence[Run]) -> None:
         """What is ready but could not be read is no more."""
-        if total(asked) == total(loaded):
+        if total(requested) == total(loaded):
             return
         read = {seq for run in loaded for seq in run.seqs}
-        for run in asked:
+        for run in requested:
             for part in self._ready(run):
                 for seqs in ranges(seq for seq in part.seqs if seq not in read):
-                    self._lose(part.part(seqs.start - part.first, seqs.stop - part.first))
+                    self._on_unreadable(part.part(seqs.start - part.first, seqs.stop - part.first))
 
 
-def _peek(queue: Iterable[Run], count: int, octets: int) -> list[Run]:
+def _peek(queue: Iterable[Run], count: int, max_bytes: int) -> list[Run]:
     """The first runs, together about so many messages and octets, but one."""
     found: list[Run] = []
     for run in queue:
-        if found and (count <= 0 or octets <= 0):
+        if found and (count <= 0 or max_bytes <= 0):
             break
         found.append(run)
         count -= len(run)
-        octets -= run.octets
+        max_bytes -= run.octets
     return found
 
 
-def _divide(runs: Sequence[Run], octets: int) -> tuple[list[Run], list[Run]]:
+def _divide(runs: Sequence[Run], max_bytes: int) -> tuple[list[Run], list[Run]]:
     """The first runs up to so many octets, and the others."""
     near: list[Run] = []
     for at, run in enumerate(runs):
-        if octets <= 0:
+        if max_bytes <= 0:
             return near, list(runs[at:])
         near.append(run)
-        octets -= run.octets
+        max_bytes -= run.octets
     return near, []
 
 
@@ -244,13 +244,13 @@ def _covering(runs: Sequence[Run], seq: int) -> Run | None:
     return runs[at] if at >= 0 and seq <= runs[at].last else None
 
 
-class Expiring:
+class ExpiryScanner:
     """Takes the ready messages of one queue whose time has passed."""
 
-    def __init__(self, stages: Stages, pager: IndexPager, warming: Warming) -> None:
+    def __init__(self, stages: QueueStages, pager: IndexPager, reader: QueueReader) -> None:
         self._stages = stages
         self._pager = pager
-        self._warming = warming
+        self._reader = reader
 
     def next_time(self) -> int:
         """When the next message may expire, in milliseconds since the epoch; 0 for never."""
@@ -270,12 +270,12 @@ class Expiring:
             if len(last) > 1:
                 middle.append(last.part(0, len(last) - 1))
         expired = [*first, *middle, *stages.q2.take_expired(now_ms), *stages.q1.take_expired(now_ms)]
-        stages.seek_soonest()
+        stages.refresh_soonest()
         return expired
 
     async def take_deep(self, now_ms: int) -> list[Run]:
         """Those that are on disk alone, of one stretch of the queue."""
         runs: list[Run] = []
         if 0 < self._pager.soonest <= now_ms:
-            runs = await self._warming.expired(now_ms)
+            runs = await self._reader.expired(now_ms)
         return runs

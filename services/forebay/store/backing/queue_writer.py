@@ -6,9 +6,9 @@ from typing import NamedTuple
 
 from forebay.msgstore import QueueIndex, Taken
 from forebay.store.backing.arrivals import Arrivals
-from forebay.store.backing.indexpager import entries_of
+from forebay.store.backing.indexpager import run_to_batch
 from forebay.store.backing.protocol import Batch, Bodies
-from forebay.store.backing.rates import PUBLISHES, Rates
+from forebay.store.backing.rates import UPDATE_AFTER_PUBLISHES, QueueRates
 from forebay.store.backing.run import Arrival, Run, Span
 
 
@@ -19,7 +19,7 @@ class Release(NamedTuple):
     ids: list[bytes]
 
 
-class Unsettled:
+class UncommittedChanges:
     """Arrivals and releases in their order, counted from the start."""
 
     def __init__(self) -> None:
@@ -29,7 +29,7 @@ class Unsettled:
         """Runs that came in so far."""
         self.released = 0
         """Releases so far."""
-        self.octets = 0
+        self.size_bytes = 0
         """Octets of the arrivals that wait."""
 
     def __bool__(self) -> bool:
@@ -39,7 +39,7 @@ class Unsettled:
         """Messages came in."""
         self.arrivals.append(run)
         self.arrived += 1
-        self.octets += run.octets
+        self.size_bytes += run.octets
 
     def release(self, store: Bodies, ids: list[bytes]) -> None:
         """References are no longer needed."""
@@ -50,7 +50,7 @@ class Unsettled:
         """Take out what had arrived by then."""
         count = max(0, arrived - (self.arrived - len(self.arrivals)))
         taken = [self.arrivals.popleft() for _ in range(count)]
-        self.octets -= sum(run.octets for run in taken)
+        self.size_bytes -= sum(run.octets for run in taken)
         return taken
 
     def take_releases(self, released: int) -> list[Release]:
@@ -59,12 +59,12 @@ class Unsettled:
         return [self.releases.popleft() for _ in range(count)]
 
 
-class Intake:
+class QueueWriter:
     """Numbers what comes in. Persistent messages are in the index from then on."""
 
-    def __init__(self, index: QueueIndex, unsettled: Unsettled, rates: Rates) -> None:
+    def __init__(self, index: QueueIndex, uncommitted: UncommittedChanges, rates: QueueRates) -> None:
         self._index = index
-        self._unsettled = unsettled
+        self._uncommitted = uncommitted
         self._rates = rates
         self.next_seq = index.next_seq
         """Number of the next message."""
@@ -74,20 +74,20 @@ class Intake:
         first = self.next_seq
         for run in Arrivals.of(arrivals).runs(first) if arrivals else ():
             self._publish(run)
-        if self._rates.arrived >= PUBLISHES:
+        if self._rates.arrived >= UPDATE_AFTER_PUBLISHES:
             self._rates.update()
         return [Span(0, first, len(arrivals))] if arrivals else []
 
     def take(self) -> Batch | None:
         """See `BackingQueue`."""
         taken = self._index.take()
-        if taken is None and not self._unsettled:
+        if taken is None and not self._uncommitted:
             return None
-        return Batch((taken or Taken(0),), (self._unsettled.arrived,), (self._unsettled.released,))
+        return Batch((taken or Taken(0),), (self._uncommitted.arrived,), (self._uncommitted.released,))
 
     def _publish(self, run: Run) -> None:
         if run.persistent:
-            self._index.publish_batch(entries_of(run))
+            self._index.publish_batch(run_to_batch(run))
         self.next_seq += len(run)
         self._rates.arrived += len(run)
-        self._unsettled.arrive(run)
+        self._uncommitted.arrive(run)

@@ -7,11 +7,11 @@ from forebay.runtime.clock import Clock
 HALF_LIFE = 5.0
 """Seconds after which what happened weighs half."""
 
-PUBLISHES = 100
+UPDATE_AFTER_PUBLISHES = 100
 """Publishes after which the averages are renewed, whatever the time."""
 
 
-class Rates:
+class QueueRates:
     """Exponential averages of four rates, in messages a second, and the target made of them."""
 
     def __init__(self, clock: Clock) -> None:
@@ -21,7 +21,7 @@ class Rates:
         self.arrived = 0
         """Messages that came in since the averages were renewed; the three below likewise."""
         self.left = 0
-        self.handed = 0
+        self.fetched = 0
         self.acknowledged = 0
         self.ingress = self.egress = self.ack_ingress = self.ack_egress = 0.0
         self.target: float = inf
@@ -40,7 +40,7 @@ class Rates:
     def set_duration(self, duration: float) -> None:
         """Seconds of coming and going to keep in memory."""
         self._duration = duration
-        self._aim()
+        self._update_target()
 
     def update(self) -> None:
         """Renew the averages."""
@@ -52,11 +52,11 @@ class Rates:
         fresh = (1 - weight) / seconds
         self.ingress = self.ingress * weight + self.arrived * fresh
         self.egress = self.egress * weight + self.left * fresh
-        self.ack_ingress = self.ack_ingress * weight + self.handed * fresh
+        self.ack_ingress = self.ack_ingress * weight + self.fetched * fresh
         self.ack_egress = self.ack_egress * weight + self.acknowledged * fresh
-        self.arrived = self.left = self.handed = self.acknowledged = 0
+        self.arrived = self.left = self.fetched = self.acknowledged = 0
         self._since = now
-        self._aim()
+        self._update_target()
 
-    def _aim(self) -> None:
+    def _update_target(self) -> None:
         self.target = inf if self._duration == inf else int(self._duration * self.total)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from array import array
 
-JOIN = 512
+MAX_JOINED_MESSAGES = 512
 """Messages up to which neighbouring runs are made one."""
 
 
@@ -193,7 +193,7 @@ def joined(runs: Sequence[Run]) -> list[Run]:
     for run in runs:
         last = groups[-1][-1] if groups else None
         count += len(run)
-        if last and _alike(last, run) and count <= JOIN:
+        if last and _can_join(last, run) and count <= MAX_JOINED_MESSAGES:
             groups[-1].append(run)
         else:
             groups.append([run])
@@ -201,7 +201,7 @@ def joined(runs: Sequence[Run]) -> list[Run]:
     return [_join(group) if len(group) > 1 else group[0] for group in groups]
 
 
-def _alike(before: Run, run: Run) -> bool:
+def _can_join(before: Run, run: Run) -> bool:
     return (
         run.first == before.last + 1
         and (run.persistent, run.filed, run.level) == (before.persistent, before.filed, before.level)

@@ -10,13 +10,13 @@ from forebay.store.backing.run import Run
 class RunQueue:
     """Runs, ascending and disjoint; counts of messages and octets beside them."""
 
-    __slots__ = ("_runs", "count", "octets")
+    __slots__ = ("_runs", "count", "size_bytes")
 
     def __init__(self) -> None:
         self._runs: deque[Run] = deque()
         self.count = 0
         """Messages."""
-        self.octets = 0
+        self.size_bytes = 0
 
     def __len__(self) -> int:
         return self.count
@@ -38,13 +38,13 @@ class RunQueue:
         """Add behind all others."""
         self._runs.append(run)
         self.count += len(run.ids)
-        self.octets += run.octets
+        self.size_bytes += run.octets
 
     def prepend(self, run: Run) -> None:
         """Add before all others."""
         self._runs.appendleft(run)
         self.count += len(run.ids)
-        self.octets += run.octets
+        self.size_bytes += run.octets
 
     def insert(self, run: Run) -> None:
         """Add in its place."""
@@ -55,28 +55,28 @@ class RunQueue:
         else:
             self._runs.insert(bisect_left(self._runs, run.first, key=lambda other: other.first), run)
             self.count += len(run.ids)
-            self.octets += run.octets
+            self.size_bytes += run.octets
 
     def pop_first(self) -> Run:
         """Take the first run."""
         run = self._runs.popleft()
         self.count -= len(run.ids)
-        self.octets -= run.octets
+        self.size_bytes -= run.octets
         return run
 
     def pop_last(self) -> Run:
         """Take the last run."""
         run = self._runs.pop()
         self.count -= len(run.ids)
-        self.octets -= run.octets
+        self.size_bytes -= run.octets
         return run
 
-    def take(self, count: int, octets: int) -> list[Run]:
+    def take(self, count: int, max_bytes: int) -> list[Run]:
         """Take from the head at most so many messages and octets, but one message if there is one and count allows."""
         taken: list[Run] = []
         while self._runs and count > 0:
             run = self.pop_first()
-            part = fitting(run, count, octets) or (0 if taken else 1)
+            part = count_fitting(run, count, max_bytes) or (0 if taken else 1)
             if part < len(run):
                 if part:
                     taken.append(run.part(0, part))
@@ -84,7 +84,7 @@ class RunQueue:
                 return taken
             taken.append(run)
             count -= part
-            octets -= run.octets
+            max_bytes -= run.octets
         return taken
 
     def take_last(self, count: int) -> Run:
@@ -123,15 +123,15 @@ class RunQueue:
         if not any(0 < run.soonest <= now for run in self._runs):
             return []
         taken: list[Run] = []
-        kept: list[Run] = []
+        remaining: list[Run] = []
         for run in self._runs:
             if 0 < run.soonest <= now:
-                _sort_out(run, now, taken, kept)
+                _split_expired(run, now, taken, remaining)
             else:
-                kept.append(run)
-        self._runs = deque(kept)
+                remaining.append(run)
+        self._runs = deque(remaining)
         self.count -= sum(map(len, taken))
-        self.octets -= sum(run.octets for run in taken)
+        self.size_bytes -= sum(run.octets for run in taken)
         return taken
 
     def soonest(self) -> int:
@@ -139,24 +139,24 @@ class RunQueue:
         return min((run.soonest for run in self._runs if run.soonest), default=0)
 
 
-def fitting(run: Run, count: int, octets: int) -> int:
+def count_fitting(run: Run, count: int, max_bytes: int) -> int:
     """How many of the first messages are within so many messages and octets."""
-    if run.octets <= octets:
+    if run.octets <= max_bytes:
         return min(len(run), count)
     found = 0
     for size in run.sizes[:count]:
-        octets -= size
-        if octets < 0:
+        max_bytes -= size
+        if max_bytes < 0:
             break
         found += 1
     return found
 
 
-def _sort_out(run: Run, now: int, taken: list[Run], kept: list[Run]) -> None:
+def _split_expired(run: Run, now: int, taken: list[Run], remaining: list[Run]) -> None:
     """Cut a run into what has expired and what has not."""
     start = 0
     expired = [0 < expiry <= now for expiry in run.expiries or ()]
     for stop in range(1, len(expired) + 1):
         if stop == len(expired) or expired[stop] != expired[start]:
-            (taken if expired[start] else kept).append(run.part(start, stop))
+            (taken if expired[start] else remaining).append(run.part(start, stop))
             start = stop

@@ -20,7 +20,7 @@ class Pager(Protocol):
         """The messages without their contents, which are on disk then: an alpha becomes a beta or a gamma."""
         ...
 
-    def file(self, run: Run) -> None:
+    def ensure_indexed(self, run: Run) -> None:
         """Make sure that the index has all of the messages: they go to delta."""
         ...
 
@@ -36,7 +36,7 @@ class Delta:
     stop: int = 0
     """Behind the last number."""
     count: int = 0
-    octets: int = 0
+    size_bytes: int = 0
     insertions: int = 0
     """How often messages came in that were not the last: a read that was going on may lack them."""
 
@@ -48,21 +48,21 @@ class Delta:
         """All numbers that may be in it."""
         return range(self.start, self.stop)
 
-    def add(self, first: int, count: int, octets: int) -> None:
+    def add(self, first: int, count: int, size_bytes: int) -> None:
         """Consecutive messages leave the memory."""
         if self.count and first < self.stop:
             self.insertions += 1
         self.start = min(self.start, first) if self.count else first
         self.stop = max(self.stop, first + count) if self.count else first + count
         self.count += count
-        self.octets += octets
+        self.size_bytes += size_bytes
 
     def clear(self) -> None:
         """Nothing is left."""
-        self.start = self.stop = self.count = self.octets = 0
+        self.start = self.stop = self.count = self.size_bytes = 0
 
 
-class Stages:
+class QueueStages:
     """The five parts of a queue, always in order."""
 
     def __init__(self, pager: Pager) -> None:
@@ -81,9 +81,9 @@ class Stages:
         return self.q1.count + self.q2.count + self.delta.count + self.q3.count + self.q4.count
 
     @property
-    def octets(self) -> int:
+    def size_bytes(self) -> int:
         """Octets of all messages."""
-        return self.q1.octets + self.q2.octets + self.delta.octets + self.q3.octets + self.q4.octets
+        return self.q1.size_bytes + self.q2.size_bytes + self.delta.size_bytes + self.q3.size_bytes + self.q4.size_bytes
 
     @property
     def ram_count(self) -> int:
@@ -91,33 +91,33 @@ class Stages:
         return self.q1.count + self.q4.count
 
     @property
-    def ram_octets(self) -> int:
+    def ram_bytes(self) -> int:
         """Octets of contents in memory."""
-        return self.q1.octets + self.q4.octets
+        return self.q1.size_bytes + self.q4.size_bytes
 
     @property
     def head(self) -> Run | None:
         """The first run."""
         return next(iter(self.q4), None) or next(iter(self.q3), None)
 
-    def note(self, run: Run) -> None:
+    def track_expiry(self, run: Run) -> None:
         """Messages are about to come into q1 to q4: mind when they expire."""
         if run.soonest and (not self.soonest or run.soonest < self.soonest):
             self.soonest = run.soonest
 
-    def seek_soonest(self) -> None:
+    def refresh_soonest(self) -> None:
         """Look up the first expiry."""
         times = (queue.soonest() for queue in (self.q4, self.q3, self.q2, self.q1) if queue.count)
         self.soonest = min(filter(None, times), default=0)
 
     def append(self, run: Run) -> None:
         """Messages came in, all in memory."""
-        self.note(run)
+        self.track_expiry(run)
         (self.q1 if self.q3.count else self.q4).append(run)
 
     def place(self, run: Run) -> None:
         """Messages go back to their place."""
-        self.note(run)
+        self.track_expiry(run)
         if not self.q3.count or run.first < self.q3.first:
             self._place_first(run)
         elif self.delta.count and run.first >= self.delta.start:
@@ -134,7 +134,7 @@ class Stages:
 
     def to_delta(self, run: Run) -> None:
         """Messages leave the memory altogether."""
-        self._pager.file(run)
+        self._pager.ensure_indexed(run)
         self.delta.add(run.first, len(run), run.octets)
 
     def move_up(self) -> None:
@@ -153,10 +153,10 @@ class Stages:
 
     def alphas_to_betas(self, count: int) -> int:
         """Page out so many messages that are all in memory, those last that are fetched first; what is left to do."""
-        behind = self.q2 if self.delta.count else self.q3
+        target = self.q2 if self.delta.count else self.q3
         while count > 0 and self.q1.count:
-            run = self._up_to(self.q1, count)
-            behind.append(self._pager.page_out(run))
+            run = self._pop_up_to(self.q1, count)
+            target.append(self._pager.page_out(run))
             count -= len(run)
         while count > 0 and self.q4.count and self.q4.last > self.warmed:
             run = self.q4.take_last(min(count, self.q4.last - self.warmed))
@@ -171,7 +171,7 @@ class Stages:
             self.to_delta(run)
             count -= len(run)
         while count > 0 and self.q2.count:
-            run = self._up_to(self.q2, count)
+            run = self._pop_up_to(self.q2, count)
             self.to_delta(run)
             count -= len(run)
 
@@ -183,19 +183,19 @@ class Stages:
             "delta without q3": self.delta.count and not self.q3.count,
             "an alpha in q2 or q3": any(run.contents is not None for run in (*self.q2, *self.q3)),
             "no alpha in q1 or q4": any(run.contents is None for run in (*self.q1, *self.q4)),
-            "a count below zero": min(self.delta.count, self.delta.octets) < 0,
+            "a count below zero": min(self.delta.count, self.delta.size_bytes) < 0,
             "an order that is none": not self._ascending(),
         }
         for queue in (self.q1, self.q2, self.q3, self.q4):
             rules["a wrong count"] = queue.count != sum(map(len, queue))
-            rules["wrong octets"] = queue.octets != sum(sum(run.sizes) for run in queue)
+            rules["wrong octets"] = queue.size_bytes != sum(sum(run.sizes) for run in queue)
         if broken := [rule for rule, holds in rules.items() if holds]:
             raise BrokenQueueError(f"a queue has {', '.join(broken)}: {self}")
 
     def __repr__(self) -> str:
         delta = f"{self.delta.start}..{self.delta.stop}:{self.delta.count}"
-        shown = {name: list(getattr(self, name)) for name in ("q4", "q3", "q2", "q1")}
-        return f"<Stages delta {delta} {shown}>"
+        stages = {name: list(getattr(self, name)) for name in ("q4", "q3", "q2", "q1")}
+        return f"<Stages delta {delta} {stages}>"
 
     def _place_first(self, run: Run) -> None:
         """Before q3, or where there is none."""
@@ -217,7 +217,7 @@ class Stages:
                 before.append(self._pager.page_out(earlier))
             before.append(run)
 
-    def _up_to(self, queue: RunQueue, count: int) -> Run:
+    def _pop_up_to(self, queue: RunQueue, count: int) -> Run:
         run = queue.pop_first()
         if len(run) > count:
             run, rest = run.split(count)

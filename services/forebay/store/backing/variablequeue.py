@@ -9,24 +9,24 @@ from forebay.msgstore import QueueIndex, Taken
 from forebay.msgstore.record import ID_SIZE
 from forebay.runtime.clock import Clock
 from forebay.store.backing.browsing import browse
-from forebay.store.backing.held_messages import Pending
-from forebay.store.backing.indexpager import IndexPager, count_delivery, deliveries_of
-from forebay.store.backing.loader import Loader
-from forebay.store.backing.paging import Paging
+from forebay.store.backing.held_messages import HeldMessages
+from forebay.store.backing.indexpager import IndexPager, count_delivery, deliveries_after_requeue
+from forebay.store.backing.loader import MessageLoader
+from forebay.store.backing.paging import PagingPolicy
 from forebay.store.backing.protocol import Batch, Bodies, Browsed, Insides, QueueDamage
-from forebay.store.backing.queue_reader import LOAD, Expiring, Warming
-from forebay.store.backing.queue_writer import Intake, Unsettled
-from forebay.store.backing.rates import Rates
+from forebay.store.backing.queue_reader import LOAD_MESSAGES, ExpiryScanner, QueueReader
+from forebay.store.backing.queue_writer import QueueWriter, UncommittedChanges
+from forebay.store.backing.rates import QueueRates
 from forebay.store.backing.run import Arrival, Run, Span, joined, total
-from forebay.store.backing.stages import Stages
+from forebay.store.backing.stages import QueueStages
 from forebay.store.errors import BrokenQueueError
 
 log = logging.getLogger(__name__)
 
-TIGHT_UNSAVED = 4 << 20
+MAX_UNSAVED_BYTES_WHILE_PAGING = 4 << 20
 """Octets of messages that a queue lets its index keep in memory till a checkpoint, while it pages out."""
 
-COOLING = 1024
+READ_AHEAD_THRESHOLD = 1024
 """Messages in memory from which on more should be loaded."""
 
 _ALL = 1 << 62
@@ -39,22 +39,24 @@ class VariableQueue:
     """
 
     def __init__(
-        self, index: QueueIndex, bodies: Bodies, passing: Bodies, clock: Clock, *, checked: bool = False
+        self, index: QueueIndex, bodies: Bodies, transient: Bodies, clock: Clock, *, checked: bool = False
     ) -> None:
         self._index = index
         self._bodies = bodies
-        self._passing = passing
+        self._transient = transient
         self._checked = checked
-        self._rates = Rates(clock)
+        self._rates = QueueRates(clock)
         self._pager = IndexPager(index)
-        self._pending = Pending()
-        self._unsettled = Unsettled()
-        self._stages = Stages(self._pager)
-        self._paging = Paging(self._stages, self._pending, self._rates, self._pager)
-        self._loader = Loader(index, bodies, passing)
-        self._warming = Warming(index, self._stages, self._pending, self._rates, self._pager, self._loader, self._lose)
-        self._intake = Intake(index, self._unsettled, self._rates)
-        self._expiring = Expiring(self._stages, self._pager, self._warming)
+        self._pending = HeldMessages()
+        self._uncommitted = UncommittedChanges()
+        self._stages = QueueStages(self._pager)
+        self._paging = PagingPolicy(self._stages, self._pending, self._rates, self._pager)
+        self._loader = MessageLoader(index, bodies, transient)
+        self._reader = QueueReader(
+            index, self._stages, self._pending, self._rates, self._pager, self._loader, self._drop_unreadable
+        )
+        self._writer = QueueWriter(index, self._uncommitted, self._rates)
+        self._expiry = ExpiryScanner(self._stages, self._pager, self._reader)
         self.lost = 0
         """Messages whose content turned out to be damaged since the start."""
         self._lost_entries = 0
@@ -62,27 +64,27 @@ class VariableQueue:
 
     @classmethod
     async def open(
-        cls, index: QueueIndex, bodies: Bodies, passing: Bodies, clock: Clock, *, checked: bool = False
+        cls, index: QueueIndex, bodies: Bodies, transient: Bodies, clock: Clock, *, checked: bool = False
     ) -> "VariableQueue":
         """The queue that an index holds."""
-        queue = cls(index, bodies, passing, clock, checked=checked)
+        queue = cls(index, bodies, transient, clock, checked=checked)
         first, count = index.low_seq, len(index)
         if count:
             delta = queue._stages.delta
-            delta.start, delta.stop, delta.count, delta.octets = first, index.next_seq, count, index.octets_found
-            queue._pager.seek(delta.seqs)
-            await queue._warming.refill()
-        queue._done()
+            delta.start, delta.stop, delta.count, delta.size_bytes = first, index.next_seq, count, index.octets_found
+            queue._pager.refresh_soonest(delta.seqs)
+            await queue._reader.refill()
+        queue._after_operation()
         return queue
 
     # Coming in
     def publish(self, arrivals: Sequence[Arrival]) -> list[Span]:
         """See `BackingQueue`."""
-        return self._intake.publish(arrivals)
+        return self._writer.publish(arrivals)
 
     def take(self) -> Batch | None:
         """See `BackingQueue`."""
-        return self._intake.take()
+        return self._writer.take()
 
     def write(self, batch: Batch, *, sync: bool = True) -> None:
         """See `BackingQueue`."""
@@ -90,12 +92,12 @@ class VariableQueue:
 
     def settle(self, batch: Batch) -> int:
         """See `BackingQueue`."""
-        arrived = self._unsettled.take_arrivals(batch.arrivals[0])
+        arrived = self._uncommitted.take_arrivals(batch.arrivals[0])
         for run in joined(arrived):
             self._stages.append(run)
-        for store, ids in self._unsettled.take_releases(batch.releases[0]):
+        for store, ids in self._uncommitted.take_releases(batch.releases[0]):
             store.remove(ids)
-        self._done()
+        self._after_operation()
         return total(arrived)
 
     @property
@@ -114,16 +116,16 @@ class VariableQueue:
         if counted:
             for run in runs:
                 count_delivery(self._index, run)
-        return self._hand_out(runs)
+        return self._hold(runs)
 
-    def _hand_out(self, runs: list[Run]) -> list[Run]:
+    def _hold(self, runs: list[Run]) -> list[Run]:
         for run in runs:
             self._pending.add(run)
         count = total(runs)
         self._rates.left += count
-        self._rates.handed += count
+        self._rates.fetched += count
         self._stages.move_up()
-        self._done()
+        self._after_operation()
         return runs
 
     @property
@@ -134,35 +136,35 @@ class VariableQueue:
     @property
     def cooling(self) -> bool:
         """See `BackingQueue`."""
-        return self._stages.q4.count < COOLING and self._stages.q3.count > 0
+        return self._stages.q4.count < READ_AHEAD_THRESHOLD and self._stages.q3.count > 0
 
     async def warm(self) -> None:
         """See `BackingQueue`."""
-        await self._warming.warm()
-        self._done()
+        await self._reader.warm()
+        self._after_operation()
 
     def ack(self, spans: Sequence[Span]) -> None:
         """See `BackingQueue`."""
-        for runs in self._settled(spans):
-            self._finish(runs)
-        self._done()
+        for runs in self._take_held(spans):
+            self._remove(runs)
+        self._after_operation()
 
-    def _finish(self, runs: list[Run]) -> None:
+    def _remove(self, runs: list[Run]) -> None:
         """Consecutive messages are done with."""
         if any(run.filed for run in runs):
             self._index.acknowledge(range(runs[0].first, runs[-1].last + 1))
         self._rates.acknowledged += total(runs)
         for run in runs:
             if ids := run.released():
-                self._unsettled.release(self._bodies if run.persistent else self._passing, ids)
+                self._uncommitted.release(self._bodies if run.persistent else self._transient, ids)
 
     def requeue(self, spans: Sequence[Span]) -> None:
         """See `BackingQueue`."""
-        for runs in self._settled(spans):
+        for runs in self._take_held(spans):
             for run in runs:
-                self._stages.place(run.with_deliveries(deliveries_of(run)))
+                self._stages.place(run.with_deliveries(deliveries_after_requeue(run)))
                 self._stages.move_up()
-        self._done()
+        self._after_operation()
 
     def set_deliveries(self, span: Span, times: int, *, on_disk_only: bool) -> None:
         """See `optional.set_deliveries`."""
@@ -181,7 +183,7 @@ class VariableQueue:
         """See `BackingQueue`."""
         return [run for span in spans for run in self._pending.find(span)]
 
-    def _settled(self, spans: Sequence[Span]) -> Iterator[list[Run]]:
+    def _take_held(self, spans: Sequence[Span]) -> Iterator[list[Run]]:
         for span in spans:
             self._pending.find(span)
         return (self._pending.take(span) for span in spans)
@@ -198,41 +200,41 @@ class VariableQueue:
             dropped += runs
             count -= total(runs)
             stages.move_up()
-        return self._hand_out([run.held(counted=False) for run in dropped])
+        return self._hold([run.held(counted=False) for run in dropped])
 
     async def warm_victims(self) -> None:
         """See `BackingQueue`."""
-        await self._warming.refill()
-        self._done()
+        await self._reader.refill()
+        self._after_operation()
 
     def expire(self, now_ms: int) -> list[Run]:
         """See `BackingQueue`."""
-        expired = self._expiring.take(now_ms)
-        return self._hand_out([run.held(counted=False) for run in expired]) if expired else []
+        expired = self._expiry.take(now_ms)
+        return self._hold([run.held(counted=False) for run in expired]) if expired else []
 
     async def expire_deep(self, now_ms: int) -> list[Run]:
         """See `BackingQueue`."""
-        runs = await self._expiring.take_deep(now_ms)
-        self._hand_out([run.held(counted=False) for run in runs])
+        runs = await self._expiry.take_deep(now_ms)
+        self._hold([run.held(counted=False) for run in runs])
         if 0 < self._stages.soonest <= now_ms:
-            await self._warming.refill()
+            await self._reader.refill()
         return runs + self.expire(now_ms)
 
     def next_expiry(self) -> int:
         """See `BackingQueue`."""
-        return self._expiring.next_time()
+        return self._expiry.next_time()
 
     async def purge(self) -> int:
         """See `BackingQueue`."""
-        upto = self._intake.next_seq
-        removed = await self._warming.purge(upto, lambda run: self._finish([run]))
+        upto = self._writer.next_seq
+        removed = await self._reader.purge(upto, lambda run: self._remove([run]))
         for queue in (self._stages.q4, self._stages.q3, self._stages.q2, self._stages.q1):
             runs = queue.take_until(upto)
             removed += total(runs)
             for run in runs:
-                self._finish([run])
-        await self._warming.refill()
-        self._done()
+                self._remove([run])
+        await self._reader.refill()
+        self._after_operation()
         return removed
 
     # Looking
@@ -259,7 +261,7 @@ class VariableQueue:
     @property
     def octets(self) -> int:
         """See `BackingQueue`."""
-        return self._stages.octets
+        return self._stages.size_bytes
 
     @property
     def unacked(self) -> int:
@@ -269,18 +271,18 @@ class VariableQueue:
     @property
     def unacked_octets(self) -> int:
         """See `BackingQueue`."""
-        return self._pending.octets
+        return self._pending.size_bytes
 
     @property
     def ram_octets(self) -> int:
         """See `BackingQueue`."""
-        octets = self._stages.ram_octets + self._pending.ram_octets + self._unsettled.octets
-        return max(octets, self._index.unsaved_octets)
+        size = self._stages.ram_bytes + self._pending.ram_bytes + self._uncommitted.size_bytes
+        return max(size, self._index.unsaved_octets)
 
     def insides(self) -> list[Insides]:
         """See `BackingQueue`."""
         paging = self._paging
-        return [insides_of(self._stages, self._rates, self._intake.next_seq, paging.ram_count, self.ram_octets)]
+        return [_queue_stats(self._stages, self._rates, self._writer.next_seq, paging.ram_count, self.ram_octets)]
 
     # Memory
     def set_target(self, duration: float) -> None:
@@ -288,7 +290,7 @@ class VariableQueue:
         self._rates.set_duration(duration)
         self._stages.warmed = -1
         self._paging.reduce_fully()
-        self._done()
+        self._after_operation()
 
     @property
     def duration(self) -> float:
@@ -299,14 +301,14 @@ class VariableQueue:
     def update_rates(self) -> None:
         """See `BackingQueue`."""
         self._rates.update()
-        self._done()
+        self._after_operation()
 
     # Disk
     @property
     def checkpoint_due(self) -> bool:
         """See `BackingQueue`."""
-        tight = self._paging.tight and self._index.unsaved_octets >= TIGHT_UNSAVED
-        return tight or self._index.checkpoint_due
+        under_pressure = self._paging.under_pressure and self._index.unsaved_octets >= MAX_UNSAVED_BYTES_WHILE_PAGING
+        return under_pressure or self._index.checkpoint_due
 
     def checkpoint(self) -> None:
         """See `BackingQueue`."""
@@ -322,7 +324,7 @@ class VariableQueue:
 
     async def unmarked(self) -> list[Run]:
         """See `BackingQueue`."""
-        runs = [run for seqs in self._index.behind_marks() for run in await self._loader.stretch(seqs)]
+        runs = [run for seqs in self._index.behind_marks() for run in await self._loader.read_range(seqs)]
         return await self._loader.contents(runs)
 
     def references(self) -> Iterator[tuple[bytes, int]]:
@@ -337,31 +339,31 @@ class VariableQueue:
         """See `BackingQueue`."""
         stored = b"".join(id for id, _ in self._index.references())
         self._index.erase()
-        for start in range(0, len(stored), ID_SIZE * LOAD):
-            part = stored[start : start + ID_SIZE * LOAD]
+        for start in range(0, len(stored), ID_SIZE * LOAD_MESSAGES):
+            part = stored[start : start + ID_SIZE * LOAD_MESSAGES]
             self._bodies.remove([part[at : at + ID_SIZE] for at in range(0, len(part), ID_SIZE)])
 
-    def _lose(self, run: Run) -> None:
+    def _drop_unreadable(self, run: Run) -> None:
         """Messages whose contents cannot be read are set aside."""
         log.error("%d messages from %d on are damaged and set aside", len(run), run.first)
         self.lost += len(run)
         if run.filed:
             self._lost_entries += len(run) - sum(map(len, self._index.holding(run.seqs)))
-        self._finish([run])
+        self._remove([run])
 
     # Order
     def check(self) -> None:
         """See `BackingQueue`."""
-        check_insides(self._stages, self._pending, self._warming)
+        _check_invariants(self._stages, self._pending, self._reader)
 
-    def _done(self) -> None:
+    def _after_operation(self) -> None:
         """After each operation."""
         self._paging.reduce()
         if self._checked:
             self.check()
 
 
-def insides_of(stages: Stages, rates: Rates, next_seq: int, ram_count: int, ram_octets: int) -> Insides:
+def _queue_stats(stages: QueueStages, rates: QueueRates, next_seq: int, ram_count: int, ram_bytes: int) -> Insides:
     """The figures of a queue of one level."""
     return Insides(
         0,
@@ -373,7 +375,7 @@ def insides_of(stages: Stages, rates: Rates, next_seq: int, ram_count: int, ram_
         next_seq,
         None if rates.target == inf else int(rates.target),
         ram_count,
-        ram_octets,
+        ram_bytes,
         rates.ingress,
         rates.egress,
         rates.ack_ingress,
@@ -381,14 +383,14 @@ def insides_of(stages: Stages, rates: Rates, next_seq: int, ram_count: int, ram_
     )
 
 
-def check_insides(stages: Stages, pending: Pending, warming: Warming) -> None:
+def _check_invariants(stages: QueueStages, pending: HeldMessages, reader: QueueReader) -> None:
     """Raise `BrokenQueueError` when an invariant does not hold."""
     stages.check()
     sums = {
         "ready messages in memory": 0 <= stages.ram_count <= len(stages),
-        "octets in memory": 0 <= stages.ram_octets + pending.ram_octets <= stages.octets + pending.octets,
-        "held messages": pending.count == total(list(pending)) and pending.octets >= 0,
-        "messages on disk": stages.delta.count == warming.count(stages.delta.seqs),
+        "octets in memory": 0 <= stages.ram_bytes + pending.ram_bytes <= stages.size_bytes + pending.size_bytes,
+        "held messages": pending.count == total(list(pending)) and pending.size_bytes >= 0,
+        "messages on disk": stages.delta.count == reader.count(stages.delta.seqs),
     }
     if wrong := [name for name, right in sums.items() if not right]:
         raise BrokenQueueError(f"the number of {', '.join(wrong)} is wrong: {stages}")

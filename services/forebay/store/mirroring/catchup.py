@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 from forebay.msgstore import QueueIndex
 from forebay.pb.store.v1 import mirror_pb2 as pb
-from forebay.store.backing.loader import Loader, run_of
+from forebay.store.backing.loader import MessageLoader, batch_to_run
 from forebay.store.backing.queue_directory import in_thread
 from forebay.store.backing.run import Run, Span
 from forebay.store.backing.runqueue import RunQueue
@@ -139,12 +139,12 @@ class CatchUp:
         if (index := self._index(uid, number)) is None:
             return []
         batches = await in_thread(lambda: [batch for seqs in chunk for batch in index.read_batches(seqs)])
-        return [run_of(batch).at_level(number) for batch in batches if batch.persistent]
+        return [batch_to_run(batch).at_level(number) for batch in batches if batch.persistent]
 
     async def _send(self, link: Link, uid: str, number: int, runs: list[Run]) -> None:
         if (index := self._index(uid, number)) is None:
             return
-        loaded = await Loader(index, self._followers, self._followers).contents(runs)
+        loaded = await MessageLoader(index, self._followers, self._followers).contents(runs)
         if (index := self._index(uid, number)) is None:
             return
         # The mirror has ignored the acknowledgements and deliveries that overtook these messages.
@@ -161,14 +161,14 @@ class CatchUp:
         self._followers.in_sync.send(link, steps.requests(list(changes.contents(held)), copied))
 
     def _index(self, uid: str, number: int) -> QueueIndex | None:
-        return index_of(self._followers.queues, uid, number)
+        return find_index(self._followers.queues, uid, number)
 
     def _held(self, uid: str, number: int) -> Ranges:
         index = self._index(uid, number)
         return [] if index is None else held_by(index)
 
 
-def index_of(queues: Mapping[str, Sequence[QueueIndex]], uid: str, level: int) -> QueueIndex | None:
+def find_index(queues: Mapping[str, Sequence[QueueIndex]], uid: str, level: int) -> QueueIndex | None:
     """Return the index of a priority level, or None if there is no such queue or level."""
     levels = queues.get(uid, ())
     return levels[level] if level < len(levels) else None

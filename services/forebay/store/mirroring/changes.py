@@ -11,7 +11,7 @@ from forebay.msgstore import QueueIndex
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.store.backing.run import Arrival, Run, Span
 
-NOWHERE = bytes(16)
+EMBEDDED_ID = bytes(16)
 """Stands for the id of a content that the message store has not."""
 
 
@@ -72,8 +72,8 @@ def acknowledged(uid: str, runs: Iterable[Run]) -> Iterator[pb.QueueChange]:
     """Messages are done with."""
     for run in runs:
         if run.persistent:
-            gone = pb.MirrorAcknowledged(first=run.first, count=len(run), stored=_stored(run), total_bytes=run.octets)
-            yield pb.QueueChange(uid=uid, level=run.level, acknowledged=gone)
+            change = pb.MirrorAcknowledged(first=run.first, count=len(run), stored=_stored(run), total_bytes=run.octets)
+            yield pb.QueueChange(uid=uid, level=run.level, acknowledged=change)
 
 
 def delivered(uid: str, runs: Iterable[Run]) -> Iterator[pb.QueueChange]:
@@ -82,7 +82,7 @@ def delivered(uid: str, runs: Iterable[Run]) -> Iterator[pb.QueueChange]:
         if not run.persistent:
             continue
         first = run.first
-        for times, group in groupby(handed_out(run)):
+        for times, group in groupby(delivery_counts(run)):
             count = sum(1 for _ in group)
             yield delivery_count(uid, Span(run.level, first, count), times)
             first += count
@@ -122,7 +122,7 @@ def removed(uid: str) -> pb.QueueChange:
     return pb.QueueChange(uid=uid, removed=pb.MirrorRemoved())
 
 
-def handed_out(run: Run) -> list[int]:
+def delivery_counts(run: Run) -> list[int]:
     """How often each message was handed out, this time included where it counts."""
     before = run.deliveries or bytes(len(run))
     return [times + run.counted for times in before]
@@ -131,7 +131,7 @@ def handed_out(run: Run) -> list[int]:
 def _stored(run: Run) -> bytes:
     if not run.stored:
         return b""
-    return b"".join(id if out else NOWHERE for id, out in zip(run.ids, run.stored, strict=True))
+    return b"".join(id if out else EMBEDDED_ID for id, out in zip(run.ids, run.stored, strict=True))
 
 
 def _unless_zero(numbers: list[int]) -> list[int]:

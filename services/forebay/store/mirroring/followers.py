@@ -54,7 +54,7 @@ class Followers:
         if self.pending or puts:
             connected = bool(self.in_sync.links)
             self.in_sync.broadcast(
-                steps.requests(steps.contents_of(puts), self.pending) if connected else [pb.FollowRequest()]
+                steps.requests(steps.to_contents(puts), self.pending) if connected else [pb.FollowRequest()]
             )
             self.pending.clear()
 
@@ -80,5 +80,5 @@ class Followers:
         found = await self._bodies.fetch(ids)
         if None not in found:
             return found
-        unwritten = {content.id: content.data for content in steps.contents_of(writing)}
+        unwritten = {content.id: content.data for content in steps.to_contents(writing)}
         return [unwritten.get(id) if body is None else body for id, body in zip(ids, found, strict=True)]

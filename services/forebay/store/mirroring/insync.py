@@ -28,7 +28,7 @@ HEARTBEAT_SECONDS = 1.0
 """Interval of heartbeats, checkpoints and Lease renewals."""
 REJOIN_SECONDS = 2.0
 """How long commits wait for a member to reconnect and catch up before it is removed."""
-SAFE_PART = LeaseSettings.safe_part
+LEASE_SAFE_FRACTION = LeaseSettings.safe_part
 """The part of the Lease's duration that a primary without in-sync mirrors relies on."""
 WINDOW_BYTES = 32 << 20
 """Commits slow down to the pace of a mirror that is catching up once it is this far behind."""
@@ -56,7 +56,7 @@ class InSyncSet:
         self._checkpoint = pb.FollowRequest()
         self._unverified_until = 0
         """After the Lease was lost: the checkpoint that proves that no member follows a newer primary."""
-        self._valid_until = clock.monotonic() + lease.seconds * SAFE_PART
+        self._valid_until = clock.monotonic() + lease.seconds * LEASE_SAFE_FRACTION
         self._handed_over = self._closed = False
         self._changed = asyncio.Event()
         self._lease_due = asyncio.Event()
@@ -210,7 +210,7 @@ class InSyncSet:
             log.warning("the Lease could not be renewed", problem=str(error))
             recorded = False
         if recorded:
-            self._valid_until = began + self._lease.seconds * SAFE_PART
+            self._valid_until = began + self._lease.seconds * LEASE_SAFE_FRACTION
             self._remove(failed)
             self.notify()
         elif overdue := [

@@ -38,14 +38,14 @@ def intersect(ranges: Sequence[range], others: Sequence[range]) -> Ranges:
 def chunks(ranges: Iterable[range], size: int) -> Iterator[Ranges]:
     """Split into consecutive parts of at most `size` numbers."""
     chunk: Ranges = []
-    room = size
+    remaining = size
     for each in ranges:
         rest = each
         while rest:
-            chunk.append(rest[:room])
-            rest, room = rest[room:], room - len(chunk[-1])
-            if not room:
+            chunk.append(rest[:remaining])
+            rest, remaining = rest[remaining:], remaining - len(chunk[-1])
+            if not remaining:
                 yield chunk
-                chunk, room = [], size
+                chunk, remaining = [], size
     if chunk:
         yield chunk

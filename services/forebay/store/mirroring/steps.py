@@ -9,7 +9,7 @@ REQUEST_BYTES = 1 << 20
 """Approximate size of a request. A larger change or body is sent alone."""
 
 
-def contents_of(puts: Sequence[Put]) -> list[pb.MirrorContent]:
+def to_contents(puts: Sequence[Put]) -> list[pb.MirrorContent]:
     """Convert the bodies that a round writes to the message store."""
     return [pb.MirrorContent(id=put.id, data=b"".join(map(bytes, put.parts))) for put in puts]
 

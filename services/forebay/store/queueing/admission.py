@@ -4,9 +4,9 @@ from collections.abc import Sequence, Set
 from dataclasses import dataclass
 
 from forebay.store.queueing import limits
-from forebay.store.queueing.expiry import at_once
-from forebay.store.queueing.incoming_batch import Intake
-from forebay.store.queueing.limits import Standing
+from forebay.store.queueing.expiry import with_zero_ttl
+from forebay.store.queueing.incoming_batch import IncomingBatch
+from forebay.store.queueing.limits import QueueDepth
 from forebay.store.queueing.spec import QueueSpec
 
 
@@ -29,7 +29,13 @@ class Admission:
 
 
 def admit(
-    spec: QueueSpec, intake: Intake, positions: Sequence[int], *, known: Set[int], standing: Standing, takers: int
+    spec: QueueSpec,
+    incoming: IncomingBatch,
+    positions: Sequence[int],
+    *,
+    known: Set[int],
+    depth: QueueDepth,
+    demand: int,
 ) -> Admission:
     """Sort the messages that go to a queue.
 
@@ -40,27 +46,27 @@ def admit(
     if known:
         admission.duplicates = [position for position in positions if position in known]
         admission.kept = [position for position in positions if position not in known]
-    hurried = at_once(spec.ttl_ms, intake.ttls, admission.kept)
-    if hurried:
-        late = hurried[max(0, takers - standing.ready) :]
+    zero_ttl = with_zero_ttl(spec.ttl_ms, incoming.ttls, admission.kept)
+    if zero_ttl:
+        late = zero_ttl[max(0, demand - depth.ready) :]
         if spec.dead_letter_address:
             admission.overdue = set(late)
         else:
             _expire(admission, late)
-    if spec.overflow != "drop-head" and limits.limited(spec):
-        _refuse(admission, spec, intake, standing)
+    if spec.overflow != "drop-head" and limits.has_limit(spec):
+        _refuse(admission, spec, incoming, depth)
     return admission
 
 
 def _expire(admission: Admission, late: Sequence[int]) -> None:
     if late:
-        gone = set(late)
+        expired = set(late)
         admission.expired = late
-        admission.kept = [position for position in admission.kept if position not in gone]
+        admission.kept = [position for position in admission.kept if position not in expired]
 
 
-def _refuse(admission: Admission, spec: QueueSpec, intake: Intake, standing: Standing) -> None:
+def _refuse(admission: Admission, spec: QueueSpec, incoming: IncomingBatch, depth: QueueDepth) -> None:
     kept = admission.kept
-    fits = limits.fitting(spec, standing, (intake.sizes[position] for position in kept))
+    fits = limits.count_fitting(spec, depth, (incoming.sizes[position] for position in kept))
     if fits < len(kept):
-        admission.kept, admission.refused, admission.reason = kept[:fits], kept[fits:], limits.reason(spec)
+        admission.kept, admission.refused, admission.reason = kept[:fits], kept[fits:], limits.refusal_reason(spec)

@@ -6,23 +6,23 @@ from typing import TYPE_CHECKING
 from forebay.runtime.errors import FailedPreconditionError, ServiceError
 from forebay.runtime.responsesize import receive_limit
 from forebay.store.backing.run import Run
-from forebay.store.queueing.outstanding import Outstanding
+from forebay.store.queueing.outstanding import OutstandingDeliveries
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
 from forebay.runtime.clock import Clock
 
-TURN = 200
+MAX_BATCH_MESSAGES = 200
 """Messages that a consumer gets at most before it is another's turn."""
-TURN_OCTETS = 256 * 1024
+MAX_BATCH_BYTES = 256 * 1024
 """Octets of them, but for the last one."""
-MOST_OUTSTANDING = 65_535
+MAX_OUTSTANDING = 65_535
 """Deliveries of a consumer without a settlement, whatever it allows."""
 
 
 class Consumer:
-    """One consumer. What is handed to it waits in `turn` until it goes out; meanwhile it gets no more."""
+    """One consumer. What is handed to it waits in `batch` until it goes out; meanwhile it gets no more."""
 
     def __init__(
         self,
@@ -40,7 +40,7 @@ class Consumer:
         self.name = name
         self.peer = peer
         self.credit = credit
-        self.prefetch = prefetch or MOST_OUTSTANDING
+        self.prefetch = prefetch or MAX_OUTSTANDING
         self.exclusive = exclusive
         self.no_ack = no_ack
         self.priority = priority
@@ -51,9 +51,9 @@ class Consumer:
         """Called when there is something new for it."""
         self.active = False
         """It gets messages; not while another is the single active consumer."""
-        self.outstanding = Outstanding()
-        self.turn: list[Run] = []
-        self.turn_first = 0
+        self.outstanding = OutstandingDeliveries()
+        self.batch: list[Run] = []
+        self.batch_first = 0
         """Number of the first delivery of its turn."""
         self.unsettled = 0
         """Settlements that are not safe yet."""
@@ -65,21 +65,21 @@ class Consumer:
         self.failure: ServiceError | None = None
 
     @property
-    def room(self) -> int:
+    def capacity(self) -> int:
         """Deliveries that it can have now."""
-        if self.left or self.turn or not self.active:
+        if self.left or self.batch or not self.active:
             return 0
-        return max(0, min(self.credit, self.prefetch - self.outstanding.count, TURN))
+        return max(0, min(self.credit, self.prefetch - self.outstanding.count, MAX_BATCH_MESSAGES))
 
-    def hand(self, run: Run) -> None:
+    def assign(self, run: Run) -> None:
         """These messages are delivered to it."""
-        if not self.turn:
-            self.turn_first = self.outstanding.next
-        self.turn.append(run)
+        if not self.batch:
+            self.batch_first = self.outstanding.next
+        self.batch.append(run)
         self.outstanding.add(run)
         self.credit -= len(run)
 
-    def note_settled(self, numbers: range) -> None:
+    def record_settled(self, numbers: range) -> None:
         """What it has said of these deliveries is safe."""
         self.unsettled -= 1
         if self.settled and self.settled[-1].stop == numbers.start:
@@ -95,15 +95,15 @@ class Consumer:
         self.wake()
 
 
-class Consumers:
+class ConsumerSet:
     """All consumers of a queue, in the order in which they came."""
 
     def __init__(self, *, single: bool = False) -> None:
         """single: one of them alone gets messages."""
         self._single = single
         self._all: dict[Consumer, None] = {}
-        self._hungry: dict[Consumer, int] = {}
-        self._turns = count()
+        self._waiting: dict[Consumer, int] = {}
+        self._order = count()
 
     def __len__(self) -> int:
         return len(self._all)
@@ -135,7 +135,7 @@ class Consumers:
         """It gets nothing any more; with a single active consumer the next one takes over."""
         consumer.active = False
         self._all.pop(consumer, None)
-        self._hungry.pop(consumer, None)
+        self._waiting.pop(consumer, None)
         self._elect()
 
     def set_single(self, single: bool) -> None:
@@ -147,21 +147,21 @@ class Consumers:
     def want(self, consumer: Consumer) -> None:
         """It has sent all it got, and would take more."""
         if consumer in self._all:
-            self._hungry.setdefault(consumer, next(self._turns))
+            self._waiting.setdefault(consumer, next(self._order))
 
     def next(self) -> Consumer | None:
         """Who gets the next messages: the highest priority, and among equals who has waited longest."""
-        able = [consumer for consumer in self._hungry if consumer.room]
-        return min(able, key=lambda consumer: (-consumer.priority, self._hungry[consumer])) if able else None
+        available = [consumer for consumer in self._waiting if consumer.capacity]
+        return min(available, key=lambda consumer: (-consumer.priority, self._waiting[consumer])) if available else None
 
     def served(self, consumer: Consumer) -> None:
         """It has got its turn."""
-        self._hungry.pop(consumer, None)
+        self._waiting.pop(consumer, None)
 
     @property
-    def takers(self) -> int:
+    def demand(self) -> int:
         """Deliveries that could be made at once."""
-        return sum(consumer.room for consumer in self._hungry)
+        return sum(consumer.capacity for consumer in self._waiting)
 
     def _elect(self) -> None:
         """Say who is active: all, or the one that is, else the one of the highest priority that came first."""
@@ -182,23 +182,23 @@ HALF_LIFE = 5.0
 """Seconds after which what was weighs half."""
 
 
-class Capacity:
+class ConsumerCapacity:
     """Told when consumers become able to take a message, or unable."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._since = clock.monotonic()
-        self._able = False
-        self._part = 0.0
+        self._available = False
+        self._fraction = 0.0
 
-    def note(self, able: bool) -> None:
+    def record(self, available: bool) -> None:
         """Whether a message could be delivered from now on."""
-        if able != self._able:
-            self._part = self.part()
+        if available != self._available:
+            self._fraction = self.fraction()
             self._since = self._clock.monotonic()
-            self._able = able
+            self._available = available
 
-    def part(self) -> float:
+    def fraction(self) -> float:
         """0 to 1."""
         weight: float = 0.5 ** ((self._clock.monotonic() - self._since) / HALF_LIFE)
-        return self._part * weight + self._able * (1 - weight)
+        return self._fraction * weight + self._available * (1 - weight)

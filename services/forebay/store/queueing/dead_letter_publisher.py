@@ -10,18 +10,18 @@ import structlog
 from forebay.msgstore.queuerecord import ranges
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.backing.run import Run, Span, spans_of, total
-from forebay.store.backing.runqueue import fitting
+from forebay.store.backing.runqueue import count_fitting
 from forebay.store.queueing import deadletters
 from forebay.store.queueing.deadletters import Reason
-from forebay.store.queueing.group_committer import Waiter
+from forebay.store.queueing.group_committer import CommitWaiter
 from forebay.store.queueing.queuecore import QueueCore
 
 log = structlog.stdlib.get_logger(__name__)
 
-BATCH = 200
+BATCH_MESSAGES = 200
 BATCH_BYTES = 1 << 20
 """Messages, and bytes of them, that are forwarded together."""
-FLYING = 16
+MAX_IN_FLIGHT = 16
 """Batches in flight at once; more could fill the memory."""
 MIN_RETRY_SECONDS, MAX_RETRY_SECONDS = 0.02, 1.0
 
@@ -49,7 +49,7 @@ Forward = Callable[[Sequence[pb.Message], Callable[[Forwarded], None]], Accepted
 """Publishes dead letters. If any are accepted, the callback gets their outcome, possibly before the call returns."""
 
 
-class Rejection(Waiter, Protocol):
+class Rejection(CommitWaiter, Protocol):
     """A consumer's wait for its rejected messages to leave the queue."""
 
     def defer(self) -> None:
@@ -59,25 +59,25 @@ class Rejection(Waiter, Protocol):
 
 @dataclass(slots=True)
 class _Cause:
-    """Shared by the messages of one call of `lose`."""
+    """Shared by the messages of one call of `discard`."""
 
     reason: Reason
     remaining: int
     rejection: Rejection | None
 
 
-class _Lot(NamedTuple):
+class _PendingBatch(NamedTuple):
     """Held messages. It has no bodies, so the queue can page them out while they wait."""
 
     span: Span
     cause: _Cause
 
-    def select(self, seqs: Sequence[int]) -> list["_Lot"]:
+    def select(self, seqs: Sequence[int]) -> list["_PendingBatch"]:
         """Return the lots of these ascending sequence numbers."""
-        return [_Lot(Span(self.span.level, part.start, len(part)), self.cause) for part in ranges(seqs)]
+        return [_PendingBatch(Span(self.span.level, part.start, len(part)), self.cause) for part in ranges(seqs)]
 
 
-class Letterbox:
+class DeadLetterPublisher:
     """Dead letters of one queue. guarded: runs what is called back, so that its failure is the queue's alone."""
 
     def __init__(self, core: QueueCore, forward: Forward, guarded: Callable[[Callable[[], None]], None]) -> None:
@@ -86,21 +86,21 @@ class Letterbox:
         self._core = core
         self._forward = forward
         self._guarded = guarded
-        self._lots: deque[_Lot] = deque()
-        self._flying = 0
+        self._batches: deque[_PendingBatch] = deque()
+        self._in_flight = 0
         self._retry_at = 0.0
         self._retry_seconds = MIN_RETRY_SECONDS
 
-    def lose(self, runs: Sequence[Run], reason: Reason, rejection: Rejection | None = None) -> None:
+    def discard(self, runs: Sequence[Run], reason: Reason, rejection: Rejection | None = None) -> None:
         """Dead-letter held messages, or remove them if the queue has no dead-letter address."""
         core = self._core
         if runs and core.spec.dead_letter_address:
-            core.begin_losing(runs)
+            core.begin_dead_lettering(runs)
             cause = _Cause(reason, total(runs), rejection)
-            self._lots += [_Lot(span, cause) for run in runs for span in _parts(run)]
+            self._batches += [_PendingBatch(span, cause) for run in runs for span in _parts(run)]
             if rejection and self.problem:
                 rejection.defer()
-            core.stir()
+            core.wake()
             return
         if runs:
             core.ack(spans_of(runs))
@@ -121,7 +121,7 @@ class Letterbox:
     @property
     def busy(self) -> bool:
         """Enough dead letters are waiting; no more should be read from disk."""
-        return len(self._lots) >= FLYING
+        return len(self._batches) >= MAX_IN_FLIGHT
 
     def retry_in(self) -> float | None:
         """Return the seconds until the next attempt, or None if none is scheduled."""
@@ -130,82 +130,85 @@ class Letterbox:
     def retry_now(self) -> None:
         """Skip the rest of the back-off."""
         self._retry_at = 0.0
-        self._core.stir()
+        self._core.wake()
 
     def purge(self) -> int:
         """Remove the waiting dead letters and return their number."""
-        lots, self._lots = list(self._lots), deque()
-        self._release(lots)
-        return sum(lot.span.count for lot in lots)
+        batches, self._batches = list(self._batches), deque()
+        self._release(batches)
+        return sum(batch.span.count for batch in batches)
 
     async def send(self) -> None:
         """Forward what is waiting, in order, until a target refuses."""
         if not self.retry_in():
             self._retry_at = 0.0
         backing = self._core.backing
-        while self._lots and self._flying < FLYING and not self._retry_at:
-            lot = self._lots.popleft()
-            self._send(lot, await backing.contents_of(backing.held([lot.span])))
+        while self._batches and self._in_flight < MAX_IN_FLIGHT and not self._retry_at:
+            batch = self._batches.popleft()
+            self._send(batch, await backing.contents_of(backing.held([batch.span])))
 
-    def _send(self, lot: _Lot, loaded: Sequence[Run]) -> None:
+    def _send(self, batch: _PendingBatch, loaded: Sequence[Run]) -> None:
         if not self._core.spec.dead_letter_address:
-            self._count_dropped(lot.span.count, "spec.deadLetter was removed")
-            self._release([lot])
+            self._count_dropped(batch.span.count, "spec.deadLetter was removed")
+            self._release([batch])
             return
         seqs = [seq for run in loaded for seq in run.seqs]
-        if len(seqs) < lot.span.count:
-            self._release_unreadable(lot, seqs)
+        if len(seqs) < batch.span.count:
+            self._release_unreadable(batch, seqs)
         if not seqs:
             return
-        letters = self._letters([content for run in loaded for content in run.contents or ()], lot.cause.reason)
-        accepted = self._forward(letters, lambda outcome: self._guarded(lambda: self._finish(lot, seqs, outcome)))
-        self._flying += bool(accepted.letters)
+        letters = self._letters([content for run in loaded for content in run.contents or ()], batch.cause.reason)
+        accepted = self._forward(letters, lambda outcome: self._guarded(lambda: self._finish(batch, seqs, outcome)))
+        self._in_flight += bool(accepted.letters)
         if accepted.letters < len(seqs):
-            self._retry_later(lot.select(seqs[accepted.letters :]), accepted.problem)
+            self._retry_later(batch.select(seqs[accepted.letters :]), accepted.problem)
 
     def _letters(self, contents: Sequence[bytes], reason: Reason) -> list[pb.Message]:
         spec, now = self._core.spec, self._core.now_ms
-        return [deadletters.letter(content, spec.name, reason, spec.dead_letter_address, now) for content in contents]
+        return [
+            deadletters.make_dead_letter(content, spec.name, reason, spec.dead_letter_address, now)
+            for content in contents
+        ]
 
-    def _finish(self, lot: _Lot, seqs: Sequence[int], outcome: Forwarded) -> None:
-        self._flying -= 1
+    def _finish(self, batch: _PendingBatch, seqs: Sequence[int], outcome: Forwarded) -> None:
+        self._in_flight -= 1
         self._count(outcome)
         if outcome.failed:
-            self._retry_later(lot.select([seqs[at] for at in sorted(outcome.failed)]), outcome.problem)
+            self._retry_later(batch.select([seqs[at] for at in sorted(outcome.failed)]), outcome.problem)
         else:
             self._retry_seconds = MIN_RETRY_SECONDS
-        self._release(lot.select([seqs[at] for at in range(outcome.letters) if at not in outcome.failed]))
-        self._core.stir()
+        self._release(batch.select([seqs[at] for at in range(outcome.letters) if at not in outcome.failed]))
+        self._core.wake()
 
-    def _retry_later(self, lots: Sequence[_Lot], problem: str) -> None:
-        self._lots.extendleft(reversed(lots))
+    def _retry_later(self, batches: Sequence[_PendingBatch], problem: str) -> None:
+        self._batches.extendleft(reversed(batches))
         self._retry_at = self._core.clock.monotonic() + self._retry_seconds
         self._retry_seconds = min(2 * self._retry_seconds, MAX_RETRY_SECONDS)
         if not problem:
             return
         if not self.problem:
             log.warning("dead letters are retained and retried", queue=self._core.spec.name, problem=problem)
-        for lot in lots if self.problem else self._lots:
-            if lot.cause.rejection:
-                lot.cause.rejection.defer()
+        for batch in batches if self.problem else self._batches:
+            if batch.cause.rejection:
+                batch.cause.rejection.defer()
         self.problem = problem
 
-    def _release(self, lots: Sequence[_Lot]) -> None:
+    def _release(self, batches: Sequence[_PendingBatch]) -> None:
         core = self._core
-        for span, cause in lots:
-            core.end_losing(core.backing.held([span]))
+        for span, cause in batches:
+            core.end_dead_lettering(core.backing.held([span]))
             core.ack([span])
             cause.remaining -= span.count
             if cause.rejection and not cause.remaining:
                 core.wait(cause.rejection)
-        if not self._lots:
+        if not self._batches:
             self.problem = ""
 
-    def _release_unreadable(self, lot: _Lot, readable: Sequence[int]) -> None:
-        lost = sorted(set(range(lot.span.first, lot.span.first + lot.span.count)).difference(readable))
+    def _release_unreadable(self, batch: _PendingBatch, readable: Sequence[int]) -> None:
+        lost = sorted(set(range(batch.span.first, batch.span.first + batch.span.count)).difference(readable))
         log.error("damaged messages cannot be dead-lettered", queue=self._core.spec.name, count=len(lost))
         self._core.counters.lost += len(lost)
-        self._release(lot.select(lost))
+        self._release(batch.select(lost))
 
     def _count(self, outcome: Forwarded) -> None:
         self._core.counters.dead_lettered += outcome.letters - len(outcome.failed)
@@ -221,7 +224,7 @@ def _parts(run: Run) -> list[Span]:
     spans: list[Span] = []
     at = 0
     while at < len(run):
-        count = fitting(run.part(at, at + BATCH), BATCH, BATCH_BYTES) or 1
+        count = count_fitting(run.part(at, at + BATCH_MESSAGES), BATCH_MESSAGES, BATCH_BYTES) or 1
         spans.append(Span(run.level, run.first + at, count))
         at += count
     return spans

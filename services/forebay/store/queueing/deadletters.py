@@ -12,7 +12,7 @@ DELIVERY_LIMIT = pb.DEATH_REASON_DELIVERY_LIMIT
 Reason = pb.DeathReason
 
 
-def letter(content: bytes, queue: str, reason: Reason, address: str, now_ms: int) -> pb.Message:
+def make_dead_letter(content: bytes, queue: str, reason: Reason, address: str, now_ms: int) -> pb.Message:
     """The message that is published in place of one that a queue lets go of.
 
     content: the message as it was kept. It loses its time to live, which the history tells, and goes to `address`.
@@ -45,11 +45,11 @@ def _death(deaths: Iterable[pb.Death], queue: str, reason: Reason, now_ms: int) 
     return death
 
 
-def cycles(deaths: Sequence[pb.Death], queue: str) -> bool:
+def would_cycle(deaths: Sequence[pb.Death], queue: str) -> bool:
     """Whether a letter would go round to a queue that it has left, without anybody having rejected it on the way."""
-    for place, death in enumerate(deaths):
+    for index, death in enumerate(deaths):
         if death.queue == queue:
-            return all(each.reason != REJECTED for each in deaths[: place + 1])
+            return all(each.reason != REJECTED for each in deaths[: index + 1])
     return False
 
 

@@ -4,10 +4,10 @@ from collections.abc import Callable, Mapping, Sequence, Set
 
 from forebay.msgstore.queuemarks import NAMES, PINNED
 from forebay.msgstore.queuerecord import ranges
-from forebay.store.queueing.gaps import Gaps
+from forebay.store.queueing.gaps import SequenceGaps
 
 
-class Numbers:
+class PublisherSequences:
     """The highest number taken from each publisher, and the gaps below it.
 
     Skipped numbers become a gap unless they are known to have gone to other queues, that is, unless they passed in the
@@ -16,8 +16,8 @@ class Numbers:
 
     def __init__(self, mark: Callable[[bytes, int], None]) -> None:
         self._highest: dict[bytes, int] = {}
-        self._news: dict[bytes, int] = {}
-        self._gaps = Gaps(mark)
+        self._unwritten: dict[bytes, int] = {}
+        self._gaps = SequenceGaps(mark)
         self._refused: dict[bytes, int] = {}
         """Highest refused number, or -1, of each publisher that was seen since `interrupt` or the start."""
 
@@ -34,7 +34,7 @@ class Numbers:
                 self._gaps.add(name, skipped)
             reached[name] = max(number, reached.get(name, -1))
             self._gaps.fill(name, range(number, number + 1))
-            self._news[name] = self._highest[name]
+            self._unwritten[name] = self._highest[name]
 
     def known(self, name: bytes, first: int, positions: Sequence[int]) -> Set[int]:
         """Those of a batch that were taken before. first: number of the message at position 0."""
@@ -67,8 +67,8 @@ class Numbers:
             highest = first + positions[-1]
             self._note_refused(name, -1)
         # The index must forget publishers in the same order, or it would keep a highest number without its gaps.
-        self._news.pop(name, None)
-        self._highest[name] = self._news[name] = highest
+        self._unwritten.pop(name, None)
+        self._highest[name] = self._unwritten[name] = highest
         if len(self._highest) > NAMES:
             oldest = next(iter(self._highest))
             del self._highest[oldest]
@@ -88,7 +88,7 @@ class Numbers:
         if len(self._refused) > NAMES:
             del self._refused[next(iter(self._refused))]
 
-    def news(self) -> dict[bytes, int]:
+    def take_marks(self) -> dict[bytes, int]:
         """Return the marks to write after the messages, once."""
-        news, self._news = self._news, {}
-        return self._gaps.take_removals() | news
+        marks, self._unwritten = self._unwritten, {}
+        return self._gaps.take_removals() | marks

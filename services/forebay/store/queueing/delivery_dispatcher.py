@@ -11,8 +11,8 @@ from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.responsesize import exceeds_receive_limit
 from forebay.store.backing.run import Run, spans_of, total
 from forebay.store.queueing import deadletters
-from forebay.store.queueing.consumers import TURN_OCTETS, Capacity, Consumer, Consumers
-from forebay.store.queueing.dead_letter_publisher import Letterbox
+from forebay.store.queueing.consumers import MAX_BATCH_BYTES, Consumer, ConsumerCapacity, ConsumerSet
+from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
 from forebay.store.queueing.queuecore import QueueCore
 from forebay.store.queueing.redelivery import Redelivery
 from forebay.store.queueing.responses import ENVELOPE_BYTES
@@ -21,7 +21,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 @dataclass(slots=True)
-class SettledRun:
+class SettlementWaiter:
     """A settlement that waits for the disk."""
 
     consumer: Consumer
@@ -36,24 +36,24 @@ class SettledRun:
             self.consumer.deferred.append(self.numbers)
             self.consumer.wake()
 
-    def kept(self) -> None:
+    def committed(self) -> None:
         """See `Waiter`."""
         self.consumer.unsettled += self.deferred
-        self.consumer.note_settled(self.numbers)
+        self.consumer.record_settled(self.numbers)
 
     def failed(self, reason: str) -> None:
         """See `Waiter`: the consumer was told of the crash itself."""
 
 
-class Delivering:
+class DeliveryDispatcher:
     """The consumers' side of one queue. returned: called after messages have gone back to the queue."""
 
-    def __init__(self, core: QueueCore, letterbox: Letterbox, returned: Callable[[], None]) -> None:
+    def __init__(self, core: QueueCore, dead_letters: DeadLetterPublisher, returned: Callable[[], None]) -> None:
         self._core = core
-        self._letterbox = letterbox
-        self.redelivery = Redelivery(core, letterbox, returned)
-        self.consumers = Consumers(single=core.spec.single_active_consumer)
-        self.capacity = Capacity(core.clock)
+        self._dead_letters = dead_letters
+        self.redelivery = Redelivery(core, dead_letters, returned)
+        self.consumers = ConsumerSet(single=core.spec.single_active_consumer)
+        self.capacity = ConsumerCapacity(core.clock)
 
     # Out
     def want(self, consumer: Consumer) -> None:
@@ -66,21 +66,21 @@ class Delivering:
         core, consumers = self._core, self.consumers
         while len(core.backing) and (consumer := consumers.next()):
             self.expire()
-            runs = core.backing.fetch(consumer.room, TURN_OCTETS, counted=not consumer.no_ack)
+            runs = core.backing.fetch(consumer.capacity, MAX_BATCH_BYTES, counted=not consumer.no_ack)
             if not runs:
                 break
-            core.touch_soon()
+            core.request_lazy_commit()
             fresh = self.redelivery.within_limit(runs)
             if fresh and consumer.no_ack and not _receivable(fresh[0], consumer):
                 core.backing.requeue(spans_of(fresh))
                 self._dismiss(consumer, exceeds_receive_limit(fresh[0].octets + ENVELOPE_BYTES, consumer.receive_limit))
             elif fresh:
-                self._hand(consumer, fresh)
+                self._assign(consumer, fresh)
         if core.backing.cooling or core.backing.cold:
-            core.stir()
-        self.capacity.note(consumers.next() is not None)
+            core.wake()
+        self.capacity.record(consumers.next() is not None)
 
-    def _hand(self, consumer: Consumer, runs: Sequence[Run]) -> None:
+    def _assign(self, consumer: Consumer, runs: Sequence[Run]) -> None:
         counters = self._core.counters
         if consumer.outstanding.count:
             self.redelivery.prefetched(runs)
@@ -89,7 +89,7 @@ class Delivering:
             if self._core.spec.delivery_limit:
                 self.redelivery.prefetched([runs[0].part(1, len(runs[0])), *runs[1:]])
         for run in runs:
-            consumer.hand(run)
+            consumer.assign(run)
             counters.delivered += len(run)
             if run.deliveries:
                 counters.redelivered += len(run) - run.deliveries.count(0)
@@ -103,9 +103,9 @@ class Delivering:
         if 0 < core.backing.next_expiry() <= now:
             runs = core.backing.expire(now)
             core.counters.expired += total(runs)
-            self._letterbox.lose(runs, deadletters.EXPIRED)
-            if 0 < core.backing.next_expiry() <= now and not self._letterbox.busy:
-                core.stir()
+            self._dead_letters.discard(runs, deadletters.EXPIRED)
+            if 0 < core.backing.next_expiry() <= now and not self._dead_letters.busy:
+                core.wake()
 
     # In
     def settle(self, consumer: Consumer, numbers: range, disposition: int) -> None:
@@ -118,17 +118,17 @@ class Delivering:
         if numbers.start < consumer.outstanding.oldest:
             consumer.oldest_since = core.clock.monotonic()
         consumer.unsettled += 1
-        waiter = SettledRun(consumer, numbers)
+        waiter = SettlementWaiter(consumer, numbers)
         if disposition == pb.DISPOSITION_REJECT:
             core.counters.rejected += len(numbers)
-            self._letterbox.lose(core.backing.held(spans), deadletters.REJECTED, waiter)
+            self._dead_letters.discard(core.backing.held(spans), deadletters.REJECTED, waiter)
         else:
             if disposition == pb.DISPOSITION_REQUEUE:
                 self.redelivery.failed(spans)
             else:
                 core.counters.acked += len(numbers)
                 core.ack(spans)
-            core.wait_patiently(waiter)
+            core.wait_lazily(waiter)
 
     def sent(self, consumer: Consumer, numbers: range) -> None:
         """Deliveries that need no settlement have gone out."""
@@ -154,9 +154,9 @@ class Delivering:
     def _remove(self, consumer: Consumer, last_seen: int | None) -> None:
         outstanding, redelivery = consumer.outstanding, self.redelivery
         self.consumers.remove(consumer)
-        if consumer.turn:
-            redelivery.unseen(outstanding.take_from(consumer.turn_first))
-        consumer.left, consumer.turn = True, []
+        if consumer.batch:
+            redelivery.unseen(outstanding.take_from(consumer.batch_first))
+        consumer.left, consumer.batch = True, []
         if last_seen is not None:
             redelivery.unseen(outstanding.take_from(last_seen + 1))
             redelivery.failed(outstanding.take_all())
@@ -165,7 +165,7 @@ class Delivering:
             redelivery.uncertain(outstanding.take_from(outstanding.oldest + 1))
             (oldest,) = self._core.backing.held(outstanding.take_all())
             (redelivery.failed if _receivable(oldest, consumer) else redelivery.uncertain)([oldest.span])
-        self._core.stir()
+        self._core.wake()
 
     # Timers
     def run_timers(self) -> None:

@@ -10,12 +10,12 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing import deadletters
 from forebay.store.queueing.admission import Admission
 from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded
-from forebay.store.queueing.group_committer import Rounds
-from forebay.store.queueing.incoming_batch import Intake
+from forebay.store.queueing.group_committer import GroupCommitter
+from forebay.store.queueing.incoming_batch import IncomingBatch
 from forebay.store.queueing.messages import Messages
-from forebay.store.queueing.pending_confirm import TOO_LARGE, UNROUTED, Ticket
+from forebay.store.queueing.pending_confirm import TOO_LARGE, UNROUTED, PendingConfirm
 from forebay.store.queueing.queueprocess import QueueProcess
-from forebay.store.queueing.routing import Routes
+from forebay.store.queueing.routing import RoutingTable
 
 _ID = Struct(">8sQ")
 """Octets of this start, and a number of this start's."""
@@ -26,77 +26,79 @@ Admitted = Sequence[tuple[QueueProcess, Admission]]
 class Exchange:
     """Publishes to queues by name. What happens within one call happens at one instant."""
 
-    def __init__(self, rounds: Rounds) -> None:
-        self.routes = Routes()
+    def __init__(self, committer: GroupCommitter) -> None:
+        self.routes = RoutingTable()
         self.queues: Mapping[str, QueueProcess] = {}
         self.reconfiguring = True
         """Routes and queues are incomplete, so dead letters wait: they could miss one of their targets."""
-        self._rounds = rounds
+        self._committer = committer
         self._start = os.urandom(8)
         self._ids = 0
 
-    def publish(self, intake: Intake, ticket: Ticket, name: bytes, stream_first: int) -> None:
+    def publish(self, incoming: IncomingBatch, confirm: PendingConfirm, name: bytes, stream_first: int) -> None:
         """Take a batch in; the ticket gets the outcomes. name: publisher, whose numbers count from the ticket's."""
-        intake.ids = self._new_ids(len(intake))
-        shares = self._shares(intake)
-        if oversized := intake.oversized:
+        incoming.ids = self._new_ids(len(incoming))
+        shares = self._shares(incoming)
+        if oversized := incoming.oversized:
             shares = [(queue, [at for at in positions if at not in oversized]) for queue, positions in shares]
             for at, reason in oversized.items():
-                ticket.note([at], TOO_LARGE, reason)
-        admitted = [(queue, queue.admit(intake, positions, name, ticket.first)) for queue, positions in shares]
+                confirm.note([at], TOO_LARGE, reason)
+        admitted = [(queue, queue.admit(incoming, positions, name, confirm.first)) for queue, positions in shares]
         if name:
             for queue, admission in admitted:
-                queue.number(name, ticket.first, stream_first, admission, oversized)
-        self._enter(intake, ticket, admitted, widths(shares, len(intake)))
-        ticket.close()
+                queue.record_sequences(name, confirm.first, stream_first, admission, oversized)
+        self._enter(incoming, confirm, admitted, fanouts(shares, len(incoming)))
+        confirm.close()
 
     def forward(self, letters: Sequence[pb.Message], taken_ms: int, done: Callable[[Forwarded], None]) -> Accepted:
-        """Publish the leading dead letters that all queues at their address accept; see `letterbox.Forward`."""
+        """Publish the leading dead letters that all queues at their address accept; see `dead_letters.Forward`."""
         if self.reconfiguring:
             return Accepted(0, "")
         address = letters[0].address
-        targets = self._reached(address)
+        targets = self._targets(address)
         if not targets:
             return Accepted(0, f"no queue is bound to the dead-letter address {address}: create or reattach one")
-        intake = Intake(Messages.of(letters), taken_ms, letters=True)
-        allowed = ((queue, _without_cycles(queue, intake)) for queue in targets)
+        incoming = IncomingBatch(Messages.of(letters), taken_ms, letters=True)
+        allowed = ((queue, _without_cycles(queue, incoming)) for queue in targets)
         shares = [(queue, positions) for queue, positions in allowed if positions]
-        admitted = [(queue, queue.admit(intake, positions, b"", 0)) for queue, positions in shares]
+        admitted = [(queue, queue.admit(incoming, positions, b"", 0)) for queue, positions in shares]
         if refusal := _first_refusal(admitted):
             if refusal.letters:
                 self.forward(letters[: refusal.letters], taken_ms, done)
             return refusal
-        intake.ids = self._new_ids(len(letters))
-        ticket = Ticket(0, len(letters), 0, lambda ticket: done(_forwarded(ticket)))
-        self._enter(intake, ticket, admitted, widths(shares, len(intake)))
-        ticket.close()
+        incoming.ids = self._new_ids(len(letters))
+        confirm = PendingConfirm(0, len(letters), 0, lambda confirm: done(_forwarded(confirm)))
+        self._enter(incoming, confirm, admitted, fanouts(shares, len(incoming)))
+        confirm.close()
         return Accepted(len(letters), "")
 
-    def _shares(self, intake: Intake) -> list[tuple[QueueProcess, Sequence[int]]]:
+    def _shares(self, incoming: IncomingBatch) -> list[tuple[QueueProcess, Sequence[int]]]:
         """For each queue that gets some of a batch the positions of its messages, in order."""
-        addresses = intake.addresses
+        addresses = incoming.addresses
         if addresses.count(addresses[0]) == len(addresses):
-            return [(queue, intake.positions) for queue in self._reached(addresses[0])]
+            return [(queue, incoming.positions) for queue in self._targets(addresses[0])]
         shares: dict[str, list[int]] = {}
         for position, address in enumerate(addresses):
             for name in self.routes.queues(address):
                 shares.setdefault(name, []).append(position)
         return [(self.queues[name], positions) for name, positions in shares.items()]
 
-    def _reached(self, address: str) -> list[QueueProcess]:
+    def _targets(self, address: str) -> list[QueueProcess]:
         return [self.queues[name] for name in self.routes.queues(address)]
 
-    def _enter(self, intake: Intake, ticket: Ticket, admitted: Admitted, queues: Sequence[int]) -> None:
+    def _enter(
+        self, incoming: IncomingBatch, confirm: PendingConfirm, admitted: Admitted, queues: Sequence[int]
+    ) -> None:
         """Contents that no index will have go to the message stores; then each queue takes its part.
 
         queues: for each message, how many queues it reaches.
         """
-        embedded = intake.embedded(queues)
+        embedded = incoming.embedded(queues)
         if False in embedded:
-            self._put(intake, admitted, embedded)
+            self._put(incoming, admitted, embedded)
         for queue, admission in admitted:
             spec = queue.spec
-            arrivals = intake.arrivals(
+            arrivals = incoming.arrivals(
                 admission.kept,
                 embedded,
                 ttl_ms=spec.ttl_ms,
@@ -104,25 +106,25 @@ class Exchange:
                 priorities=spec.max_priority > 0,
                 overdue=admission.overdue,
             )
-            queue.enter(arrivals, admission, intake, ticket)
+            queue.enter(arrivals, admission, incoming, confirm)
 
-    def _put(self, intake: Intake, admitted: Admitted, embedded: Sequence[bool]) -> None:
+    def _put(self, incoming: IncomingBatch, admitted: Admitted, embedded: Sequence[bool]) -> None:
         """Store contents once, with a reference for each queue that keeps the message."""
         durable: dict[int, int] = {}
-        passing: dict[int, int] = {}
+        transient: dict[int, int] = {}
         for queue, admission in admitted:
             for position in admission.kept:
                 if not embedded[position]:
-                    lasts = queue.spec.durable and not intake.transients[position]
-                    references = durable if lasts else passing
+                    persists = queue.spec.durable and not incoming.transients[position]
+                    references = durable if persists else transient
                     references[position] = references.get(position, 0) + 1
-        for references, persistent in ((durable, True), (passing, False)):
+        for references, persistent in ((durable, True), (transient, False)):
             puts = [
-                Put(intake.ids[position], (intake.contents[position],), number)
+                Put(incoming.ids[position], (incoming.contents[position],), number)
                 for position, number in references.items()
             ]
             if puts:
-                self._rounds.put(puts, persistent=persistent)
+                self._committer.put(puts, persistent=persistent)
 
     def _new_ids(self, number: int) -> list[bytes]:
         first = self._ids
@@ -130,7 +132,7 @@ class Exchange:
         return list(map(_ID.pack, repeat(self._start), range(first, self._ids)))
 
 
-def widths(shares: Sequence[tuple[object, Sequence[int]]], count: int) -> list[int]:
+def fanouts(shares: Sequence[tuple[object, Sequence[int]]], count: int) -> list[int]:
     """For each of so many messages, in how many of the shares it is."""
     if all(len(positions) == count for _, positions in shares):
         return [len(shares)] * count
@@ -141,11 +143,11 @@ def widths(shares: Sequence[tuple[object, Sequence[int]]], count: int) -> list[i
     return numbers
 
 
-def _without_cycles(queue: QueueProcess, intake: Intake) -> Sequence[int]:
+def _without_cycles(queue: QueueProcess, incoming: IncomingBatch) -> Sequence[int]:
     """The letters that may go to a queue."""
     name = queue.spec.name
-    letters = enumerate(intake.messages.read)
-    return [position for position, letter in letters if not deadletters.cycles(letter.deaths, name)]
+    letters = enumerate(incoming.messages.read)
+    return [position for position, letter in letters if not deadletters.would_cycle(letter.deaths, name)]
 
 
 def _first_refusal(admitted: Admitted) -> Accepted | None:
@@ -157,7 +159,7 @@ def _first_refusal(admitted: Admitted) -> Accepted | None:
     return min((Accepted(each.refused[0], each.reason) for _, each in admitted if each.refused), default=None)
 
 
-def _forwarded(ticket: Ticket) -> Forwarded:
-    runs = list(ticket.outcomes())
+def _forwarded(confirm: PendingConfirm) -> Forwarded:
+    runs = list(confirm.outcomes())
     cycled = sum(run.count for run in runs if run.outcome == UNROUTED)
-    return Forwarded(ticket.count, ticket.broken, cycled, next((run.reason for run in runs if run.reason), ""))
+    return Forwarded(confirm.count, confirm.broken, cycled, next((run.reason for run in runs if run.reason), ""))

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-AT_ONCE_MS = 1000
+ZERO_TTL_GRACE_MS = 1000
 """Within this a message that is to be delivered at once has to be with a consumer."""
 
 
@@ -12,7 +12,7 @@ def expiry(taken_ms: int, queue_ttl: int | None, message_ttl: int | None) -> int
         return 0
     ttl = min(ttl for ttl in (queue_ttl, message_ttl) if ttl is not None)
     # One that must be delivered at once needs some time for the disk, or it would never be.
-    return min(taken_ms + (ttl or AT_ONCE_MS), (1 << 64) - 1)
+    return min(taken_ms + (ttl or ZERO_TTL_GRACE_MS), (1 << 64) - 1)
 
 
 def expiries(
@@ -24,7 +24,7 @@ def expiries(
     return [expiry(taken_ms, queue_ttl, ttls[position]) for position in positions]
 
 
-def at_once(queue_ttl: int | None, ttls: Sequence[int | None] | None, positions: Sequence[int]) -> Sequence[int]:
+def with_zero_ttl(queue_ttl: int | None, ttls: Sequence[int | None] | None, positions: Sequence[int]) -> Sequence[int]:
     """The positions of messages that are delivered at once or never."""
     if queue_ttl == 0:
         return positions

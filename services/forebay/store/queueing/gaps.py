@@ -15,7 +15,7 @@ _KEY = Struct(">cQQ")
 _START, _STOP = attrgetter("start"), attrgetter("stop")
 
 
-class Gaps:
+class SequenceGaps:
     """Sorted, disjoint ranges by publisher.
 
     A new gap is marked at once, ahead of the message that opens it. A removal is marked after the message that fills

@@ -8,6 +8,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import partial
 from time import perf_counter
 from typing import Literal, NamedTuple, Protocol
 
@@ -22,20 +23,20 @@ log = structlog.stdlib.get_logger(__name__)
 
 RETRY_SECONDS = 1.0
 """Between tries on a full disk."""
-SOON_SECONDS = 0.003
+LAZY_COMMIT_SECONDS = 0.003
 """How long what nobody waits for may itself wait for a round that has more to do."""
 WRITERS = 4
 """Threads that write and sync indexes."""
 
 
-class Member(Protocol):
+class CommitParticipant(Protocol):
     """A queue in the rounds. Nothing of it raises but where it says so: what goes wrong is its own affair."""
 
     def take(self) -> Batch | None:
         """What happened up to now, to be written; None when there is nothing to write."""
         ...
 
-    def mark_numbers(self) -> None:
+    def mark_sequences(self) -> None:
         """Record the publishers' numbers of the messages so far. `take` does so too."""
         ...
 
@@ -83,7 +84,7 @@ class Followers(Protocol):
 
 
 @dataclass(frozen=True)
-class Safety:
+class FsyncPolicy:
     """When what is written counts as safe."""
 
     mode: Literal["always", "interval", "none"] = "always"
@@ -91,16 +92,16 @@ class Safety:
     """Seconds between syncs in the mode `interval`."""
 
 
-class _Written(NamedTuple):
-    member: Member
+class _WriteResult(NamedTuple):
+    participant: CommitParticipant
     error: Exception | None
     seconds: float
 
 
-class Waiter(Protocol):
+class CommitWaiter(Protocol):
     """Is told once, one way or the other."""
 
-    def kept(self) -> None:
+    def committed(self) -> None:
         """What it waits for is safe."""
         ...
 
@@ -109,23 +110,23 @@ class Waiter(Protocol):
         ...
 
 
-class Call(NamedTuple):
+class FutureWaiter(NamedTuple):
     """A call that returns when it is told."""
 
     future: "asyncio.Future[None]"
 
-    def kept(self) -> None:
-        """See `Waiter`."""
+    def committed(self) -> None:
+        """See `CommitWaiter`."""
         if not self.future.done():
             self.future.set_result(None)
 
     def failed(self, reason: str) -> None:
-        """See `Waiter`."""
+        """See `CommitWaiter`."""
         if not self.future.done():
             self.future.set_exception(UnavailableError(reason, reason="QUEUE_CRASHED", retry_after=1.0))
 
 
-class Rounds:
+class GroupCommitter:
     """Runs rounds for the queues of a store. `on_full` is told why nothing can be written, and "" when it can again."""
 
     def __init__(
@@ -133,14 +134,14 @@ class Rounds:
         persistent: MessageStore,
         transient: MessageStore,
         clock: Clock,
-        safety: Safety,
+        policy: FsyncPolicy,
         followers: Followers | None = None,
     ) -> None:
         self._stores = (persistent, transient)
         self._puts: tuple[list[Put], list[Put]] = ([], [])
         """Contents for each of the stores."""
         self._clock = clock
-        self.safety = safety
+        self.policy = policy
         self.on_full: Callable[[str], None] = lambda _: None
         self.writes = 0
         """Writes of indexes since the start."""
@@ -149,47 +150,47 @@ class Rounds:
         self.sync_seconds = 0.0
         """Seconds that they took."""
         self._followers = followers
-        self._dirty: dict[Member, None] = {}
-        self._written: dict[Member, None] = {}
+        self._dirty: dict[CommitParticipant, None] = {}
+        self._written: dict[CommitParticipant, None] = {}
         """Written without a sync."""
-        self._checkpoints: dict[Member, asyncio.Task[None]] = {}
+        self._checkpoints: dict[CommitParticipant, asyncio.Task[None]] = {}
         self._work = asyncio.Event()
-        self._soon: asyncio.TimerHandle | None = None
+        self._lazy_timer: asyncio.TimerHandle | None = None
         """Begins a round for what may wait a little."""
         self._waiting: list[asyncio.Future[None]] = []
         self._pool = ThreadPoolExecutor(WRITERS, "store-index")
 
-    def add(self, member: Member) -> None:
+    def add(self, participant: CommitParticipant) -> None:
         """Something happened to a queue."""
-        self._dirty[member] = None
+        self._dirty[participant] = None
         self._work.set()
 
-    def add_soon(self, member: Member) -> None:
+    def add_lazy(self, participant: CommitParticipant) -> None:
         """Something happened to a queue that need not be safe at once: it goes with what comes within a moment."""
-        self._dirty[member] = None
-        if self._soon is None:
-            self._soon = asyncio.get_running_loop().call_later(SOON_SECONDS, self._work.set)
+        self._dirty[participant] = None
+        if self._lazy_timer is None:
+            self._lazy_timer = asyncio.get_running_loop().call_later(LAZY_COMMIT_SECONDS, self._work.set)
 
     def put(self, puts: Sequence[Put], *, persistent: bool) -> None:
         """Contents that indexes are about to name."""
         self._puts[0 if persistent else 1].extend(puts)
         self._work.set()
 
-    async def passed(self) -> None:
+    async def barrier(self) -> None:
         """Return when all that happened before is safe."""
         future = asyncio.get_running_loop().create_future()
         self._waiting.append(future)
         self._work.set()
         await future
 
-    def leave(self, member: Member) -> None:
+    def leave(self, participant: CommitParticipant) -> None:
         """A queue takes part no more."""
-        self._dirty.pop(member, None)
-        self._written.pop(member, None)
+        self._dirty.pop(participant, None)
+        self._written.pop(participant, None)
 
-    async def free(self, member: Member) -> None:
+    async def wait_for_checkpoint(self, participant: CommitParticipant) -> None:
         """Return when no checkpoint of a queue is under way."""
-        if task := self._checkpoints.get(member):
+        if task := self._checkpoints.get(participant):
             await asyncio.wait([task])
 
     async def run(self) -> None:
@@ -200,48 +201,50 @@ class Rounds:
         while True:
             await self._work.wait()
             self._work.clear()
-            await self._round()
+            await self._commit()
 
     async def run_syncs(self) -> None:
         """For ever sync what was written, in the mode `interval`; errors as those of `run`."""
         while True:
-            await self._clock.sleep(self.safety.interval)
-            if self.safety.mode == "interval":
+            await self._clock.sleep(self.policy.interval)
+            if self.policy.mode == "interval":
                 await self._sync_all()
 
     async def close(self) -> None:
         """Wait for checkpoints, sync everything, and end the threads."""
-        if self._soon:
-            self._soon.cancel()
+        if self._lazy_timer:
+            self._lazy_timer.cancel()
         if self._checkpoints:
             await asyncio.wait(self._checkpoints.values())
         await self._sync_all()
         self._pool.shutdown()
 
     # One round
-    async def _round(self) -> None:
-        if self._soon:
-            self._soon.cancel()
-            self._soon = None
+    async def _commit(self) -> None:
+        if self._lazy_timer:
+            self._lazy_timer.cancel()
+            self._lazy_timer = None
         waiting, self._waiting = self._waiting, []
-        members = [member for member in self._dirty if member not in self._checkpoints]
-        batches = [(member, member.take()) for member in members]
-        for member in members:
-            self._dirty.pop(member, None)
+        participants = [participant for participant in self._dirty if participant not in self._checkpoints]
+        batches = [(participant, participant.take()) for participant in participants]
+        for participant in participants:
+            self._dirty.pop(participant, None)
         if self._followers:
             # A queue that is being checkpointed skips this round, but its messages are shipped, and need their numbers.
-            for member in list(self._dirty):
-                member.mark_numbers()
+            for participant in list(self._dirty):
+                participant.mark_sequences()
             self._followers.ship(self._puts[0])
         await self._put_all()
-        written = await self._write([(member, batch) for member, batch in batches if batch and batch.needs_disk])
+        written = await self._write(
+            [(participant, batch) for participant, batch in batches if batch and batch.needs_disk]
+        )
         if self._followers:
             await self._followers.commit()
-        failed = {each.member: each.error for each in written if each.error}
-        for member, batch in batches:
-            if member not in failed:
-                member.settle(batch)
-        await self._after(members, failed)
+        failed = {each.participant: each.error for each in written if each.error}
+        for participant, batch in batches:
+            if participant not in failed:
+                participant.settle(batch)
+        await self._finish_commit(participants, failed)
         for future in waiting:
             if not future.done():
                 future.set_result(None)
@@ -252,30 +255,30 @@ class Rounds:
             if puts:
                 batch = puts.copy()
                 puts.clear()
-                await self._try(lambda store=store, batch=batch: store.put(batch))  # type: ignore[misc]
+                await self._retry_while_full(partial(store.put, batch))
 
-    async def _try(self, work: Callable[[], Awaitable[None]]) -> None:
+    async def _retry_while_full(self, work: Callable[[], Awaitable[None]]) -> None:
         full = False
         while True:
             try:
                 await work()
             except DiskFullError as error:
                 full = True
-                self._tell_full(error)
+                self._report_full(error)
                 await self._clock.sleep(RETRY_SECONDS)
             else:
                 if full:
                     self.on_full("")
                 return
 
-    def _tell_full(self, error: DiskFullError) -> None:
+    def _report_full(self, error: DiskFullError) -> None:
         log.warning("the disk is full, publishers wait", problem=str(error))
         self.on_full(str(error))
 
-    async def _write(self, batches: Sequence[tuple[Member, Batch]]) -> list[_Written]:
+    async def _write(self, batches: Sequence[tuple[CommitParticipant, Batch]]) -> list[_WriteResult]:
         if not batches:
             return []
-        sync = self.safety.mode == "always"
+        sync = self.policy.mode == "always"
         self.writes += len(batches)
         loop = asyncio.get_running_loop()
         parts = [batches[start::WRITERS] for start in range(min(WRITERS, len(batches)))]
@@ -286,63 +289,65 @@ class Rounds:
         if sync:
             self._count_syncs(len(written), sum(each.seconds for each in written))
         else:
-            self._written.update(dict.fromkeys(member for member, _ in batches))
+            self._written.update(dict.fromkeys(participant for participant, _ in batches))
         return written
 
     def _count_syncs(self, number: int, seconds: float) -> None:
         self.syncs += number
         self.sync_seconds += seconds
 
-    async def _after(self, members: Sequence[Member], failed: dict[Member, Exception]) -> None:
+    async def _finish_commit(
+        self, participants: Sequence[CommitParticipant], failed: dict[CommitParticipant, Exception]
+    ) -> None:
         """Begin checkpoints that are due, and see what went wrong."""
-        for member in members:
-            if member not in failed and member.checkpoint_due and member not in self._checkpoints:
-                self._checkpoints[member] = asyncio.ensure_future(self._checkpoint(member))
+        for participant in participants:
+            if participant not in failed and participant.checkpoint_due and participant not in self._checkpoints:
+                self._checkpoints[participant] = asyncio.ensure_future(self._checkpoint(participant))
         full = [error for error in failed.values() if isinstance(error, DiskFullError)]
-        for member, error in failed.items():
+        for participant, error in failed.items():
             if isinstance(error, StoreFailedError):
                 raise error
             if isinstance(error, DiskFullError):
-                self.add(member)
+                self.add(participant)
             else:
-                member.crash(error)
+                participant.crash(error)
         if full:
-            self._tell_full(full[0])
+            self._report_full(full[0])
             await self._clock.sleep(RETRY_SECONDS)
             self.on_full("")
 
-    async def _checkpoint(self, member: Member) -> None:
+    async def _checkpoint(self, participant: CommitParticipant) -> None:
         try:
-            await asyncio.get_running_loop().run_in_executor(self._pool, member.checkpoint)
+            await asyncio.get_running_loop().run_in_executor(self._pool, participant.checkpoint)
         except DiskFullError as error:
             # The journal stays and grows; what does not fit into it raises the alarm.
             log.warning("no room for a checkpoint, it is tried again", problem=str(error))
             await self._clock.sleep(RETRY_SECONDS)
         except Exception as error:  # noqa: BLE001 - the queue tells of it
-            member.crash(error)
+            participant.crash(error)
         finally:
-            del self._checkpoints[member]
-            self.add(member)
+            del self._checkpoints[participant]
+            self.add(participant)
 
     async def _sync_all(self) -> None:
-        members = [member for member in self._written if member.unsynced]
+        participants = [participant for participant in self._written if participant.unsynced]
         self._written.clear()
         loop = asyncio.get_running_loop()
-        for member in members:
-            begun = perf_counter()
-            await self._try(lambda member=member: loop.run_in_executor(self._pool, member.sync))  # type: ignore[misc]
-            self._count_syncs(1, perf_counter() - begun)
+        for participant in participants:
+            started = perf_counter()
+            await self._retry_while_full(partial(loop.run_in_executor, self._pool, participant.sync))
+            self._count_syncs(1, perf_counter() - started)
 
 
-def _write_part(batches: Sequence[tuple[Member, Batch]], sync: bool) -> list[_Written]:
+def _write_part(batches: Sequence[tuple[CommitParticipant, Batch]], sync: bool) -> list[_WriteResult]:
     """In a thread: what became of each write."""
     written = []
-    for member, batch in batches:
-        begun = perf_counter()
+    for participant, batch in batches:
+        started = perf_counter()
         error: Exception | None = None
         try:
-            member.write(batch, sync=sync)
+            participant.write(batch, sync=sync)
         except Exception as failure:  # noqa: BLE001 - it belongs to that queue alone
             error = failure
-        written.append(_Written(member, error, perf_counter() - begun))
+        written.append(_WriteResult(participant, error, perf_counter() - started))
     return written

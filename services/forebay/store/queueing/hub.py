@@ -22,16 +22,16 @@ from forebay.runtime.errors import (
 )
 from forebay.runtime.responsesize import receive_limit
 from forebay.runtime.tasks import Supervisor
-from forebay.store.alarms import Alarms, PressureAlarms, Unwatched
+from forebay.store.alarms import Alarms, NullAlarms, PressureAlarms
 from forebay.store.mirroring.followers import Followers
 from forebay.store.queueing import memory
 from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded
 from forebay.store.queueing.exchange import Exchange
 from forebay.store.queueing.figures import Figures
-from forebay.store.queueing.group_committer import Rounds, Safety
-from forebay.store.queueing.hub_consumer import Consuming
-from forebay.store.queueing.hub_publisher import Publishing
-from forebay.store.queueing.incoming_batch import Intake
+from forebay.store.queueing.group_committer import FsyncPolicy, GroupCommitter
+from forebay.store.queueing.hub_consumer import HubConsumer
+from forebay.store.queueing.hub_publisher import HubPublisher
+from forebay.store.queueing.incoming_batch import IncomingBatch
 from forebay.store.queueing.messages import Messages
 from forebay.store.queueing.queueprocess import QueueProcess, not_found
 from forebay.store.queueing.spec import QueueSpec
@@ -41,7 +41,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 TICK_SECONDS = 2.5
 """Between looks at rates, memory and disk."""
-LOOK_OCTETS = 8 << 20
+CHECK_AFTER_BYTES = 8 << 20
 """Octets taken in after which it is time for another look, so that no limit is passed by far."""
 
 IMMUTABLE = {"durable": "spec.durable", "max_priority": "spec.maxPriority", "implementation": "spec.implementation"}
@@ -68,22 +68,22 @@ class QueueHub:
         self._alarms = alarms
         self._full = ""
         self._blocked = ""
-        self._unseen = 0
+        self._unchecked_bytes = 0
         """Octets taken in since the last look at memory and disk."""
-        self._rounds = Rounds(storage.persistent, storage.transient, clock, safety_of(spec), followers)
+        self._committer = GroupCommitter(storage.persistent, storage.transient, clock, fsync_policy(spec), followers)
         self._followers = followers
-        self._rounds.on_full = self._note_full
-        self._exchange = Exchange(self._rounds)
+        self._committer.on_full = self._on_disk_full
+        self._exchange = Exchange(self._committer)
         self._queues: dict[str, QueueProcess] = {}
         """By identity."""
         self._detached: dict[str, StoredQueue] = {}
         """Cache for `inspect`: a detached queue does not change."""
         self._lifecycle = asyncio.Lock()
         """Keeps `apply`, `inspect` and `erase` from opening the same directory at once."""
-        self._publishers: set[Publishing] = set()
+        self._publishers: set[HubPublisher] = set()
         self._running: list[asyncio.Task[None]] = []
-        self._set(spec)
-        alarms.on_change = self._tell
+        self._apply_settings(spec)
+        alarms.on_change = self._update_blocked
 
     @classmethod
     async def open(
@@ -97,15 +97,15 @@ class QueueHub:
         followers: Followers | None = None,
     ) -> "QueueHub":
         """Recover all queues; one that cannot be opened is tried again, and the others work meanwhile."""
-        hub = cls(storage, spec, tasks, clock, alarms or Unwatched(), followers)
-        go = asyncio.Event()
+        hub = cls(storage, spec, tasks, clock, alarms or NullAlarms(), followers)
+        start_gate = asyncio.Event()
         for queue in queues:
-            hub._start(queue, go)
+            hub._start(queue, start_gate)
         await hub._recount()
-        go.set()
+        start_gate.set()
         hub._running = [
-            tasks.spawn("rounds", hub._rounds.run),
-            tasks.spawn("syncs", hub._rounds.run_syncs),
+            tasks.spawn("rounds", hub._committer.run),
+            tasks.spawn("syncs", hub._committer.run_syncs),
             tasks.spawn("watch over memory and disk", hub._watch),
         ]
         await hub._bind_when_ready()
@@ -134,24 +134,24 @@ class QueueHub:
         """Why publishers have to wait: the alarms; empty: they need not."""
         return self._blocked
 
-    def publisher(self, name: str) -> Publishing:
+    def publisher(self, name: str) -> HubPublisher:
         """Begin to publish under a name; empty: without one."""
-        session = Publishing(name, self._exchange.publish, self._intake, self._publishers.discard)
+        session = HubPublisher(name, self._exchange.publish, self._parse_batch, self._publishers.discard)
         self._publishers.add(session)
         return session
 
-    def _intake(self, messages: Messages, publisher: str, first: int) -> Intake:
+    def _parse_batch(self, messages: Messages, publisher: str, first: int) -> IncomingBatch:
         try:
-            intake = Intake(messages, self._now_ms, publisher=publisher, first=first)
+            incoming = IncomingBatch(messages, self._now_ms, publisher=publisher, first=first)
         except DecodeError:
-            raise _unsound() from None
-        if intake.largest > (limit := self._spec.messages.max_size):
+            raise _malformed() from None
+        if incoming.largest > (limit := self._spec.messages.max_size):
             sizes = enumerate(map(len, messages.contents))
-            intake.oversized = {at: _too_large(size, limit) for at, size in sizes if size > limit}
-        self._unseen += intake.octets
-        if self._unseen >= LOOK_OCTETS:
-            self._look()
-        return intake
+            incoming.oversized = {at: _too_large(size, limit) for at, size in sizes if size > limit}
+        self._unchecked_bytes += incoming.size_bytes
+        if self._unchecked_bytes >= CHECK_AFTER_BYTES:
+            self._check_resources()
+        return incoming
 
     @property
     def _now_ms(self) -> int:
@@ -161,13 +161,13 @@ class QueueHub:
         return self._exchange.forward(letters, self._now_ms, done)
 
     # Consuming
-    def attach(self, start: pb.ConsumeStart, peer: str) -> Consuming:
+    def attach(self, start: pb.ConsumeStart, peer: str) -> HubConsumer:
         """Begin to consume.
 
         Raises `NotFoundError`, `FailedPreconditionError` beside an exclusive consumer, `UnavailableError` while the
         queue is not at work.
         """
-        return Consuming(self._named(start.queue), start, peer)
+        return HubConsumer(self._named(start.queue), start, peer)
 
     # Calls
     async def get(self, queue: str, count: int, max_response_bytes: int = 0) -> pb.GetResponse:
@@ -190,14 +190,14 @@ class QueueHub:
         """One queue. Raises `NotFoundError`."""
         return self._named(queue).describe()
 
-    def figures(self) -> Figures:
+    def snapshot(self) -> Figures:
         """The figures of this moment."""
         return Figures(
             persistent=self._storage.persistent.stats,
             transient=self._storage.transient.stats,
-            index_writes=self._rounds.writes,
-            index_syncs=self._rounds.syncs,
-            index_sync_seconds=self._rounds.sync_seconds,
+            index_writes=self._committer.writes,
+            index_syncs=self._committer.syncs,
+            index_sync_seconds=self._committer.sync_seconds,
             unconfirmed=sum(publisher.unconfirmed for publisher in self._publishers),
             disk_free=self._storage.disk.free_bytes(),
             disk_limit=self._spec.storage.free_limit,
@@ -220,7 +220,7 @@ class QueueHub:
         again, under any name, reopens it.
         """
         async with self._lifecycle:
-            self._set(spec)
+            self._apply_settings(spec)
             wanted = {queue.uid: queue for queue in queues}
             removed = [self._queues.pop(uid) for uid in list(self._queues) if self._must_close(uid, wanted.get(uid))]
             self._exchange.reconfiguring = True
@@ -280,11 +280,11 @@ class QueueHub:
             if uid in self.stored():
                 await self._storage.erase(uid)
             if self._followers:
-                await self._rounds.passed()
+                await self._committer.barrier()
 
-    def _start(self, queue: QueueSpec, go: asyncio.Event | None = None) -> None:
-        process = QueueProcess(queue, self._storage.site, self._rounds, self._forward, self._followers)
-        process.go = go
+    def _start(self, queue: QueueSpec, start_gate: asyncio.Event | None = None) -> None:
+        process = QueueProcess(queue, self._storage.site, self._committer, self._forward, self._followers)
+        process.start_gate = start_gate
         self._queues[queue.uid] = process
         process.start(self._tasks)
 
@@ -293,16 +293,16 @@ class QueueHub:
         self._bind()
         self._exchange.reconfiguring = False
         for process in self._queues.values():
-            if process.live and process.live.core.losing:
-                process.live.letterbox.retry_now()
+            if process.live and process.live.core.dead_lettering:
+                process.live.dead_letters.retry_now()
 
     def _bind(self) -> None:
         self._exchange.queues = {process.spec.name: process for process in self._queues.values()}
         self._exchange.routes.bind({process.spec.name: process.spec.bindings for process in self._queues.values()})
 
-    def _set(self, spec: StoreSpec) -> None:
+    def _apply_settings(self, spec: StoreSpec) -> None:
         self._spec = spec
-        self._rounds.safety = safety_of(spec)
+        self._committer.policy = fsync_policy(spec)
         self._alarms.set_limits(self._memory_limit, spec.storage.free_limit)
 
     @property
@@ -314,26 +314,26 @@ class QueueHub:
     async def _watch(self) -> None:
         while True:
             await self._clock.sleep(TICK_SECONDS)
-            self._look()
+            self._check_resources()
 
-    def _look(self) -> None:
+    def _check_resources(self) -> None:
         """Renew rates and targets, and let the alarms see."""
-        self._unseen = 0
+        self._unchecked_bytes = 0
         live = [process.live for process in self._queues.values() if process.live]
         used = self._memory()
-        duration = memory.target(used, self._memory_limit, [queue.core.backing.duration for queue in live])
+        duration = memory.target_duration(used, self._memory_limit, [queue.core.backing.duration for queue in live])
         for queue in live:
-            queue.pace(duration)
+            queue.update_memory_target(duration)
         self._alarms.check(used, self._storage.disk.free_bytes())
 
     def _memory(self) -> int:
-        return sum(memory.taken(process.live.core.backing) for process in self._queues.values() if process.live)
+        return sum(memory.used_bytes(process.live.core.backing) for process in self._queues.values() if process.live)
 
-    def _note_full(self, problem: str) -> None:
+    def _on_disk_full(self, problem: str) -> None:
         self._full = f"DISK: {problem}" if problem else ""
-        self._tell()
+        self._update_blocked()
 
-    def _tell(self) -> None:
+    def _update_blocked(self) -> None:
         blocked = self._alarms.blocked or self._full
         if blocked != self._blocked:
             self._blocked = blocked
@@ -342,11 +342,11 @@ class QueueHub:
     # The end
     async def flush(self) -> None:
         """Return when everything so far is committed, or committing has failed for good."""
-        passed = asyncio.ensure_future(self._rounds.passed())
+        barrier = asyncio.ensure_future(self._committer.barrier())
         try:
-            await asyncio.wait([passed, self._running[0]], return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait([barrier, self._running[0]], return_when=asyncio.FIRST_COMPLETED)
         finally:
-            passed.cancel()
+            barrier.cancel()
 
     async def close(self) -> None:
         """Write everything and close it. No session is left."""
@@ -357,15 +357,15 @@ class QueueHub:
             task.cancel()
         await asyncio.gather(*self._running, return_exceptions=True)
         try:
-            await self._rounds.close()
+            await self._committer.close()
         except MessageStoreError as error:
             log.error("the disk failed at the end", problem=str(error))
         await self._storage.close()
 
 
-def safety_of(spec: StoreSpec) -> Safety:
+def fsync_policy(spec: StoreSpec) -> FsyncPolicy:
     """When what is written counts as safe, by the resource."""
-    return Safety(spec.fsync.mode.value, spec.fsync.interval.total_seconds())
+    return FsyncPolicy(spec.fsync.mode.value, spec.fsync.interval.total_seconds())
 
 
 def _change(process: QueueProcess, queue: QueueSpec) -> dict[str, FieldViolation]:
@@ -378,7 +378,7 @@ def _change(process: QueueProcess, queue: QueueSpec) -> dict[str, FieldViolation
     return {}
 
 
-def _unsound() -> InvalidArgumentError:
+def _malformed() -> InvalidArgumentError:
     problem = "holds octets that are no Message: send what the generated classes make"
     return InvalidArgumentError(f"messages {problem}", violations=[FieldViolation("messages", problem)])
 

@@ -6,7 +6,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, ServiceError, UnavailableError
 from forebay.runtime.responsesize import BATCH_BYTES
 from forebay.store.errors import UnknownDeliveryError
-from forebay.store.queueing.consumers import MOST_OUTSTANDING, Consumer
+from forebay.store.queueing.consumers import MAX_OUTSTANDING, Consumer
 from forebay.store.queueing.livequeue import LiveQueue
 from forebay.store.queueing.queueprocess import QueueProcess
 from forebay.store.queueing.responses import deliveries
@@ -14,7 +14,7 @@ from forebay.store.queueing.responses import deliveries
 _DISPOSITIONS = {pb.DISPOSITION_ACK, pb.DISPOSITION_REQUEUE, pb.DISPOSITION_REJECT}
 
 
-class Consuming:
+class HubConsumer:
     """A `ConsumerSession`: nothing of it waits."""
 
     def __init__(self, queue: QueueProcess, start: pb.ConsumeStart, peer: str) -> None:
@@ -30,7 +30,7 @@ class Consuming:
             priority=start.priority,
             max_response_bytes=start.max_response_bytes,
         )
-        self._told: bool | None = None
+        self._reported_active: bool | None = None
         """What it was told last of whether it is active."""
         queue.attach(self._consumer)
 
@@ -58,64 +58,64 @@ class Consuming:
         if self._consumer.failure:
             return
         try:
-            with self._queue.at(self._consumer) as live:
+            with self._queue.for_consumer(self._consumer) as live:
                 try:
-                    for place, each in enumerate(settlements):
-                        self._settle(live, place, each)
+                    for index, each in enumerate(settlements):
+                        self._settle(live, index, each)
                 finally:
-                    live.delivering.serve()
+                    live.dispatcher.serve()
         except UnavailableError:
             # The consumer is told of it as its failure.
             return
 
-    def _settle(self, live: LiveQueue, place: int, each: pb.Settlement) -> None:
+    def _settle(self, live: LiveQueue, index: int, each: pb.Settlement) -> None:
         if each.disposition not in _DISPOSITIONS:
-            raise _wrong(place, "disposition", "is missing: tell whether it is ack, requeue or reject")
+            raise _invalid_settlement(index, "disposition", "is missing: tell whether it is ack, requeue or reject")
         try:
             if each.count > self._consumer.outstanding.count:
                 raise UnknownDeliveryError(each.first, each.count)
-            live.delivering.settle(self._consumer, range(each.first, each.first + each.count), each.disposition)
+            live.dispatcher.settle(self._consumer, range(each.first, each.first + each.count), each.disposition)
         except UnknownDeliveryError as error:
-            raise _wrong(place, "first", str(error)) from None
+            raise _invalid_settlement(index, "first", str(error)) from None
 
     def take(self) -> bytes | None:
         """The next response, serialised: deliveries of a turn, settlements that are durable, a change of `active`."""
         consumer = self._consumer
-        if not consumer.turn and not consumer.left:
-            self._want()
-        delivered = self._deliver() if consumer.turn else b""
+        if not consumer.batch and not consumer.left:
+            self._request_batch()
+        delivered = self._deliver() if consumer.batch else b""
         if len(delivered) > BATCH_BYTES // 2:
             return delivered  # Settlements could push it over the receive limit; they follow in the next response.
-        return delivered + self._news().SerializeToString() or None
+        return delivered + self._status_response().SerializeToString() or None
 
-    def _news(self) -> pb.ConsumeResponse:
+    def _status_response(self) -> pb.ConsumeResponse:
         """What there is beside deliveries."""
-        consumer, news = self._consumer, pb.ConsumeResponse()
+        consumer, response = self._consumer, pb.ConsumeResponse()
         deferred, consumer.deferred = consumer.deferred, []
         for numbers in deferred:
-            news.deferred.add(first=numbers.start, count=len(numbers))
-        settled, consumer.settled = consumer.settled[:MOST_OUTSTANDING], consumer.settled[MOST_OUTSTANDING:]
+            response.deferred.add(first=numbers.start, count=len(numbers))
+        settled, consumer.settled = consumer.settled[:MAX_OUTSTANDING], consumer.settled[MAX_OUTSTANDING:]
         for numbers in settled:
-            news.settled.add(first=numbers.start, count=len(numbers))
-        if self._told is not consumer.active and not consumer.left:
-            self._told = news.active = consumer.active
-        return news
+            response.settled.add(first=numbers.start, count=len(numbers))
+        if self._reported_active is not consumer.active and not consumer.left:
+            self._reported_active = response.active = consumer.active
+        return response
 
-    def _want(self) -> None:
+    def _request_batch(self) -> None:
         try:
-            with self._queue.at(self._consumer) as live:
-                live.delivering.want(self._consumer)
+            with self._queue.for_consumer(self._consumer) as live:
+                live.dispatcher.want(self._consumer)
         except UnavailableError:
             return
 
     def _deliver(self) -> bytes:
         consumer = self._consumer
-        runs, consumer.turn = consumer.turn, []
+        runs, consumer.batch = consumer.batch, []
         try:
-            with self._queue.at(consumer) as live:
-                delivered = deliveries(runs, consumer.turn_first, live.core.backing.position)
+            with self._queue.for_consumer(consumer) as live:
+                delivered = deliveries(runs, consumer.batch_first, live.core.backing.position)
                 if consumer.no_ack:
-                    live.delivering.sent(consumer, range(consumer.turn_first, consumer.outstanding.next))
+                    live.dispatcher.sent(consumer, range(consumer.batch_first, consumer.outstanding.next))
                 return delivered
         except UnavailableError:
             return b""
@@ -124,8 +124,8 @@ class Consuming:
         """No more deliveries: what is outstanding goes back to the queue. What was settled is still reported."""
         if not self._consumer.left:
             try:
-                with self._queue.at(self._consumer) as live:
-                    live.delivering.leave(self._consumer, last_seen)
+                with self._queue.for_consumer(self._consumer) as live:
+                    live.dispatcher.leave(self._consumer, last_seen)
                     live.use()
             except UnavailableError:
                 self._consumer.left = True
@@ -144,6 +144,6 @@ class Consuming:
         self._consumer.wake = lambda: None
 
 
-def _wrong(place: int, field: str, problem: str) -> InvalidArgumentError:
-    path = f"settlements[{place}].{field}"
+def _invalid_settlement(index: int, field: str, problem: str) -> InvalidArgumentError:
+    path = f"settlements[{index}].{field}"
     return InvalidArgumentError(f"{path}: {problem}", violations=[FieldViolation(path, problem)])

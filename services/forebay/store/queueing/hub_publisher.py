@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError
-from forebay.store.queueing.incoming_batch import Intake
+from forebay.store.queueing.incoming_batch import IncomingBatch
 from forebay.store.queueing.messages import Messages
 from forebay.store.queueing.pending_confirm import (
     CONFIRMED,
@@ -13,11 +13,11 @@ from forebay.store.queueing.pending_confirm import (
     TOO_LARGE,
     UNROUTED,
     ConfirmWindow,
-    Outcomes,
-    Ticket,
+    OutcomeRange,
+    PendingConfirm,
 )
 
-HIGHEST = (1 << 64) - 1
+MAX_SEQUENCE_NUMBER = (1 << 64) - 1
 """Number of a message."""
 
 _OUTCOMES = {
@@ -28,23 +28,23 @@ _OUTCOMES = {
     TOO_LARGE: pb.OUTCOME_REFUSED,
 }
 
-Publish = Callable[[Intake, Ticket, bytes, int], None]
+Publish = Callable[[IncomingBatch, PendingConfirm, bytes, int], None]
 """Leads a batch to its queues, under the name of its publisher and with the first number of its stream."""
 
 
-class Publishing:
+class HubPublisher:
     """A `PublisherSession`. wake: called when `take` has something, or `octets` fell."""
 
     def __init__(
         self,
         name: str,
         publish: Publish,
-        read: Callable[[Messages, str, int], Intake],
-        closed: Callable[["Publishing"], None],
+        read: Callable[[Messages, str, int], IncomingBatch],
+        closed: Callable[["HubPublisher"], None],
     ) -> None:
         """`read` makes columns of messages, or raises what is wrong with them. `closed` is called at the end."""
         self.wake: Callable[[], None] = lambda: None
-        self.octets = 0
+        self.unconfirmed_bytes = 0
         """Octets of the messages without an outcome."""
         self._name = name
         self._publish = publish
@@ -66,23 +66,25 @@ class Publishing:
         of them was taken.
         """
         self._check(first, len(messages))
-        intake = self._read(messages, self._name, first)
+        incoming = self._read(messages, self._name, first)
         if self._next is None:
             self._first = first
-        self._next = first + len(intake)
-        ticket = Ticket(first, len(intake), intake.octets, self._done)
-        self.octets += ticket.octets
-        self._window.add(ticket)
-        self._publish(intake, ticket, self._name.encode(), self._first)
+        self._next = first + len(incoming)
+        confirm = PendingConfirm(first, len(incoming), incoming.size_bytes, self._done)
+        self.unconfirmed_bytes += confirm.size_bytes
+        self._window.add(confirm)
+        self._publish(incoming, confirm, self._name.encode(), self._first)
 
     def _check(self, first: int, count: int) -> None:
         if self._next is not None and first != self._next:
-            raise _wrong(f"{first} is not the next number: {self._next} is, numbers of a stream grow without gaps")
-        if first + count - 1 > HIGHEST:
-            raise _wrong(f"{first} is too high: numbers end at {HIGHEST}")
+            raise _invalid_first(
+                f"{first} is not the next number: {self._next} is, numbers of a stream grow without gaps"
+            )
+        if first + count - 1 > MAX_SEQUENCE_NUMBER:
+            raise _invalid_first(f"{first} is too high: numbers end at {MAX_SEQUENCE_NUMBER}")
 
-    def _done(self, ticket: Ticket) -> None:
-        self.octets -= ticket.octets
+    def _done(self, confirm: PendingConfirm) -> None:
+        self.unconfirmed_bytes -= confirm.size_bytes
         self.wake()
 
     def take(self) -> list[pb.Confirm]:
@@ -95,7 +97,7 @@ class Publishing:
         self._closed(self)
 
 
-def _confirm(run: Outcomes) -> pb.Confirm:
+def _confirm(run: OutcomeRange) -> pb.Confirm:
     return pb.Confirm(
         first=run.first,
         count=run.count,
@@ -105,5 +107,5 @@ def _confirm(run: Outcomes) -> pb.Confirm:
     )
 
 
-def _wrong(problem: str) -> InvalidArgumentError:
+def _invalid_first(problem: str) -> InvalidArgumentError:
     return InvalidArgumentError(f"first: {problem}", violations=[FieldViolation("first", problem)])

@@ -18,7 +18,7 @@ _TAKEN = protowire.tag(_FIELDS["taken_ms"], protowire.VARINT)
 _NUMBER = protowire.tag(_FIELDS["number"], protowire.VARINT)
 
 
-class Intake:
+class IncomingBatch:
     """Messages of one publisher at one moment; a message is named by its position in the batch, from 0 on."""
 
     def __init__(
@@ -38,10 +38,10 @@ class Intake:
         contents = messages.contents
         if address is None:
             contents = contents if letters else _without_deaths(messages)
-        self.contents = list(map(bytes.__add__, contents, stamps(taken_ms, publisher, first, count)))
+        self.contents = list(map(bytes.__add__, contents, server_fields(taken_ms, publisher, first, count)))
         """What is kept of each."""
         self.sizes = array("I", map(len, self.contents))
-        self.octets = sum(self.sizes)
+        self.size_bytes = sum(self.sizes)
         self.largest = max(self.sizes)
         """Octets of the largest content."""
         self.addresses = [address] * count if address is not None else [each.address for each in messages.read]
@@ -85,8 +85,8 @@ class Intake:
         """
         count = len(positions)
         return Arrivals(
-            self._chosen(self.contents, positions),
-            self._chosen(self.ids, positions),
+            self._select(self.contents, positions),
+            self._select(self.ids, positions),
             self.sizes if count == len(self) else array("I", [self.sizes[position] for position in positions]),
             stored=self._stored(positions, embedded),
             expiries=self._expiries(positions, ttl_ms, overdue),
@@ -113,13 +113,13 @@ class Intake:
             return durable
         return bytes([not transients[position] for position in positions])
 
-    def _chosen(self, column: list[T], positions: Sequence[int]) -> list[T]:
+    def _select(self, column: list[T], positions: Sequence[int]) -> list[T]:
         if len(positions) == len(column):
             return column
         return [column[position] for position in positions]
 
 
-def stamps(taken_ms: int, publisher: str, first: int, count: int) -> list[bytes]:
+def server_fields(taken_ms: int, publisher: str, first: int, count: int) -> list[bytes]:
     """Fields that the store sets, to stand behind each serialised message: what comes last counts."""
     name = publisher.encode()
     ends = _TAKEN + protowire.varint(taken_ms) + protowire.opening(_FIELDS["publisher"], len(name)) + name + _NUMBER
@@ -145,7 +145,7 @@ def _without_death(message: pb.Message) -> bytes:
 
 
 def _ttls(messages: Sequence[pb.Message]) -> list[int | None] | None:
-    given = [message.HasField("ttl_ms") for message in messages]
-    if not any(given):
+    present = [message.HasField("ttl_ms") for message in messages]
+    if not any(present):
         return None
-    return [message.ttl_ms if has else None for message, has in zip(messages, given, strict=True)]
+    return [message.ttl_ms if has else None for message, has in zip(messages, present, strict=True)]

@@ -6,65 +6,65 @@ from typing import NamedTuple
 from forebay.store.queueing.spec import QueueSpec
 
 
-class Standing(NamedTuple):
+class QueueDepth(NamedTuple):
     """What a queue holds now."""
 
     ready: int
     """Messages that may be delivered, and those that are on their way to be."""
-    ready_octets: int
+    ready_bytes: int
     unacked: int
     """Messages that consumers hold."""
-    unacked_octets: int
+    unacked_bytes: int
 
 
-def limited(spec: QueueSpec) -> bool:
+def has_limit(spec: QueueSpec) -> bool:
     """Whether the queue has a limit at all."""
-    return spec.max_length is not None or spec.max_octets is not None
+    return spec.max_length is not None or spec.max_bytes is not None
 
 
-def fitting(spec: QueueSpec, standing: Standing, sizes: Iterable[int]) -> int:
+def count_fitting(spec: QueueSpec, depth: QueueDepth, sizes: Iterable[int]) -> int:
     """How many of the messages of these sizes a queue takes that refuses what is too much; the first ones."""
-    count, octets = _counted(spec, standing)
+    count, size_bytes = _counted(spec, depth)
     number = 0
     for size in sizes:
         count += 1
-        octets += size
-        if _over(spec, count, octets):
+        size_bytes += size
+        if _over(spec, count, size_bytes):
             break
         number += 1
     return number
 
 
-def excess(spec: QueueSpec, standing: Standing, largest: int) -> int:
+def excess(spec: QueueSpec, depth: QueueDepth, largest: int) -> int:
     """How many ready messages have to go for sure; 0 when nothing has to. Ask again when they are gone.
 
     largest: octets of no message are more than that.
     """
-    count, octets = _counted(spec, standing)
-    if not standing.ready or not _over(spec, count, octets):
+    count, size_bytes = _counted(spec, depth)
+    if not depth.ready or not _over(spec, count, size_bytes):
         return 0
     too_many = count - spec.max_length if spec.max_length is not None else 0
-    too_much = octets - spec.max_octets if spec.max_octets is not None else 0
-    return min(standing.ready, max(too_many, too_much // max(largest, 1), 1))
+    excess_bytes = size_bytes - spec.max_bytes if spec.max_bytes is not None else 0
+    return min(depth.ready, max(too_many, excess_bytes // max(largest, 1), 1))
 
 
-def reason(spec: QueueSpec) -> str:
+def refusal_reason(spec: QueueSpec) -> str:
     """Why a message is refused, with the remedy."""
     limits = [
         f"{limit} {unit}"
-        for limit, unit in ((spec.max_length, "messages"), (spec.max_octets, "octets"))
+        for limit, unit in ((spec.max_length, "messages"), (spec.max_bytes, "octets"))
         if limit is not None
     ]
     return f"queue {spec.name} is full ({' and '.join(limits)}): consume from it, or raise its limit, and publish again"
 
 
-def _counted(spec: QueueSpec, standing: Standing) -> tuple[int, int]:
+def _counted(spec: QueueSpec, depth: QueueDepth) -> tuple[int, int]:
     """Messages and octets that the limits are about."""
     if spec.count_unacked:
-        return standing.ready + standing.unacked, standing.ready_octets + standing.unacked_octets
-    return standing.ready, standing.ready_octets
+        return depth.ready + depth.unacked, depth.ready_bytes + depth.unacked_bytes
+    return depth.ready, depth.ready_bytes
 
 
-def _over(spec: QueueSpec, count: int, octets: int) -> bool:
+def _over(spec: QueueSpec, count: int, size_bytes: int) -> bool:
     too_many = spec.max_length is not None and count > spec.max_length
-    return too_many or (spec.max_octets is not None and octets > spec.max_octets)
+    return too_many or (spec.max_bytes is not None and size_bytes > spec.max_bytes)

@@ -14,14 +14,14 @@ from forebay.store.backing.protocol import BackingQueue, Batch
 from forebay.store.backing.run import Run, spans_of, total
 from forebay.store.queueing import admission, deadletters
 from forebay.store.queueing.admission import Admission
-from forebay.store.queueing.dead_letter_publisher import Forward, Letterbox
-from forebay.store.queueing.dedup import Numbers
-from forebay.store.queueing.delivery_dispatcher import Delivering
-from forebay.store.queueing.group_committer import Call, Rounds, Waiter
-from forebay.store.queueing.incoming_batch import Intake
-from forebay.store.queueing.length_limiter import Trimming
-from forebay.store.queueing.pending_confirm import CONFIRMED, DUPLICATE, REFUSED, Share, Ticket
-from forebay.store.queueing.queue_status import Counters
+from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher, Forward
+from forebay.store.queueing.dedup import PublisherSequences
+from forebay.store.queueing.delivery_dispatcher import DeliveryDispatcher
+from forebay.store.queueing.group_committer import CommitWaiter, FutureWaiter, GroupCommitter
+from forebay.store.queueing.incoming_batch import IncomingBatch
+from forebay.store.queueing.length_limiter import LengthLimiter
+from forebay.store.queueing.pending_confirm import CONFIRMED, DUPLICATE, REFUSED, ConfirmWaiter, PendingConfirm
+from forebay.store.queueing.queue_status import QueueCounters
 from forebay.store.queueing.queuecore import QueueCore
 from forebay.store.queueing.responses import ENVELOPE_BYTES
 from forebay.store.queueing.spec import QueueSpec
@@ -44,64 +44,64 @@ class LiveQueue:
         self,
         spec: QueueSpec,
         backing: BackingQueue,
-        counters: Counters,
+        counters: QueueCounters,
         clock: Clock,
-        rounds: Rounds,
+        committer: GroupCommitter,
         forward: Forward,
     ) -> None:
-        self._rounds = rounds
-        self._stirred = asyncio.Event()
+        self._committer = committer
+        self._wakeup = asyncio.Event()
         self._failure: Exception | None = None
         self._ended = False
-        self._numbers = Numbers(backing.mark)
+        self._sequences = PublisherSequences(backing.mark)
         self._letters_arrived = self._letters_taken = False
         """Dead letters are synced in every fsync mode, because their source is about to delete the originals."""
-        self._round: list[Waiter] = []
+        self._committing: list[CommitWaiter] = []
         self._taken = (0, 0)
         """Messages and octets that the round has, of those that arrived."""
         self._used = clock.monotonic()
         self._duration = inf
-        self._timer = Timer(clock, self._stirred.set)
+        self._timer = Timer(clock, self._wakeup.set)
         self.core = QueueCore(
             spec,
             backing,
             counters,
             clock,
-            touched=lambda: rounds.add(self),
-            touched_soon=lambda: rounds.add_soon(self),
-            stirred=self._stirred.set,
+            on_change=lambda: committer.add(self),
+            on_lazy_change=lambda: committer.add_lazy(self),
+            on_wake=self._wakeup.set,
         )
-        self.letterbox = Letterbox(self.core, forward, self._guarded)
-        self._trimming = Trimming(self.core, self.letterbox)
-        self.delivering = Delivering(self.core, self.letterbox, self._trimming.trim)
+        self.dead_letters = DeadLetterPublisher(self.core, forward, self._guarded)
+        self._limiter = LengthLimiter(self.core, self.dead_letters)
+        self.dispatcher = DeliveryDispatcher(self.core, self.dead_letters, self._limiter.trim)
 
     async def recover(self) -> None:
         """Learn from the disk which messages of named publishers it has."""
         backing = self.core.backing
         origins = [deadletters.origin(content) for run in await backing.unmarked() for content in run.contents or ()]
-        self._numbers.restore(backing.marks(), [(name, number) for name, number in origins if name])
-        self._trimming.largest = backing.octets
-        self._stirred.set()
+        self._sequences.restore(backing.marks(), [(name, number) for name, number in origins if name])
+        self._limiter.largest = backing.octets
+        self._wakeup.set()
 
     def change(self, spec: QueueSpec) -> None:
         """It is to be another from now on; what came in keeps its expiry."""
         if spec.bindings != self.core.spec.bindings:
-            self._numbers.interrupt()
+            self._sequences.interrupt()
         self.core.spec = spec
-        self.delivering.consumers.set_single(spec.single_active_consumer)
-        self._trimming.trim()
-        self.delivering.serve()
-        self._stirred.set()
+        self.dispatcher.consumers.set_single(spec.single_active_consumer)
+        self._limiter.trim()
+        self.dispatcher.serve()
+        self._wakeup.set()
 
     # In
-    def admit(self, intake: Intake, positions: Sequence[int], name: bytes, first: int) -> Admission:
+    def admit(self, incoming: IncomingBatch, positions: Sequence[int], name: bytes, first: int) -> Admission:
         """Say what would become of messages of a batch; changes nothing."""
         core = self.core
-        known = self._numbers.known(name, first, positions) if name else frozenset()
-        takers = self.delivering.consumers.takers
-        return admission.admit(core.spec, intake, positions, known=known, standing=core.standing, takers=takers)
+        known = self._sequences.known(name, first, positions) if name else frozenset()
+        demand = self.dispatcher.consumers.demand
+        return admission.admit(core.spec, incoming, positions, known=known, depth=core.depth, demand=demand)
 
-    def enter(self, arrivals: Arrivals, admitted: Admission, intake: Intake, ticket: Ticket) -> None:
+    def enter(self, arrivals: Arrivals, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
         """Take in what was admitted, and tell the ticket of all."""
         core, counters = self.core, self.core.counters
         if self._unused_for() >= 0:
@@ -109,48 +109,50 @@ class LiveQueue:
             self.use()
         if arrivals:
             core.backing.publish(arrivals)
-            self._letters_arrived |= intake.letters
-            core.arriving += len(arrivals)
-            core.arriving_octets += sum(arrivals.sizes)
-            self._trimming.largest = max(self._trimming.largest, intake.largest)
+            self._letters_arrived |= incoming.letters
+            core.uncommitted += len(arrivals)
+            core.uncommitted_bytes += sum(arrivals.sizes)
+            self._limiter.largest = max(self._limiter.largest, incoming.largest)
             counters.published += len(arrivals)
-            self._promise(ticket, admitted.kept, CONFIRMED)
+            self._confirm_after_commit(confirm, admitted.kept, CONFIRMED)
         if admitted.duplicates:
             counters.duplicates += len(admitted.duplicates)
-            self._promise(ticket, admitted.duplicates, DUPLICATE)
+            self._confirm_after_commit(confirm, admitted.duplicates, DUPLICATE)
         if admitted.expired:
             counters.published += len(admitted.expired)
             counters.expired += len(admitted.expired)
-            ticket.note(admitted.expired, CONFIRMED)
+            confirm.note(admitted.expired, CONFIRMED)
         if admitted.refused:
             counters.refused += len(admitted.refused)
-            ticket.note(admitted.refused, REFUSED, admitted.reason)
+            confirm.note(admitted.refused, REFUSED, admitted.reason)
             if core.spec.overflow == "reject-publish-dead-letter":
-                self._pass_on(intake, admitted.refused, ticket)
+                self._dead_letter_refused(incoming, admitted.refused, confirm)
 
-    def number(self, name: bytes, first: int, stream_first: int, admitted: Admission, oversized: Iterable[int]) -> None:
-        """Note which messages of a named publisher were admitted, before they enter; see `Numbers.take`."""
+    def record_sequences(
+        self, name: bytes, first: int, stream_first: int, admitted: Admission, oversized: Iterable[int]
+    ) -> None:
+        """Note which messages of a named publisher were admitted, before they enter; see `PublisherSequences.take`."""
         if refused := [*admitted.refused[-1:], *oversized]:
-            self._numbers.refuse(name, first + max(refused))
+            self._sequences.refuse(name, first + max(refused))
         taken = sorted([*admitted.kept, *admitted.expired]) if admitted.expired else admitted.kept
-        self._numbers.take(name, first, taken, stream_first)
-        self.core.touch()
+        self._sequences.take(name, first, taken, stream_first)
+        self.core.request_commit()
 
-    def _promise(self, ticket: Ticket, positions: Sequence[int], outcome: int) -> None:
+    def _confirm_after_commit(self, confirm: PendingConfirm, positions: Sequence[int], outcome: int) -> None:
         """An outcome that is true after the next round. A duplicate waits too: the first may not be safe yet."""
-        ticket.note(positions, outcome)
-        ticket.wait()
-        self.core.wait(Share(ticket, positions))
+        confirm.note(positions, outcome)
+        confirm.wait()
+        self.core.wait(ConfirmWaiter(confirm, positions))
 
-    def _pass_on(self, intake: Intake, positions: Sequence[int], ticket: Ticket) -> None:
+    def _dead_letter_refused(self, incoming: IncomingBatch, positions: Sequence[int], confirm: PendingConfirm) -> None:
         """Dead-letter refused messages. Where that fails, their sender still has them."""
 
         def done(failed: Set[int]) -> None:
-            ticket.broken.update(positions[at] for at in failed)
-            ticket.close()
+            confirm.broken.update(positions[at] for at in failed)
+            confirm.close()
 
-        ticket.wait()
-        self.letterbox.forward_refused([intake.contents[position] for position in positions], done)
+        confirm.wait()
+        self.dead_letters.forward_refused([incoming.contents[position] for position in positions], done)
 
     # Rounds
     def take(self) -> Batch | None:
@@ -160,10 +162,10 @@ class LiveQueue:
         def work() -> None:
             nonlocal batch
             core = self.core
-            self._mark_numbers()
-            self._round += core.waiting
+            self._mark_sequences()
+            self._committing += core.waiting
             core.waiting = []
-            self._taken = (core.arriving, core.arriving_octets)
+            self._taken = (core.uncommitted, core.uncommitted_bytes)
             self._letters_taken |= self._letters_arrived
             self._letters_arrived = False
             batch = core.backing.take()
@@ -171,12 +173,12 @@ class LiveQueue:
         self._guarded(work)
         return batch
 
-    def mark_numbers(self) -> None:
+    def mark_sequences(self) -> None:
         """See `Member`."""
-        self._guarded(self._mark_numbers)
+        self._guarded(self._mark_sequences)
 
-    def _mark_numbers(self) -> None:
-        for name, number in self._numbers.news().items():
+    def _mark_sequences(self) -> None:
+        for name, number in self._sequences.take_marks().items():
             self.core.backing.mark(name, number)
 
     def write(self, batch: Batch, *, sync: bool) -> None:
@@ -189,20 +191,20 @@ class LiveQueue:
 
     def _settle(self, batch: Batch | None) -> None:
         core = self.core
-        self.delivering.expire()
+        self.dispatcher.expire()
         became_ready = core.backing.settle(batch) if batch else 0
-        count, octets = self._taken
-        core.arriving -= count
-        core.arriving_octets -= octets
+        count, size_bytes = self._taken
+        core.uncommitted -= count
+        core.uncommitted_bytes -= size_bytes
         self._taken = (0, 0)
         self._letters_taken = False
-        told, self._round = self._round, []
-        for waiter in told:
-            waiter.kept()
+        waiters, self._committing = self._committing, []
+        for waiter in waiters:
+            waiter.committed()
         if became_ready:
-            self.delivering.expire()
-            self._trimming.trim()
-            self.delivering.serve()
+            self.dispatcher.expire()
+            self._limiter.trim()
+            self.dispatcher.serve()
             self._arm()
 
     @property
@@ -233,16 +235,16 @@ class LiveQueue:
         """An exception came out of this queue: `work` ends with it."""
         if self._failure is None:
             self._failure = error
-        self._rounds.leave(self)
-        self._stirred.set()
+        self._committer.leave(self)
+        self._wakeup.set()
 
     def end(self, reason: str) -> None:
         """Tell all who wait that they wait in vain."""
         self._ended = True
         self._timer.cancel()
-        self._rounds.leave(self)
-        told, self._round, self.core.waiting = [*self._round, *self.core.waiting], [], []
-        for waiter in told:
+        self._committer.leave(self)
+        waiters, self._committing, self.core.waiting = [*self._committing, *self.core.waiting], [], []
+        for waiter in waiters:
             waiter.failed(reason)
 
     def _guarded(self, work: Callable[[], None]) -> None:
@@ -252,16 +254,16 @@ class LiveQueue:
             except Exception as error:  # noqa: BLE001 - the failure is the queue's alone
                 self.crash(error)
 
-    def pace(self, duration: float) -> None:
+    def update_memory_target(self, duration: float) -> None:
         """Renew the averages; keep in memory what comes and goes in so many seconds."""
-        self._guarded(lambda: self._pace(duration))
+        self._guarded(lambda: self._update_memory_target(duration))
 
-    def _pace(self, duration: float) -> None:
+    def _update_memory_target(self, duration: float) -> None:
         self.core.backing.update_rates()
         if duration != self._duration:
             self._duration = duration
             self.core.backing.set_target(duration)
-            self.core.touch()
+            self.core.request_commit()
 
     # Calls
     def use(self) -> None:
@@ -270,7 +272,7 @@ class LiveQueue:
 
     async def committed(self) -> None:
         """Wait until everything so far is durable. Raises `UnavailableError` if the queue ends first."""
-        call = Call(asyncio.get_running_loop().create_future())
+        call = FutureWaiter(asyncio.get_running_loop().create_future())
         if self._ended:
             call.failed(f"queue {self.core.spec.name} stopped: try again")
         else:
@@ -282,26 +284,26 @@ class LiveQueue:
 
         Raises `FailedPreconditionError` if the first message exceeds the client's receive limit, in bytes.
         """
-        octets = min(receive_limit, MAX_GET_BYTES) - count * ENVELOPE_BYTES
+        size_bytes = min(receive_limit, MAX_GET_BYTES) - count * ENVELOPE_BYTES
         self.use()
         core, taken = self.core, list[Run]()
         try:
-            while total(taken) < count and octets > 0 and len(core.backing):
-                self.delivering.expire()
+            while total(taken) < count and size_bytes > 0 and len(core.backing):
+                self.dispatcher.expire()
                 if core.backing.cold:
                     await core.backing.warm()
                     continue
                 size = head.octets if (head := core.backing.head()) else 0
-                if taken and size > octets:
+                if taken and size > size_bytes:
                     break
                 if size + ENVELOPE_BYTES > receive_limit:
                     raise exceeds_receive_limit(size + ENVELOPE_BYTES, receive_limit)
-                runs = core.backing.fetch(count - total(taken), octets, counted=False)
-                octets -= sum(run.octets for run in runs)
-                taken += self.delivering.redelivery.within_limit(runs)
+                runs = core.backing.fetch(count - total(taken), size_bytes, counted=False)
+                size_bytes -= sum(run.octets for run in runs)
+                taken += self.dispatcher.redelivery.within_limit(runs)
         except asyncio.CancelledError:
             core.backing.requeue(spans_of(taken))
-            self.delivering.serve()
+            self.dispatcher.serve()
             raise
         if self._ended or self._failure:
             raise self._failure or UnavailableError(f"queue {core.spec.name} stopped: try again")
@@ -313,53 +315,53 @@ class LiveQueue:
     async def purge(self) -> int:
         """Remove the messages that no consumer holds; return their number."""
         removed = await self.core.backing.purge()
-        delayed = self.delivering.redelivery.take_delayed(inf)
+        delayed = self.dispatcher.redelivery.take_delayed(inf)
         self.core.ack(delayed)
-        removed += sum(span.count for span in delayed) + self.letterbox.purge()
+        removed += sum(span.count for span in delayed) + self.dead_letters.purge()
         self.core.counters.purged += removed
-        self.core.touch()
+        self.core.request_commit()
         return removed
 
     # Chores
     async def work(self) -> None:
         """Do what has to wait for the disk or for a time, for ever. Raises what the queue crashes by."""
         while True:
-            await self._stirred.wait()
-            self._stirred.clear()
+            await self._wakeup.wait()
+            self._wakeup.clear()
             if self._failure:
                 raise self._failure
-            self.delivering.run_timers()
+            self.dispatcher.run_timers()
             await self._expire_deep()
-            await self._trimming.trim_deep()
-            await self.letterbox.send()
+            await self._limiter.trim_deep()
+            await self.dead_letters.send()
             await self._warm()
             await self._empty_unused()
             self._arm()
 
     async def _expire_deep(self) -> None:
         core = self.core
-        self.delivering.expire()
+        self.dispatcher.expire()
         now = core.now_ms
-        if 0 < core.backing.next_expiry() <= now and not self.letterbox.busy:
+        if 0 < core.backing.next_expiry() <= now and not self.dead_letters.busy:
             runs = await core.backing.expire_deep(now)
             core.counters.expired += total(runs)
-            self.letterbox.lose(runs, deadletters.EXPIRED)
-            self._stirred.set()
+            self.dead_letters.discard(runs, deadletters.EXPIRED)
+            self._wakeup.set()
 
     async def _warm(self) -> None:
         backing = self.core.backing
-        if (backing.cooling or backing.cold) and len(self.delivering.consumers):
+        if (backing.cooling or backing.cold) and len(self.dispatcher.consumers):
             await backing.warm()
-            self.delivering.serve()
+            self.dispatcher.serve()
 
     async def _empty_unused(self) -> None:
         """A queue that nobody uses loses its messages; the queue itself stays."""
         core = self.core
-        if len(self.delivering.consumers):
+        if len(self.dispatcher.consumers):
             self.use()
         elif self._unused_for() >= 0 and len(core.backing):
             core.counters.expired += await core.backing.purge()
-            core.touch()
+            core.request_commit()
             self.use()
             log.info("queue was not used and is emptied", queue=core.spec.name)
 
@@ -371,10 +373,10 @@ class LiveQueue:
     def _arm(self) -> None:
         """Wake up when the next thing is due."""
         core = self.core
-        if (next_expiry := core.backing.next_expiry()) and not self.letterbox.busy:
+        if (next_expiry := core.backing.next_expiry()) and not self.dead_letters.busy:
             self._timer.set((next_expiry + 1) / 1000 - core.clock.wall())
-        for seconds in (self.letterbox.retry_in(), self.delivering.due_in()):
+        for seconds in (self.dead_letters.retry_in(), self.dispatcher.due_in()):
             if seconds is not None:
                 self._timer.set(seconds)
-        if core.spec.expires_ms is not None and len(core.backing) and not len(self.delivering.consumers):
+        if core.spec.expires_ms is not None and len(core.backing) and not len(self.dispatcher.consumers):
             self._timer.set(max(0.0, -self._unused_for()))

@@ -56,6 +56,6 @@ class PublishBatch(NamedTuple):
 
 def read_batch(request: bytes) -> PublishBatch:
     """A serialised PublishRequest; its messages are looked at when they are read. Raises `DecodeError`."""
-    octets = PublishOctets.FromString(request)
-    messages = Messages(list(octets.messages), lambda: pb.PublishRequest.FromString(request).messages)
-    return PublishBatch(octets.publisher, octets.first, messages)
+    raw = PublishOctets.FromString(request)
+    messages = Messages(list(raw.messages), lambda: pb.PublishRequest.FromString(request).messages)
+    return PublishBatch(raw.publisher, raw.first, messages)

@@ -6,7 +6,7 @@ from forebay.store.backing.run import Run, Span
 from forebay.store.errors import UnknownDeliveryError
 
 
-class Outstanding:
+class OutstandingDeliveries:
     """Consecutive numbers that stand for consecutive messages are kept as one stretch."""
 
     def __init__(self) -> None:
@@ -39,18 +39,18 @@ class Outstanding:
         start, stop = self._bounds(first, count)
         taken: list[Span] = []
         firsts: list[int] = []
-        kept: list[Span] = []
+        remaining: list[Span] = []
         for number, span in zip(self._firsts[start:stop], self._spans[start:stop], strict=True):
-            before, behind = max(0, first - number), min(span.count, first + count - number)
+            before, end = max(0, first - number), min(span.count, first + count - number)
             if before:
                 firsts.append(number)
-                kept.append(span._replace(count=before))
-            taken.append(Span(span.level, span.first + before, behind - before))
-            if behind < span.count:
-                firsts.append(number + behind)
-                kept.append(Span(span.level, span.first + behind, span.count - behind))
+                remaining.append(span._replace(count=before))
+            taken.append(Span(span.level, span.first + before, end - before))
+            if end < span.count:
+                firsts.append(number + end)
+                remaining.append(Span(span.level, span.first + end, span.count - end))
         self._firsts[start:stop] = firsts
-        self._spans[start:stop] = kept
+        self._spans[start:stop] = remaining
         self.count -= count
         return taken
 

@@ -9,7 +9,7 @@ UNROUTED, DUPLICATE, CONFIRMED, REFUSED, TOO_LARGE = range(5)
 """Outcomes of a message. Where queues differ the higher one counts."""
 
 
-class Outcomes(NamedTuple):
+class OutcomeRange(NamedTuple):
     """Messages in a row with the same outcome."""
 
     first: int
@@ -20,15 +20,15 @@ class Outcomes(NamedTuple):
     """Why they were refused."""
 
 
-class Ticket:
+class PendingConfirm:
     """One batch. `done` is called with it when nothing is waited for any more; that is not before `close`."""
 
-    __slots__ = ("_codes", "_done", "_reasons", "_waiting", "broken", "count", "first", "octets")
+    __slots__ = ("_codes", "_done", "_reasons", "_waiting", "broken", "count", "first", "size_bytes")
 
-    def __init__(self, first: int, count: int, octets: int, done: "Callable[[Ticket], None]") -> None:
+    def __init__(self, first: int, count: int, size_bytes: int, done: "Callable[[PendingConfirm], None]") -> None:
         self.first = first
         self.count = count
-        self.octets = octets
+        self.size_bytes = size_bytes
         self.broken: set[int] = set()
         """Positions of messages that a queue has lost by a crash, or could not dead-letter: another try may go well."""
         self._codes = bytearray(count)
@@ -63,61 +63,61 @@ class Ticket:
         if not self._waiting:
             self._done(self)
 
-    def outcomes(self) -> Iterator[Outcomes]:
+    def outcomes(self) -> Iterator[OutcomeRange]:
         """All outcomes, in order."""
         codes = self._codes
         if codes.count(codes[0]) == self.count and not self._reasons:
-            yield Outcomes(self.first, self.count, codes[0])
+            yield OutcomeRange(self.first, self.count, codes[0])
             return
         number = self.first
         for (code, reason), group in groupby(range(self.count), lambda at: (codes[at], self._reasons.get(at, ""))):
             count = sum(1 for _ in group)
-            yield Outcomes(number, count, code, reason)
+            yield OutcomeRange(number, count, code, reason)
             number += count
 
 
-class Share(NamedTuple):
+class ConfirmWaiter(NamedTuple):
     """The part of a batch that waits for one queue."""
 
-    ticket: Ticket
+    confirm: PendingConfirm
     positions: Sequence[int]
 
-    def kept(self) -> None:
+    def committed(self) -> None:
         """The queue has it."""
-        self.ticket.close()
+        self.confirm.close()
 
     def failed(self, reason: str) -> None:
         """The queue may have lost it."""
-        self.ticket.note(self.positions, REFUSED, reason)
-        self.ticket.broken.update(self.positions)
-        self.ticket.close()
+        self.confirm.note(self.positions, REFUSED, reason)
+        self.confirm.broken.update(self.positions)
+        self.confirm.close()
 
 
 class ConfirmWindow:
     """Tickets in the order of their numbers."""
 
     def __init__(self) -> None:
-        self._tickets: deque[Ticket] = deque()
+        self._confirms: deque[PendingConfirm] = deque()
         self.count = 0
         """Messages."""
 
-    def add(self, ticket: Ticket) -> None:
+    def add(self, confirm: PendingConfirm) -> None:
         """A batch came in."""
-        self._tickets.append(ticket)
-        self.count += ticket.count
+        self._confirms.append(confirm)
+        self.count += confirm.count
 
     @property
     def due(self) -> bool:
         """There is something to take."""
-        return bool(self._tickets) and self._tickets[0].finished
+        return bool(self._confirms) and self._confirms[0].finished
 
-    def take(self) -> list[Outcomes]:
+    def take(self) -> list[OutcomeRange]:
         """Outcomes that are known, up to the first that is not; neighbours that are alike become one."""
-        runs: list[Outcomes] = []
+        runs: list[OutcomeRange] = []
         while self.due:
-            ticket = self._tickets.popleft()
-            self.count -= ticket.count
-            for run in ticket.outcomes():
+            confirm = self._confirms.popleft()
+            self.count -= confirm.count
+            for run in confirm.outcomes():
                 last = runs[-1] if runs else None
                 if last and (last.outcome, last.reason) == (run.outcome, run.reason):
                     runs[-1] = last._replace(count=last.count + run.count)

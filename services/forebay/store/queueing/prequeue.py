@@ -7,7 +7,7 @@ from enum import Enum
 from forebay.msgstore import Disk, QueueIndex
 from forebay.runtime.errors import FieldError
 from forebay.store.backing.protocol import BackingQueue
-from forebay.store.backing.queue_directory import erase, folder_of, in_thread, index_directories, max_priority_of
+from forebay.store.backing.queue_directory import erase, in_thread, index_directories, queue_path, stored_max_priority
 from forebay.store.backing.registry import Site, open_queue
 from forebay.store.errors import StoredQueueConflictError
 from forebay.store.mirroring.followers import Followers
@@ -24,17 +24,17 @@ class Role(Enum):
     """It goes on from what is on disk."""
 
 
-def decide(spec: QueueSpec, *, found: bool) -> Role:
+def decide(spec: QueueSpec, *, exists: bool) -> Role:
     """found: the queue has a folder. A transient queue is fresh at each start, of the service and of its own."""
-    return Role.RECOVERING if found and spec.durable else Role.FRESH
+    return Role.RECOVERING if exists and spec.durable else Role.FRESH
 
 
-async def become(role: Role, spec: QueueSpec, site: Site, followers: Followers | None = None) -> BackingQueue:
+async def open_backing(role: Role, spec: QueueSpec, site: Site, followers: Followers | None = None) -> BackingQueue:
     """Open the queue as what it is to be. Raises `FieldError`, `StoredQueueConflictError`, and what its index raises.
 
     followers: the mirrors of a store that has some; they hear what happens to queues that outlive a restart.
     """
-    site = replace(site, folder=folder_of(spec.uid))
+    site = replace(site, folder=queue_path(spec.uid))
     if followers and not spec.durable:
         followers.forget(spec.uid)
     await in_thread(lambda: _prepare(role, spec, site))
@@ -61,18 +61,18 @@ async def _open_mirrored(spec: QueueSpec, site: Site, followers: Followers) -> B
 
 def _prepare(role: Role, spec: QueueSpec, site: Site) -> None:
     """Clear a directory that the queue cannot continue from, unless it holds durable messages. Blocks."""
-    disk, folder = site.disk, site.folder
-    if not disk.exists(folder):
+    disk, path = site.disk, site.folder
+    if not disk.exists(path):
         return
-    stored = max_priority_of(disk.names(folder))
+    stored = stored_max_priority(disk.names(path))
     # Further levels hide nothing, and a crash while they were created leaves fewer.
     if role is Role.RECOVERING and (stored == spec.max_priority or 0 < stored < spec.max_priority):
         return
-    for directory in index_directories(disk, folder):
+    for directory in index_directories(disk, path):
         with closing(site.open_index(disk, directory)) as index:
             if len(index):
                 raise StoredQueueConflictError(
                     f"queue {spec.name} has messages stored with spec.durable true and spec.maxPriority {stored}: "
                     "restore these values, or create a queue with another name"
                 )
-    erase(disk, folder)
+    erase(disk, path)

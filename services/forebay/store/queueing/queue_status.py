@@ -6,12 +6,12 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.backing.protocol import BackingQueue, Insides
 from forebay.store.queueing.consumers import Consumer
 
-MOST_CREDIT = (1 << 32) - 1
+MAX_REPORTED_CREDIT = (1 << 32) - 1
 """Credit that can be shown."""
 
 
 @dataclass(slots=True)
-class Counters:
+class QueueCounters:
     """Messages; see QueueCounters."""
 
     published: int = 0
@@ -32,12 +32,12 @@ class Counters:
     lost: int = 0
     index_damage: int = 0
 
-    def shown(self) -> pb.QueueCounters:
+    def to_proto(self) -> pb.QueueCounters:
         """For the API."""
         return pb.QueueCounters(**asdict(self))
 
 
-def show_contents(status: pb.QueueStatus, backing: BackingQueue) -> None:
+def fill_contents(status: pb.QueueStatus, backing: BackingQueue) -> None:
     """Fill in what a queue holds."""
     status.ready, status.unacked = len(backing), backing.unacked
     status.ready_bytes, status.unacked_bytes = backing.octets, backing.unacked_octets
@@ -46,7 +46,7 @@ def show_contents(status: pb.QueueStatus, backing: BackingQueue) -> None:
         status.head_time.FromMilliseconds(pb.Message.FromString(head.contents[0]).taken_ms)
 
 
-def show_insides(insides: Insides) -> pb.QueueInsides:
+def insides_to_proto(insides: Insides) -> pb.QueueInsides:
     """One level of a queue for the API."""
     return pb.QueueInsides(
         priority=insides.level,
@@ -66,14 +66,14 @@ def show_insides(insides: Insides) -> pb.QueueInsides:
     )
 
 
-def show_consumer(consumer: Consumer) -> pb.ConsumerStatus:
+def consumer_to_proto(consumer: Consumer) -> pb.ConsumerStatus:
     """One consumer for the API."""
     return pb.ConsumerStatus(
         name=consumer.name,
         peer=consumer.peer,
         unacked=consumer.outstanding.count,
         prefetch=consumer.prefetch,
-        credit=min(consumer.credit, MOST_CREDIT),
+        credit=min(consumer.credit, MAX_REPORTED_CREDIT),
         active=consumer.active,
         exclusive=consumer.exclusive,
         priority=consumer.priority,

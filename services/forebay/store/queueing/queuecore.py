@@ -5,9 +5,9 @@ from collections.abc import Callable, Sequence
 from forebay.runtime.clock import Clock
 from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.run import Run, Span, total
-from forebay.store.queueing.group_committer import Waiter
-from forebay.store.queueing.limits import Standing
-from forebay.store.queueing.queue_status import Counters
+from forebay.store.queueing.group_committer import CommitWaiter
+from forebay.store.queueing.limits import QueueDepth
+from forebay.store.queueing.queue_status import QueueCounters
 from forebay.store.queueing.spec import QueueSpec
 
 
@@ -21,28 +21,28 @@ class QueueCore:
         self,
         spec: QueueSpec,
         backing: BackingQueue,
-        counters: Counters,
+        counters: QueueCounters,
         clock: Clock,
         *,
-        touched: Callable[[], None],
-        touched_soon: Callable[[], None],
-        stirred: Callable[[], None],
+        on_change: Callable[[], None],
+        on_lazy_change: Callable[[], None],
+        on_wake: Callable[[], None],
     ) -> None:
         self.spec = spec
         self.backing = backing
         self.counters = counters
         self.clock = clock
-        self.touch = touched
-        self.touch_soon = touched_soon
-        self.stir = stirred
-        self.waiting: list[Waiter] = []
+        self.request_commit = on_change
+        self.request_lazy_commit = on_lazy_change
+        self.wake = on_wake
+        self.waiting: list[CommitWaiter] = []
         """Those whom the next round tells."""
-        self.losing = 0
+        self.dead_lettering = 0
         """Messages that are held till their dead letters are safe."""
-        self.losing_octets = 0
-        self.arriving = 0
+        self.dead_lettering_bytes = 0
+        self.uncommitted = 0
         """Messages that came in and are not ready before the round that has them."""
-        self.arriving_octets = 0
+        self.uncommitted_bytes = 0
 
     @property
     def now_ms(self) -> int:
@@ -50,37 +50,37 @@ class QueueCore:
         return int(self.clock.wall() * 1000)
 
     @property
-    def standing(self) -> Standing:
+    def depth(self) -> QueueDepth:
         """What the limits are about, for a message that comes in."""
         backing = self.backing
-        return Standing(
-            len(backing) + self.arriving,
-            backing.octets + self.arriving_octets,
-            backing.unacked - self.losing,
-            backing.unacked_octets - self.losing_octets,
+        return QueueDepth(
+            len(backing) + self.uncommitted,
+            backing.octets + self.uncommitted_bytes,
+            backing.unacked - self.dead_lettering,
+            backing.unacked_octets - self.dead_lettering_bytes,
         )
 
-    def wait(self, waiter: Waiter) -> None:
+    def wait(self, waiter: CommitWaiter) -> None:
         """Tell somebody when all that happened up to now is safe."""
         self.waiting.append(waiter)
-        self.touch()
+        self.request_commit()
 
-    def wait_patiently(self, waiter: Waiter) -> None:
+    def wait_lazily(self, waiter: CommitWaiter) -> None:
         """The same, for somebody whom a moment more does not hold up."""
         self.waiting.append(waiter)
-        self.touch_soon()
+        self.request_lazy_commit()
 
     def ack(self, spans: Sequence[Span]) -> None:
         """Held messages are done with."""
         self.backing.ack(spans)
-        self.touch_soon()
+        self.request_lazy_commit()
 
-    def begin_losing(self, runs: Sequence[Run]) -> None:
+    def begin_dead_lettering(self, runs: Sequence[Run]) -> None:
         """Held messages are about to become dead letters."""
-        self.losing += total(runs)
-        self.losing_octets += sum(run.octets for run in runs)
+        self.dead_lettering += total(runs)
+        self.dead_lettering_bytes += sum(run.octets for run in runs)
 
-    def end_losing(self, runs: Sequence[Run]) -> None:
+    def end_dead_lettering(self, runs: Sequence[Run]) -> None:
         """They have, or need not."""
-        self.losing -= total(runs)
-        self.losing_octets -= sum(run.octets for run in runs)
+        self.dead_lettering -= total(runs)
+        self.dead_lettering_bytes -= sum(run.octets for run in runs)

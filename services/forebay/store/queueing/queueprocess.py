@@ -15,7 +15,7 @@ from forebay.runtime.responsesize import BATCH_BYTES
 from forebay.runtime.tasks import Supervisor
 from forebay.store.backing import queue_directory as queuefolder
 from forebay.store.backing.arrivals import Arrivals
-from forebay.store.backing.protocol import QueueDamage, damage_of
+from forebay.store.backing.protocol import QueueDamage, get_damage
 from forebay.store.backing.queue_directory import in_thread
 from forebay.store.backing.registry import Site
 from forebay.store.errors import UnknownDeliveryError
@@ -24,10 +24,10 @@ from forebay.store.queueing import prequeue, queue_status
 from forebay.store.queueing.admission import Admission
 from forebay.store.queueing.consumers import Consumer
 from forebay.store.queueing.dead_letter_publisher import Forward
-from forebay.store.queueing.group_committer import Rounds
-from forebay.store.queueing.incoming_batch import Intake
+from forebay.store.queueing.group_committer import GroupCommitter
+from forebay.store.queueing.incoming_batch import IncomingBatch
 from forebay.store.queueing.livequeue import LiveQueue
-from forebay.store.queueing.pending_confirm import REFUSED, Ticket
+from forebay.store.queueing.pending_confirm import REFUSED, PendingConfirm
 from forebay.store.queueing.responses import deliveries
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.storage import StoredQueue
@@ -49,12 +49,17 @@ class QueueProcess:
     """
 
     def __init__(
-        self, spec: QueueSpec, site: Site, rounds: Rounds, forward: Forward, followers: Followers | None = None
+        self,
+        spec: QueueSpec,
+        site: Site,
+        committer: GroupCommitter,
+        forward: Forward,
+        followers: Followers | None = None,
     ) -> None:
         self.spec = spec
         self.live: LiveQueue | None = None
         """None while it is not at work."""
-        self.counters = queue_status.Counters()
+        self.counters = queue_status.QueueCounters()
         self.missing = 0
         """Messages whose bodies were missing at the start. The queue itself notices only when it reads them."""
         self.opened = asyncio.Event()
@@ -64,7 +69,7 @@ class QueueProcess:
         self.reason = ""
         """Why it is not at work: its last crash."""
         self._site = site
-        self._rounds = rounds
+        self._committer = committer
         self._forward = forward
         self._followers = followers
         self._task: asyncio.Task[None] | None = None
@@ -72,7 +77,7 @@ class QueueProcess:
         """Held while files are opened, or closed after a crash. Cancelling that would leave a thread writing them."""
         self._calls: set[asyncio.Future[None]] = set()
         """One future for each Get, Browse or Purge in progress."""
-        self.go: asyncio.Event | None = None
+        self.start_gate: asyncio.Event | None = None
         """If there is one, it works only once this is set: the references of all queues are counted before."""
         self.backing: BackingQueue | None = None
 
@@ -85,7 +90,7 @@ class QueueProcess:
             async with self._restarting:
                 await self._open()
         except Exception as error:
-            self.reason = described(error)
+            self.reason = describe_error(error)
             self.ready.set()
             raise
         finally:
@@ -93,17 +98,17 @@ class QueueProcess:
         await self._work()
 
     async def _open(self) -> None:
-        found = await in_thread(lambda: self._site.disk.exists(queuefolder.folder_of(self.spec.uid)))
-        role = prequeue.decide(self.spec, found=found)
+        exists = await in_thread(lambda: self._site.disk.exists(queuefolder.queue_path(self.spec.uid)))
+        role = prequeue.decide(self.spec, exists=exists)
         log.info("queue starts", queue=self.spec.name, role=role.value)
-        self.backing = await prequeue.become(role, self.spec, self._site, self._followers)
+        self.backing = await prequeue.open_backing(role, self.spec, self._site, self._followers)
 
     async def _work(self) -> None:
-        if self.go:
-            await self.go.wait()
+        if self.start_gate:
+            await self.start_gate.wait()
         backing = self.backing
         assert backing is not None  # noqa: S101 - it was opened
-        live = LiveQueue(self.spec, backing, self.counters, self._site.clock, self._rounds, self._forward)
+        live = LiveQueue(self.spec, backing, self.counters, self._site.clock, self._committer, self._forward)
         try:
             await live.recover()
             live.change(self.spec)
@@ -111,38 +116,40 @@ class QueueProcess:
             self.ready.set()
             await live.work()
         except Exception as error:
-            self.reason = described(error)
+            self.reason = describe_error(error)
             self.ready.set()
             raise
         finally:
-            await self._leave(live)
+            await self._shut_down(live)
 
-    async def _leave(self, live: LiveQueue) -> None:
+    async def _shut_down(self, live: LiveQueue) -> None:
         """The queue is no longer at work: tell all, and let go of its files."""
         self.live = None
         problem = f"queue {self.spec.name} crashed ({self.reason}): try again"
-        gone = UnavailableError(problem, reason="QUEUE_CRASHED", retry_after=RETRY_SECONDS)
-        for consumer in live.delivering.consumers.all():
-            consumer.fail(gone)
+        error = UnavailableError(problem, reason="QUEUE_CRASHED", retry_after=RETRY_SECONDS)
+        for consumer in live.dispatcher.consumers.all():
+            consumer.fail(error)
         live.end(f"queue {self.spec.name} crashed meanwhile: publish again")
         if self.reason:
             async with self._restarting:
-                await self._let_go(live)
+                await self._flush_and_close(live)
 
-    async def _let_go(self, live: LiveQueue) -> None:
+    async def _flush_and_close(self, live: LiveQueue) -> None:
         """After a crash or a detach: write what has happened so far, if possible, and close the files.
 
         Contents go first, as ever: an index never names what is not there.
         """
-        await self._rounds.free(live)
-        await self._rounds.passed()
+        await self._committer.wait_for_checkpoint(live)
+        await self._committer.barrier()
         backing = live.core.backing
         try:
             if batch := backing.take():
                 await in_thread(lambda: backing.write(batch))
                 backing.settle(batch)
         except Exception as error:  # noqa: BLE001 - it has crashed already; what counts is on disk
-            log.warning("what a crashed queue did last may be lost", queue=self.spec.name, problem=described(error))
+            log.warning(
+                "what a crashed queue did last may be lost", queue=self.spec.name, problem=describe_error(error)
+            )
         await self._close()
 
     async def stop(self) -> None:
@@ -150,19 +157,19 @@ class QueueProcess:
         live = self.live
         await self._end()
         if live:
-            await self._rounds.free(live)
+            await self._committer.wait_for_checkpoint(live)
         await self._close()
 
     async def _close(self) -> None:
         backing, self.backing = self.backing, None
         if backing is not None:
-            damage = damage_of(backing)
+            damage = get_damage(backing)
             self.counters.lost += damage.messages
             self.counters.index_damage += damage.index_parts
             try:
                 await in_thread(backing.close)
             except (MessageStoreError, OSError, ValueError) as error:
-                log.warning("a queue could not be closed", queue=self.spec.name, problem=described(error))
+                log.warning("a queue could not be closed", queue=self.spec.name, problem=describe_error(error))
 
     async def detach(self) -> None:
         """Stop serving and close the files, which stay on disk. The hub routes nothing here any more."""
@@ -176,7 +183,7 @@ class QueueProcess:
             running = self.live
         await self._end()
         if running:
-            await self._let_go(running)
+            await self._flush_and_close(running)
         await self._close()
         if self._followers:
             self._followers.detach(self.spec.uid, clean=running is not None)
@@ -185,7 +192,7 @@ class QueueProcess:
     def _dismiss_consumers(self) -> None:
         """End all consumers because the queue's name is gone; their unacknowledged messages return."""
         with suppress(UnavailableError), self._guard() as live:
-            live.delivering.dismiss_all(not_found(self.spec.name))
+            live.dispatcher.dismiss_all(not_found(self.spec.name))
 
     async def _end(self) -> None:
         if self._task:
@@ -202,41 +209,43 @@ class QueueProcess:
                 live.change(spec)
 
     # Publishing
-    def admit(self, intake: Intake, positions: Sequence[int], name: bytes, first: int) -> Admission:
+    def admit(self, incoming: IncomingBatch, positions: Sequence[int], name: bytes, first: int) -> Admission:
         """What would become of messages of a batch; see `LiveQueue.admit`."""
         try:
             with self._guard() as live:
-                return live.admit(intake, positions, name, first)
+                return live.admit(incoming, positions, name, first)
         except UnavailableError as error:
             return Admission((), refused=positions, reason=error.message, broken=True)
 
-    def enter(self, arrivals: Arrivals, admitted: Admission, intake: Intake, ticket: Ticket) -> None:
+    def enter(self, arrivals: Arrivals, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
         """Take in what was admitted just before; a crash is told to the ticket."""
         lost, reason = admitted.refused, admitted.reason
         try:
             if not admitted.broken:
                 with self._guard() as live:
-                    return live.enter(arrivals, admitted, intake, ticket)
+                    return live.enter(arrivals, admitted, incoming, confirm)
         except UnavailableError as error:
             lost, reason = [*admitted.kept, *admitted.duplicates, *admitted.expired], error.message
-        ticket.note(lost, REFUSED, reason)
-        return ticket.broken.update(lost)
+        confirm.note(lost, REFUSED, reason)
+        return confirm.broken.update(lost)
 
-    def number(self, name: bytes, first: int, stream_first: int, admitted: Admission, oversized: Iterable[int]) -> None:
+    def record_sequences(
+        self, name: bytes, first: int, stream_first: int, admitted: Admission, oversized: Iterable[int]
+    ) -> None:
         """Note which messages of a named publisher were admitted, before they enter; see `Numbers.take`."""
         with suppress(UnavailableError), self._guard() as live:
-            live.number(name, first, stream_first, admitted, oversized)
+            live.record_sequences(name, first, stream_first, admitted, oversized)
 
     # Consuming
     def attach(self, consumer: Consumer) -> None:
         """Raises `FailedPreconditionError`."""
         with self._guard() as live:
-            live.delivering.consumers.add(consumer)
+            live.dispatcher.consumers.add(consumer)
             live.use()
-            live.core.stir()
+            live.core.wake()
 
     @contextmanager
-    def at(self, consumer: Consumer) -> Iterator[LiveQueue]:
+    def for_consumer(self, consumer: Consumer) -> Iterator[LiveQueue]:
         """Work on the queue of a consumer that is attached."""
         with self._guard() as live:
             yield live
@@ -245,7 +254,7 @@ class QueueProcess:
     async def get(self, count: int, receive_limit: int) -> pb.GetResponse:
         """Remove and return messages; the removal is durable on return."""
         with self._call() as live:
-            live.delivering.consumers.check(exclusive=False)
+            live.dispatcher.consumers.check(exclusive=False)
             runs = await live.get(count, receive_limit)
             response = pb.GetResponse.FromString(deliveries(runs, 1, live.core.backing.position))
             response.left = len(live.core.backing)
@@ -296,7 +305,7 @@ class QueueProcess:
             raise
         except Exception as error:
             if self.live is live:
-                self.reason, self.live = described(error), None
+                self.reason, self.live = describe_error(error), None
             live.crash(error)
             raise self._unavailable() from error
 
@@ -325,27 +334,27 @@ class QueueProcess:
             reason=self.reason,
             durable=spec.durable,
         )
-        status.counters.CopyFrom(self.counters.shown())
-        damage = QueueDamage() if self.backing is None else damage_of(self.backing)
+        status.counters.CopyFrom(self.counters.to_proto())
+        damage = QueueDamage() if self.backing is None else get_damage(self.backing)
         status.counters.lost = max(self.counters.lost + damage.messages, self.missing)
         status.counters.index_damage += damage.index_parts
         if live := self.live:
-            queue_status.show_contents(status, live.core.backing)
-            status.delayed, status.dead_letters_pending = live.delivering.redelivery.delayed, live.core.losing
-            status.dead_letter_problem = live.letterbox.problem
+            queue_status.fill_contents(status, live.core.backing)
+            status.delayed, status.dead_letters_pending = live.dispatcher.redelivery.delayed, live.core.dead_lettering
+            status.dead_letter_problem = live.dead_letters.problem
             status.unacked -= status.delayed + status.dead_letters_pending
-            status.unacked_bytes -= live.delivering.redelivery.delayed_bytes + live.core.losing_octets
-            status.consumers = len(live.delivering.consumers)
-            status.consumer_capacity = live.delivering.capacity.part()
+            status.unacked_bytes -= live.dispatcher.redelivery.delayed_bytes + live.core.dead_lettering_bytes
+            status.consumers = len(live.dispatcher.consumers)
+            status.consumer_capacity = live.dispatcher.capacity.fraction()
         return status
 
     def describe(self) -> pb.GetQueueResponse:
         """How it is, with all that goes on inside."""
-        answer = pb.GetQueueResponse(status=self.status())
+        response = pb.GetQueueResponse(status=self.status())
         if live := self.live:
-            answer.insides.extend(map(queue_status.show_insides, live.core.backing.insides()))
-            answer.consumers.extend(map(queue_status.show_consumer, live.delivering.consumers.all()))
-        return answer
+            response.insides.extend(map(queue_status.insides_to_proto, live.core.backing.insides()))
+            response.consumers.extend(map(queue_status.consumer_to_proto, live.dispatcher.consumers.all()))
+        return response
 
 
 def not_found(queue: str) -> NotFoundError:
@@ -354,6 +363,6 @@ def not_found(queue: str) -> NotFoundError:
     return NotFoundError(problem, resource=Resource("StoreQueue", queue))
 
 
-def described(error: Exception) -> str:
+def describe_error(error: Exception) -> str:
     """An exception in a line."""
     return f"{type(error).__name__}: {error}"

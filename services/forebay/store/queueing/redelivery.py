@@ -8,7 +8,7 @@ from forebay.msgstore.segment import MOST_DELIVERIES
 from forebay.store.backing.protocol import set_deliveries
 from forebay.store.backing.run import Run, Span
 from forebay.store.queueing import deadletters
-from forebay.store.queueing.dead_letter_publisher import Letterbox
+from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
 from forebay.store.queueing.queuecore import QueueCore
 from forebay.store.queueing.spec import QueueSpec
 
@@ -18,12 +18,12 @@ _MAX_DOUBLINGS = 32
 class Redelivery:
     """Takes held messages back. returned: called after some have become ready again."""
 
-    def __init__(self, core: QueueCore, letterbox: Letterbox, returned: Callable[[], None]) -> None:
+    def __init__(self, core: QueueCore, dead_letters: DeadLetterPublisher, returned: Callable[[], None]) -> None:
         self.delayed = 0
         """Messages that stay held until their delay has passed."""
         self.delayed_bytes = 0
         self._core = core
-        self._letterbox = letterbox
+        self._dead_letters = dead_letters
         self._returned = returned
         self._schedule: list[tuple[float, Span, int]] = []
         """A heap of due time, messages and their bytes."""
@@ -104,18 +104,18 @@ class Redelivery:
         heapq.heappush(self._schedule, (self._core.clock.monotonic() + seconds, run.span, run.octets))
         self.delayed += len(run)
         self.delayed_bytes += run.octets
-        self._core.touch_soon()
-        self._core.stir()
+        self._core.request_lazy_commit()
+        self._core.wake()
 
     def _dead_letter(self, run: Run) -> None:
         self._core.counters.delivery_limited += len(run)
-        self._letterbox.lose([run], deadletters.DELIVERY_LIMIT)
+        self._dead_letters.discard([run], deadletters.DELIVERY_LIMIT)
 
     def _requeue(self, spans: Sequence[Span]) -> None:
         if spans:
             self._core.counters.requeued += sum(span.count for span in spans)
             self._core.backing.requeue(spans)
-            self._core.touch_soon()
+            self._core.request_lazy_commit()
             self._returned()
 
 

@@ -14,14 +14,14 @@ ENVELOPE_BYTES = 64
 """Upper bound on the bytes that a response needs for each message, beyond the message itself."""
 
 _FIELDS = {name: field.number for name, field in pb.Delivery.DESCRIPTOR.fields_by_name.items()}
-_NUMBER, _REPEATS, _POSITION = (
+_NUMBER, _DELIVERY_COUNT, _POSITION = (
     protowire.tag(_FIELDS[name], protowire.VARINT) for name in ("number", "deliveries", "position")
 )
 
 
 def deliveries(runs: Sequence[Run], first: int, position: Callable[[Span], int]) -> bytes:
     """A serialised response with these messages, numbered from `first` on; without numbers when that is 0."""
-    pieces: list[bytes] = []
+    chunks: list[bytes] = []
     for run in runs:
         if run.contents is not None:
             heads = _heads(run, first, position(run.span))
@@ -29,9 +29,9 @@ def deliveries(runs: Sequence[Run], first: int, position: Callable[[Span], int])
             part[::3] = map(protowire.opening, repeat(DELIVERIES), map(add, map(len, heads), run.sizes))
             part[1::3] = heads
             part[2::3] = run.contents
-            pieces += part
+            chunks += part
         first += len(run) if first else 0
-    return b"".join(pieces)
+    return b"".join(chunks)
 
 
 def _heads(run: Run, first: int, position: int) -> list[bytes]:
@@ -41,6 +41,6 @@ def _heads(run: Run, first: int, position: int) -> list[bytes]:
     if first:
         columns.append(protowire.varints(first, count, _NUMBER))
     if run.deliveries:
-        columns.append([_REPEATS + protowire.varint(times) for times in run.deliveries])
+        columns.append([_DELIVERY_COUNT + protowire.varint(times) for times in run.deliveries])
     columns.append(protowire.openings(_FIELDS["message"], run.sizes))
     return list(map(b"".join, zip(*columns, strict=True)))

@@ -24,7 +24,7 @@ class QueueSpec:
     """None: never."""
     max_length: int | None = None
     """Most messages; None: no limit."""
-    max_octets: int | None = None
+    max_bytes: int | None = None
     """Most octets; None: no limit."""
     overflow: Overflow = "drop-head"
     count_unacked: bool = False

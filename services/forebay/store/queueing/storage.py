@@ -26,7 +26,7 @@ from forebay.msgstore import (
 from forebay.msgstore.indexfile import Kind
 from forebay.runtime.clock import Clock
 from forebay.store.backing import queue_directory as queuefolder
-from forebay.store.backing.protocol import BackingQueue, damage_of
+from forebay.store.backing.protocol import BackingQueue, get_damage
 from forebay.store.backing.queue_directory import DATA, in_thread
 from forebay.store.backing.registry import Site, open_queue
 
@@ -87,11 +87,11 @@ class Storage:
     """Indexes that a mirror keeps open, by directory. Queues take them over, so that a promotion reads no file."""
 
     @classmethod
-    async def open(cls, folder: Path, clock: Clock, place: IndexPlace = IndexPlace.MEMORY) -> "Storage":
+    async def open(cls, folder: Path, clock: Clock, index_location: IndexPlace = IndexPlace.MEMORY) -> "Storage":
         """Recover the message stores; up to seconds after a dirty stop. place: where they have their indexes."""
         path = folder / DATA
         await in_thread(lambda: path.mkdir(parents=True, exist_ok=True))
-        if place is IndexPlace.DISK:
+        if index_location is IndexPlace.DISK:
             return await cls.open_on(RealDisk(path), clock, index=lambda name: DiskIndex(path / INDEXES / name))
         await in_thread(lambda: shutil.rmtree(path / INDEXES, ignore_errors=True))
         return await cls.open_on(RealDisk(path), clock)
@@ -106,7 +106,7 @@ class Storage:
         index: Callable[[str], MessageIndex] = lambda name: SlabIndex(),
     ) -> "Storage":
         """The same on any disk. checked: queues check their invariants after each operation."""
-        await in_thread(lambda: disk.make_folder(queuefolder.FOLDER))
+        await in_thread(lambda: disk.make_folder(queuefolder.QUEUES))
         persistent = await in_thread(lambda: MessageStore.open(disk, index=lambda: index("persistent")))
         transient = await in_thread(lambda: MessageStore.open(disk, transient=True, index=lambda: index("transient")))
         bodies = CountedBodies(persistent)
@@ -140,10 +140,10 @@ class Storage:
 
     async def inspect(self, uid: str) -> StoredQueue:
         """Read the index of a detached queue. Raises `MessageStoreError` or `OSError`."""
-        max_priority = queuefolder.max_priority_of(self.disk.names(queuefolder.folder_of(uid)))
+        max_priority = queuefolder.stored_max_priority(self.disk.names(queuefolder.queue_path(uid)))
         async with self._opened([uid]) as levels:
             # Its count would be too low, and a queue that looks empty is erased.
-            if any(damage_of(level).index_parts for level in levels):
+            if any(get_damage(level).index_parts for level in levels):
                 raise MessageStoreError("parts of its index are missing or damaged; reattach it to read the rest")
             return StoredQueue.of(levels, max_priority)
 
@@ -165,16 +165,16 @@ class Storage:
                 await in_thread(queue.erase)
         except MessageStoreError as error:
             log.warning("a queue cannot be read; it is deleted", uid=uid, problem=str(error))
-        await in_thread(lambda: queuefolder.erase(self.disk, queuefolder.folder_of(uid)))
+        await in_thread(lambda: queuefolder.erase(self.disk, queuefolder.queue_path(uid)))
         log.info("detached queue erased", uid=uid)
 
     def stored(self) -> list[str]:
         """Return the uids of the queues that have a directory."""
-        return sorted(self.disk.names(queuefolder.FOLDER))
+        return sorted(self.disk.names(queuefolder.QUEUES))
 
     def _levels(self, uid: str) -> Iterator[Site]:
         """Where the levels of a queue are that is not at work."""
-        for directory in queuefolder.index_directories(self.disk, queuefolder.folder_of(uid)):
+        for directory in queuefolder.index_directories(self.disk, queuefolder.queue_path(uid)):
             names = self.disk.names(directory)
             if names and not any(name.endswith(kind.value) for name in names for kind in Kind):
                 raise FormatError(f"{directory} was written by another queue implementation")

@@ -22,9 +22,9 @@ log = structlog.stdlib.get_logger(__name__)
 POLL_SECONDS = 0.5
 MEMBER_SECONDS = 1.0
 """Timeout for an in-sync replica to report its status."""
-OTHER_SECONDS = 0.25
+NON_MEMBER_SECONDS = 0.25
 """The same for a pod that a failover does not need."""
-PATIENT_SECONDS = 5.0
+AFTER_FAILURE_SECONDS = 5.0
 """The same for any pod, after an election has failed."""
 
 
@@ -119,9 +119,9 @@ class Candidate:
     async def _ask(self, name: str, fence_epoch: int) -> pb.ReplicaStatus | None:
         record = self._lease.record
         if self.problem or not record.members:
-            timeout = PATIENT_SECONDS
+            timeout = AFTER_FAILURE_SECONDS
         else:
-            timeout = MEMBER_SECONDS if fence_epoch or name in record.members[1:] else OTHER_SECONDS
+            timeout = MEMBER_SECONDS if fence_epoch or name in record.members[1:] else NON_MEMBER_SECONDS
         with suppress(AioRpcError), cancellable():
             async with self._cluster.stub(name) as stub:
                 response: pb.GetReplicaResponse = await stub.GetReplica(

@@ -55,21 +55,21 @@ def _choose(
     cluster: Sequence[pb.ReplicaStatus], members: Sequence[str], floor: Position, answered: Sequence[pb.ReplicaStatus]
 ) -> Decision:
     """Rank the in-sync replicas that are intact."""
-    sound = [each for each in cluster if each.name in members and not _defect(each, floor)]
-    if certain := [each for each in sound if not each.state.suspect]:
-        sound = certain
-    elif sound:
+    intact = [each for each in cluster if each.name in members and not _defect(each, floor)]
+    if certain := [each for each in intact if not each.state.suspect]:
+        intact = certain
+    elif intact:
         # A member that was being repaired cannot be elected, but still holds what these may have lost.
         repairing = [each.name for each in cluster if each.name in members and each.state.incomplete]
         if others := _absent(members, answered) or _names(repairing):
-            names = _names(each.name for each in sound)
+            names = _names(each.name for each in intact)
             return Decision(problem=f"{names} may have lost data that {others} may still hold")
-    if not sound:
+    if not intact:
         defects = {each.name: "has an empty or unrelated volume" for each in answered}
         defects |= {each.name: _defect(each, floor) for each in cluster}
         reasons = ", ".join(f"{name} {defects.get(name, 'did not answer')}" for name in members)
         return Decision(problem=f"no in-sync replica is usable: {reasons}")
-    by_name = sorted(sound, key=lambda each: each.name)
+    by_name = sorted(intact, key=lambda each: each.name)
     ranked = sorted(by_name, key=lambda each: (_position(each), each.verified, each.available), reverse=True)
     return Decision(tuple(each.name for each in ranked), floor)
 

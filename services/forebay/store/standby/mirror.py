@@ -22,7 +22,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 FAILOVER_SECONDS = 10.0
 """How long an in-sync mirror stays ready without a primary. Its clients wait for the next one meanwhile."""
-DOUBT_SECONDS = 2.0
+STALE_RENEWAL_SECONDS = 2.0
 """A renewal that is seen this soon after the primary fell silent may have been its last."""
 RESERVE_BYTES = 64 << 20
 """Free space that a full copy must leave."""
@@ -51,7 +51,7 @@ class Mirror:
         self._lease = lease
         self._clock = clock
         self._on_primary = on_primary
-        self._turn = asyncio.Lock()
+        self._stream_lock = asyncio.Lock()
         self._stream: asyncio.Timeout | None = None
         """Ends the current stream. Cancelling its task instead would send the primary no status."""
         self._generation = 0
@@ -95,7 +95,11 @@ class Mirror:
             self._on_primary(self.following)
         elif lease.free:
             self._on_primary("")
-        elif renewed and lease.record.holder != self._name and self._clock.monotonic() - self._heard_at > DOUBT_SECONDS:
+        elif (
+            renewed
+            and lease.record.holder != self._name
+            and self._clock.monotonic() - self._heard_at > STALE_RENEWAL_SECONDS
+        ):
             self._on_primary(lease.record.holder)
 
     # Fencing
@@ -104,7 +108,7 @@ class Mirror:
         if epoch <= self.volume.state.epoch:
             return False
         self._end_stream()
-        async with self._turn:
+        async with self._stream_lock:
             await finished(self.volume.reopen_if_needed())
             later = epoch > self.volume.state.epoch
             if later:
@@ -118,7 +122,7 @@ class Mirror:
 
     async def ended(self) -> None:
         """Wait until no stream uses the volume."""
-        async with self._turn:
+        async with self._stream_lock:
             pass
 
     def _end_stream(self) -> None:
@@ -204,7 +208,7 @@ class Mirror:
         self._check_epoch(begin)
         self._end_stream()
         generation = self._generation
-        async with self._turn:
+        async with self._stream_lock:
             self._check_epoch(begin)
             if generation != self._generation:
                 raise self._ended()

@@ -38,7 +38,7 @@ class Pod:
 
     async def configure(self, spec: StoreSpec) -> None:
         """Apply the settings that concern replication, before the queues get them."""
-        self.volume.place = spec.index
+        self.volume.index_location = spec.index
         self._candidate.peers = self._cluster.peers(spec.mirrors)
         self._relaxed = spec.fsync.mode is not FsyncMode.ALWAYS
         await self._configure_primary()

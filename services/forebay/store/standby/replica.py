@@ -17,14 +17,14 @@ from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import finished
 from forebay.store.backing import queue_directory as queuefolder
-from forebay.store.backing.loader import run_of
+from forebay.store.backing.loader import batch_to_run
 from forebay.store.backing.queue_directory import in_thread
-from forebay.store.mirroring.catchup import index_of, message_id
-from forebay.store.mirroring.changes import NOWHERE, marks_digest
+from forebay.store.mirroring.catchup import find_index, message_id
+from forebay.store.mirroring.changes import EMBEDDED_ID, marks_digest
 from forebay.store.mirroring.ranges import chunks, held_by
 from forebay.store.queueing.storage import Storage
 
-ID_BYTES = len(NOWHERE)
+ID_BYTES = len(EMBEDDED_ID)
 READ_MESSAGES = 4096
 
 
@@ -43,9 +43,9 @@ class Replica:
         self._released: list[bytes] = []
 
     @classmethod
-    async def open(cls, directory: Path, clock: Clock, place: IndexPlace) -> "Replica":
+    async def open(cls, directory: Path, clock: Clock, index_location: IndexPlace) -> "Replica":
         """Recover everything in a data directory."""
-        replica = cls(directory, await Storage.open(directory, clock, place))
+        replica = cls(directory, await Storage.open(directory, clock, index_location))
         await in_thread(replica._open_indexes)
         if replica.storage.recount_needed:
             await replica.storage.recount(list(replica.storage.preloaded.values()), [])
@@ -54,12 +54,12 @@ class Replica:
     def _open_indexes(self) -> None:
         disk = self.storage.disk
         for uid in self.storage.stored():
-            folder = queuefolder.folder_of(uid)
-            for directory in queuefolder.index_directories(disk, folder):
+            path = queuefolder.queue_path(uid)
+            for directory in queuefolder.index_directories(disk, path):
                 self._index_in(directory)
-            levels = queuefolder.max_priority_of(disk.names(folder)) + 1
+            levels = queuefolder.stored_max_priority(disk.names(path)) + 1
             # A crash while a queue with priorities was created may have left only level 0.
-            directories = _directories(uid, levels, nested=bool(queuefolder.levels_in(disk, folder)))
+            directories = _directories(uid, levels, nested=bool(queuefolder.level_names(disk, path)))
             self.queues[uid] = [self._index_in(directory) for directory in directories]
 
     def _index_in(self, directory: str) -> QueueIndex:
@@ -98,7 +98,7 @@ class Replica:
     async def ids(self, probes: Sequence[pb.MirrorProbe]) -> list[bytes]:
         """Return the ID of each message."""
         return await in_thread(
-            lambda: [message_id(index_of(self.queues, each.uid, each.level), each.seq) for each in probes]
+            lambda: [message_id(find_index(self.queues, each.uid, each.level), each.seq) for each in probes]
         )
 
     # Changes
@@ -125,13 +125,13 @@ class Replica:
         references: Counter[bytes] = Counter()
         for change in changes if bodies else ():
             if change.HasField("published"):
-                entries, index = change.published, index_of(self.queues, change.uid, change.level)
+                entries, index = change.published, find_index(self.queues, change.uid, change.level)
                 held = _held(index, range(entries.first, entries.first + len(entries.sizes)))
                 references.update(id for id, known in zip(_split(entries.ids), held, strict=True) if not known)
         return [Put(id, (bodies[id],), count) for id, count in references.items() if id in bodies]
 
     async def _change(self, change: pb.QueueChange) -> None:
-        kind, index = change.WhichOneof("change"), index_of(self.queues, change.uid, change.level)
+        kind, index = change.WhichOneof("change"), find_index(self.queues, change.uid, change.level)
         if kind == "opened":
             await self._open_queue(change.uid, change.opened.next)
         elif index is None:
@@ -185,11 +185,11 @@ class Replica:
                 index.deliver(range(seq, seq + 1), times)
         self._changed[index] = None
 
-    async def _acknowledge(self, index: QueueIndex, gone: pb.MirrorAcknowledged) -> None:
+    async def _acknowledge(self, index: QueueIndex, change: pb.MirrorAcknowledged) -> None:
         # Numbers that are not held must not be journaled: they may still arrive while the mirror is catching up.
-        held = index.holding(_range(gone.first, gone.count))
-        if gone.total_bytes and sum(map(len, held)) == gone.count:
-            size, ids = gone.total_bytes, [id for id in _split(gone.stored) if id != NOWHERE]
+        held = index.holding(_range(change.first, change.count))
+        if change.total_bytes and sum(map(len, held)) == change.count:
+            size, ids = change.total_bytes, [id for id in _split(change.stored) if id != EMBEDDED_ID]
         else:
             size, ids = await in_thread(partial(_read_sizes_and_ids, index, held)) if held else (0, [])
         for seqs in held:
@@ -199,17 +199,17 @@ class Replica:
         self._changed[index] = None
 
     async def _erase(self, uid: str) -> None:
-        folder = queuefolder.folder_of(uid)
+        path = queuefolder.queue_path(uid)
         del self.queues[uid]
 
         def erase() -> None:
-            for directory in queuefolder.index_directories(self.storage.disk, folder):
+            for directory in queuefolder.index_directories(self.storage.disk, path):
                 index = self.storage.preloaded.pop(directory)
                 self._released += (id for id, _ in index.references())
                 self._changed.pop(index, None)
                 self._unsynced.pop(index, None)
                 index.erase()
-            queuefolder.erase(self.storage.disk, folder)
+            queuefolder.erase(self.storage.disk, path)
 
         await in_thread(erase)
 
@@ -236,8 +236,8 @@ class Replica:
 
 
 def _directories(uid: str, levels: int, *, nested: bool) -> list[str]:
-    folder = queuefolder.folder_of(uid)
-    return [f"{folder}/p{level}" for level in range(levels)] if nested else [folder]
+    path = queuefolder.queue_path(uid)
+    return [f"{path}/p{level}" for level in range(levels)] if nested else [path]
 
 
 def _inventory(index: QueueIndex) -> pb.LevelInventory:
@@ -257,7 +257,7 @@ def _read_sizes_and_ids(index: QueueIndex, ranges: Sequence[range]) -> tuple[int
     """Return the total size of these messages, and the IDs of those in the message store. Blocks."""
     size, ids = 0, []
     for chunk in chunks(ranges, READ_MESSAGES):
-        for run in (run_of(batch) for seqs in chunk for batch in index.read_batches(seqs)):
+        for run in (batch_to_run(batch) for seqs in chunk for batch in index.read_batches(seqs)):
             size += run.octets
             ids += run.released()
     return size, ids

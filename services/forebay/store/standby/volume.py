@@ -18,7 +18,7 @@ from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.changes import Identity
 from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import finished
-from forebay.store.backing.queue_directory import DATA, FOLDER, in_thread
+from forebay.store.backing.queue_directory import DATA, QUEUES, in_thread
 from forebay.store.standby import statefile
 from forebay.store.standby.replica import Replica
 
@@ -40,7 +40,7 @@ class Volume:
 
     def __init__(self, directory: Path, service: Identity, clock: Clock) -> None:
         self.directory = directory
-        self.place = IndexPlace.MEMORY
+        self.index_location = IndexPlace.MEMORY
         self.state = pb.ReplicaState()
         self.is_open = False
         self.verified = False
@@ -60,7 +60,7 @@ class Volume:
         # Recovery reports damage only once, so a crash before that is recorded must leave a trace.
         await self.save(suspect=True)
         await in_thread(lambda: _finish_swap(self.directory, state))
-        self.replica = await Replica.open(self.directory, self._clock, self.place)
+        self.replica = await Replica.open(self.directory, self._clock, self.index_location)
         catalog = await in_thread(lambda: catalogfile.read(self.directory, self._service))
         lacks_queue = any(
             entry.expected and len(self.replica.queues.get(entry.id, ())) <= entry.immutable.get("maxPriority", 0)
@@ -104,7 +104,7 @@ class Volume:
     # As the source of a primary
     async def size(self) -> int:
         """See `Source`."""
-        indexes = await in_thread(lambda: _size_of(self.directory / DATA / FOLDER))
+        indexes = await in_thread(lambda: _size_of(self.directory / DATA / QUEUES))
         return indexes + self.replica.storage.persistent.stats.live_bytes
 
     def has_damage(self) -> bool:
@@ -121,7 +121,7 @@ class Volume:
         """Return the copy that is being built for a cluster, or an empty one. Without a cluster it is always empty."""
         if self._incoming is None or self._incoming.failed or not cluster or cluster != self._incoming_cluster:
             await self.discard_incoming()
-            self._incoming = await Replica.open(self.directory / INCOMING, self._clock, self.place)
+            self._incoming = await Replica.open(self.directory / INCOMING, self._clock, self.index_location)
             self._incoming_cluster = cluster
         return self._incoming
 
@@ -145,7 +145,7 @@ class Volume:
         self._incoming.failed = True
         for name in (snapshot_name(PERSISTENT), kept_name(PERSISTENT)):  # without them, recovery reads every body
             (directory / DATA / name).unlink(missing_ok=True)
-        self._incoming = await Replica.open(directory, self._clock, self.place)
+        self._incoming = await Replica.open(directory, self._clock, self.index_location)
         if self._incoming.has_damage() or self._incoming.inventory() != written:
             self._incoming.failed = True
             raise MessageStoreError("the new copy does not read back as it was written: check the disk")

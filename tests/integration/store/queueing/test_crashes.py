@@ -200,7 +200,7 @@ async def test_an_erased_queue_takes_nothing_along(queues):
     assert queues.hub.stored() == ["uid-b"]
     assert len(await queues.contents("b")) == 6
     await queues.hub.purge("b")
-    await queues.until(lambda: queues.hub.figures().persistent.messages == 0)
+    await queues.until(lambda: queues.hub.snapshot().persistent.messages == 0)
 
 
 async def test_a_crashed_queue_can_be_removed(queues, monkeypatch):
@@ -218,4 +218,4 @@ async def test_a_crashed_queue_can_be_removed(queues, monkeypatch):
     await queues.hub.erase("uid-q")
     assert queues.hub.stored() == ["uid-b"]
     await queues.hub.purge("b")
-    await queues.until(lambda: queues.hub.figures().persistent.messages == 0)
+    await queues.until(lambda: queues.hub.snapshot().persistent.messages == 0)

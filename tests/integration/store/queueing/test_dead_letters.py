@@ -155,7 +155,7 @@ async def test_one_copy_for_all_that_take_the_letters(queues):
     tap = Tap(queues.hub, "q")
     await tap.deliveries(1)
     await tap.settle_safely(1, disposition=REJECT)
-    await queues.until(lambda: queues.hub.figures().persistent.messages == 1)
+    await queues.until(lambda: queues.hub.snapshot().persistent.messages == 1)
     assert all(queues.status(each.name).ready == 1 for each in dead)
 
 

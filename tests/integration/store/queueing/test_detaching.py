@@ -66,7 +66,7 @@ async def test_shared_bodies_stay_until_the_detached_queue_is_erased(clean):
     await queues.apply(a)
     await queues.hub.erase("uid-b")
     assert queues.hub.stored() == ["uid-a"]
-    assert queues.hub.figures().persistent.messages == 0
+    assert queues.hub.snapshot().persistent.messages == 0
     with pytest.raises(NotFoundError):
         await queues.hub.inspect("uid-b")
     await queues.close()

@@ -39,7 +39,7 @@ async def test_disk_stays_below_twice_what_is_live_and_two_files(queues, tmp_pat
     assert held > 10
 
     def stats():
-        return queues.hub.figures().persistent
+        return queues.hub.snapshot().persistent
 
     await queues.until(lambda: stats().messages == held)
     await queues.until(lambda: stats().live_bytes + stats().garbage_bytes < 2 * stats().live_bytes + 2 * FILE)

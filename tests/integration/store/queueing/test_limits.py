@@ -23,7 +23,7 @@ async def test_the_oldest_go_where_the_newest_are_kept(queues):
 
 
 async def test_octets_are_a_limit_too(queues):
-    await queues.open(queue("q", max_octets=octets(3)))
+    await queues.open(queue("q", max_bytes=octets(3)))
     await queues.publish("q", *[bytes([n]) * SIZE for n in range(5)])
     assert await queues.contents("q") == [bytes([n]) * SIZE for n in (2, 3, 4)]
     await queues.publish("q", bytes(octets(5)))
@@ -44,7 +44,7 @@ async def test_the_newest_are_refused_with_a_reason(queues):
 
 
 async def test_refused_by_octets(queues):
-    await queues.open(queue("q", max_octets=octets(2), **REJECT_PUBLISH))
+    await queues.open(queue("q", max_bytes=octets(2), **REJECT_PUBLISH))
     assert await queues.publish("q", *[bytes(SIZE)] * 3) == [CONFIRMED, CONFIRMED, REFUSED]
     assert await queues.publish("q", bytes(octets(9))) == [REFUSED]
     assert await queues.publish("q", b"") == [CONFIRMED]
@@ -56,7 +56,7 @@ async def test_one_queue_refuses_and_the_other_keeps(queues):
     assert (queues.status("small").ready, queues.status("large").ready) == (1, 2)
     await queues.hub.purge("large")
     await queues.hub.purge("small")
-    await queues.until(lambda: queues.hub.figures().persistent.messages == 0)
+    await queues.until(lambda: queues.hub.snapshot().persistent.messages == 0)
 
 
 async def test_what_is_held_does_not_count(queues):
@@ -106,7 +106,7 @@ async def test_limits_change_live(queues):
     assert await queues.publish("q", b"x") == [REFUSED]
     await queues.apply(queue("q"))
     assert await queues.publish("q", b"x") == [CONFIRMED]
-    await queues.apply(queue("q", max_octets=1))
+    await queues.apply(queue("q", max_bytes=1))
     assert await queues.contents("q") == []
 
 
@@ -125,7 +125,7 @@ async def test_no_more_goes_than_has_to_after_a_restart(queues):
     await queues.open(queue("q"))
     await queues.publish("q", b"", *[bytes([n]) * SIZE for n in range(5)])
     await queues.reopen()
-    await queues.apply(queue("q", max_octets=octets(4)))
+    await queues.apply(queue("q", max_bytes=octets(4)))
     assert await queues.contents("q") == [bytes([n]) * SIZE for n in range(1, 5)]
     await queues.publish("q", b"small")
     assert await queues.contents("q") == [*[bytes([n]) * SIZE for n in range(1, 5)], b"small"]

@@ -11,7 +11,7 @@ from support.store.hub import queue
 
 
 def by_queue(queues, name):
-    metrics = service_metrics(queues.hub.figures(), queues.hub.list())
+    metrics = service_metrics(queues.hub.snapshot(), queues.hub.list())
     samples = (sample for metric in metrics for sample in metric.samples if sample.name == f"forebay_store_{name}")
     return {sample.labels["queue"]: sample.value for sample in samples}
 

@@ -24,7 +24,7 @@ async def test_outcomes_are_ranges_in_the_order_of_the_messages(queues):
     assert [first for first, _, _ in runs] == sorted(first for first, _, _ in runs)
     assert len(runs) <= 5
     assert source.session.unconfirmed == 0
-    assert source.session.octets == 0
+    assert source.session.unconfirmed_bytes == 0
 
 
 async def test_exact_addresses_and_patterns_lead_to_queues(queues):
@@ -62,13 +62,13 @@ async def test_a_hundred_queues_of_one_address_hold_one_copy(queues):
     await queues.open(*specs)
     for size in (10_000, 1_000):
         assert await queues.publish("news", *[bytes([number]) * size for number in range(20)]) == [CONFIRMED] * 20
-    stats = queues.hub.figures().persistent
+    stats = queues.hub.snapshot().persistent
     assert stats.messages == 40
     assert 220_000 <= stats.live_bytes < 230_000
     for spec in specs:
         assert len(await queues.contents(spec.name)) == 40
         assert await queues.hub.purge(spec.name) == 40
-    await queues.until(lambda: queues.hub.figures().persistent.messages == 0)
+    await queues.until(lambda: queues.hub.snapshot().persistent.messages == 0)
 
 
 async def test_a_large_message_of_two_queues_is_there_for_each_whatever_the_other_does(queues):
@@ -164,13 +164,13 @@ async def test_what_only_the_store_may_tell_is_not_taken_from_a_client(queues):
 async def test_a_crowd_of_publishers_shares_the_rounds(queues):
     await queues.open(queue("q"))
     sources = [Source(queues.hub, f"p{number}") for number in range(50)]
-    before = queues.hub.figures().index_syncs
+    before = queues.hub.snapshot().index_syncs
     for source in sources:
         for _ in range(4):
             source.send([message("q", source.session._name.encode())])
     for source in sources:
         assert await source.outcomes(4) == [CONFIRMED] * 4
-    assert queues.hub.figures().index_syncs - before < 20
+    assert queues.hub.snapshot().index_syncs - before < 20
     assert queues.status("q").ready == 200
 
 
@@ -180,9 +180,9 @@ async def test_confirmed_is_durable_only_where_the_settings_say_so(queues):
         await queues.open(queue("q"))
         assert await queues.publish("q", b"x") == [CONFIRMED]
         if fsync["mode"] == "interval":
-            await queues.until(lambda: queues.hub.figures().index_syncs > 0)
+            await queues.until(lambda: queues.hub.snapshot().index_syncs > 0)
         else:
-            assert queues.hub.figures().index_syncs == 0
+            assert queues.hub.snapshot().index_syncs == 0
         await queues.close()
     queues.store = StoreSpec()
     await queues.open(queue("q"))

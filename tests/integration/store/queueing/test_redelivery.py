@@ -21,7 +21,7 @@ async def test_only_the_poison_message_reaches_the_limit(volatile, limit, ending
         assert await tap.bodies(3) == JOBS
         if ending != "store crash":
             tap.session.leave(1 if ending == "close" else None)
-        await volatile.hub._rounds.passed()
+        await volatile.hub._committer.barrier()
         await volatile.restart(clean=ending != "store crash")
     good = await Tap(volatile.hub, "q").deliveries(2)
     flagged = int(ending != "close" and limit > 1)

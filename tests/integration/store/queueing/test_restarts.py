@@ -49,10 +49,10 @@ async def test_references_are_right_after_a_dirty_stop():
     await queues.lose_power(disk.after_power_loss())
     await queues.apply(queue("a", bindings=("x",)), queue("b", bindings=("x",)))
     await queues.hub.erase("uid-gone")
-    assert queues.hub.figures().persistent.messages == 20
+    assert queues.hub.snapshot().persistent.messages == 20
     assert await queues.hub.purge("a") == 10
     assert await queues.hub.purge("b") == 20
-    await queues.until(lambda: queues.hub.figures().persistent.messages == 0)
+    await queues.until(lambda: queues.hub.snapshot().persistent.messages == 0)
     await queues.close()
 
 
@@ -106,7 +106,7 @@ class TestFullDisk:
             source.send(
                 [message("q", b"%8d" % number + bytes(size)) for number in range(source.next, source.next + 50)]
             )
-            await queues.until(lambda: queues.hub.blocked or not source.session.octets)
+            await queues.until(lambda: queues.hub.blocked or not source.session.unconfirmed_bytes)
         sent = source.next - 1
         disk.limit = 80_000_000
         assert await source.outcomes(sent) == [CONFIRMED] * sent

@@ -260,7 +260,7 @@ def simulated():
             (disk, "RealFile", _tracked_file(disk.RealFile)),
             (disk, "_sync", id),
             (statefile, "sync_data", id),
-            (service, "end_at_once", _deposed),
+            (service, "exit_immediately", _deposed),
             (volume, "BOOT_ID", SimpleNamespace(read_text=lambda: str(PROCESS.get().node.boot))),
             (registry, "entry_points", cached_entry_points),
             (configuration, "entry_points", cached_entry_points),

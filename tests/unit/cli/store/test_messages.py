@@ -1,6 +1,6 @@
 import pytest
 
-from forebay.cli.store.messages import SHOWN, delivery_row, plain_delivery, shown, time_of
+from forebay.cli.store.messages import PREVIEW_LENGTH, body_preview, delivery_row, format_time, plain_delivery
 from forebay.client import make_message
 from forebay.pb.store.v1 import store_pb2 as pb
 
@@ -47,7 +47,7 @@ def test_deaths_tell_queue_reason_and_times():
 def test_a_row_shows_the_size_and_the_beginning():
     row = delivery_row(delivery(b"x" * 1000))
     assert row[:6] == (77, "orders.eu", "2026-01-02T03:04:05.678Z", 3, 2, 1000)
-    assert row[6] == "x" * (SHOWN - 1) + "…"
+    assert row[6] == "x" * (PREVIEW_LENGTH - 1) + "…"
 
 
 @pytest.mark.parametrize(
@@ -57,13 +57,13 @@ def test_a_row_shows_the_size_and_the_beginning():
         (b"two\nlines\t", r"two\nlines\t"),
         (b"\xff\x00", r"\xff\x00"),
         ("Grüße ☂".encode(), "Grüße ☂"),
-        (b"y" * SHOWN, "y" * SHOWN),
+        (b"y" * PREVIEW_LENGTH, "y" * PREVIEW_LENGTH),
         (b"\x1b[31m", r"\x1b[31m"),
     ],
 )
 def test_a_body_is_shown_on_one_line_that_does_nothing_to_a_terminal(body, text):
-    assert shown(body) == text
+    assert body_preview(body) == text
 
 
 def test_no_time_is_nothing():
-    assert time_of(0) == ""
+    assert format_time(0) == ""

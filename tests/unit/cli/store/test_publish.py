@@ -1,7 +1,7 @@
 import pytest
 
 from forebay.cli.errors import InputError
-from forebay.cli.store.publish import Letter, bodies_of, counts_of, headers_of, seconds_of
+from forebay.cli.store.publish import MessageTemplate, bodies_of, outcome_counts, parse_headers, parse_seconds
 from forebay.client import PublishTally
 
 
@@ -25,24 +25,24 @@ async def test_a_file_that_is_not_there_is_an_error(tmp_path):
 
 
 def test_headers_are_read_by_name():
-    assert headers_of(["kind=order", "note=a=b", "empty="]) == {"kind": "order", "note": "a=b", "empty": ""}
+    assert parse_headers(["kind=order", "note=a=b", "empty="]) == {"kind": "order", "note": "a=b", "empty": ""}
 
 
 @pytest.mark.parametrize("text", ["kind", "=order", ""])
 def test_a_header_that_is_none_is_an_error(text):
     with pytest.raises(InputError, match="give NAME=VALUE"):
-        headers_of([text])
+        parse_headers([text])
 
 
 def test_a_duration_has_a_unit():
-    assert seconds_of("--ttl", "1m30s") == 90
-    assert seconds_of("--ttl", "") is None
+    assert parse_seconds("--ttl", "1m30s") == 90
+    assert parse_seconds("--ttl", "") is None
     with pytest.raises(InputError, match="--ttl: '30' is no duration; give 30s"):
-        seconds_of("--ttl", "30")
+        parse_seconds("--ttl", "30")
 
 
 def test_a_letter_goes_around_each_body():
-    message = Letter("orders", {"kind": "order"}, 0.5, 4, transient=True).around(b"x")
+    message = MessageTemplate("orders", {"kind": "order"}, 0.5, 4, transient=True).build(b"x")
     assert (message.address, message.body, message.ttl_ms, message.priority) == ("orders", b"x", 500, 4)
     assert message.transient
     assert dict(message.headers) == {"kind": "order"}
@@ -50,4 +50,4 @@ def test_a_letter_goes_around_each_body():
 
 def test_outcomes_are_counted_by_name():
     tally = PublishTally(confirmed=3, refused=1)
-    assert counts_of(tally) == {"confirmed": 3, "duplicate": 0, "unrouted": 0, "refused": 1}
+    assert outcome_counts(tally) == {"confirmed": 3, "duplicate": 0, "unrouted": 0, "refused": 1}

@@ -1,4 +1,4 @@
-from forebay.cli.store.views import consumer_row, figures_of, queue_row
+from forebay.cli.store.views import consumer_row, queue_row, status_rows
 from forebay.pb.store.v1 import store_pb2 as pb
 
 COUNTERS = pb.QueueCounters(published=10, delivered=5, acked=4)
@@ -14,7 +14,7 @@ def test_a_queue_is_a_row():
 
 
 def test_counts_of_nothing_are_left_out():
-    figures = dict(figures_of(status(consumer_capacity=0.98765)))
+    figures = dict(status_rows(status(consumer_capacity=0.98765)))
     assert figures["consumer capacity"] == "0.988"
     assert figures["head time"] == ""
     assert figures["published"] == 10

@@ -3,7 +3,7 @@ import asyncio
 import pytest
 
 from forebay.client import ClosedError, NotKeptError
-from forebay.client.store.publisher import Confirmations
+from forebay.client.store.publisher import ConfirmWaiters
 from forebay.pb.store.v1 import store_pb2 as pb
 
 
@@ -13,11 +13,11 @@ def confirm(first, count, outcome=pb.OUTCOME_CONFIRMED, reason=""):
 
 @pytest.fixture
 def confirmations():
-    return Confirmations()
+    return ConfirmWaiters()
 
 
 async def test_those_who_wait_are_told_when_their_last_message_has_its_outcome(confirmations):
-    waiters = {number: confirmations.all_up_to(number) for number in (5, 2, 3)}
+    waiters = {number: confirmations.wait_through(number) for number in (5, 2, 3)}
     confirmations.confirm(confirm(1, 3))
     assert [waiters[number].done() for number in (2, 3, 5)] == [True, True, False]
     confirmations.confirm(confirm(4, 2))
@@ -25,7 +25,7 @@ async def test_those_who_wait_are_told_when_their_last_message_has_its_outcome(c
 
 
 async def test_one_message_gets_the_outcome_of_its_run(confirmations):
-    kept, refused = confirmations.outcome_of(1), confirmations.outcome_of(2)
+    kept, refused = confirmations.wait_for_outcome(1), confirmations.wait_for_outcome(2)
     confirmations.confirm(confirm(1, 1))
     confirmations.confirm(confirm(2, 1, pb.OUTCOME_REFUSED, "the queue jobs is full"))
     assert (await kept).outcome == pb.OUTCOME_CONFIRMED
@@ -37,39 +37,39 @@ async def test_what_nobody_took_care_of_and_is_not_kept_is_told_once(confirmatio
     confirmations.confirm(confirm(6, 2, pb.OUTCOME_REFUSED, "the queue jobs is full"))
     confirmations.confirm(confirm(8, 1, pb.OUTCOME_UNROUTED))
     with pytest.raises(NotKeptError, match=r"message 6 was not kept \(and 2 more like it\): the queue jobs is full"):
-        confirmations.settle_accounts()
-    confirmations.settle_accounts()
+        confirmations.raise_if_failed()
+    confirmations.raise_if_failed()
 
 
 async def test_an_unrouted_message_is_told_with_the_remedy(confirmations):
     confirmations.confirm(confirm(1, 1, pb.OUTCOME_UNROUTED))
     with pytest.raises(NotKeptError, match="no queue is bound to its address: bind one"):
-        confirmations.settle_accounts()
+        confirmations.raise_if_failed()
 
 
 async def test_a_duplicate_is_kept(confirmations):
     confirmations.confirm(confirm(1, 1, pb.OUTCOME_DUPLICATE))
-    confirmations.settle_accounts()
+    confirmations.raise_if_failed()
 
 
 async def test_what_somebody_took_care_of_is_not_told_again(confirmations):
-    waiter = confirmations.outcome_of(2)
+    waiter = confirmations.wait_for_outcome(2)
     confirmations.confirm(confirm(1, 2, pb.OUTCOME_REFUSED, "full"))
     assert waiter.result().reason == "full"
     with pytest.raises(NotKeptError) as caught:
-        confirmations.settle_accounts()
+        confirmations.raise_if_failed()
     assert caught.value.count == 1
 
 
 async def test_one_who_waits_no_more_is_passed_over(confirmations):
-    gone, waiter = confirmations.outcome_of(1), confirmations.outcome_of(2)
+    gone, waiter = confirmations.wait_for_outcome(1), confirmations.wait_for_outcome(2)
     gone.cancel()
     confirmations.confirm(confirm(1, 2))
     assert (await waiter).count == 2
 
 
 async def test_a_failure_reaches_all_who_wait(confirmations):
-    waiters = [confirmations.outcome_of(1), confirmations.all_up_to(9)]
+    waiters = [confirmations.wait_for_outcome(1), confirmations.wait_through(9)]
     confirmations.fail(ClosedError("over"))
     for found in await asyncio.gather(*waiters, return_exceptions=True):
         assert isinstance(found, ClosedError)

@@ -77,22 +77,22 @@ def test_nothing_is_left_after_the_last_outcome(window):
     window.add(messages(b"1", b"2", b"3", b"4"))
     taken(window)
     window.settle(confirmed(1, 4))
-    assert (len(window), window.octets) == (0, 0)
+    assert (len(window), window.size_bytes) == (0, 0)
 
 
 def test_a_lost_stream_makes_everything_without_an_outcome_go_again(window):
     window.add(messages(*[b"%d" % number for number in range(1, 8)]))
     taken(window)
     window.settle(confirmed(1, 4))
-    window.begin_again()
+    window.rewind()
     assert taken(window) == [(5, [b"5", b"6"]), (7, [b"7"])]
-    assert window.octets == sum(message.ByteSize() for message in messages(b"4", b"5", b"6", b"7"))
+    assert window.size_bytes == sum(message.ByteSize() for message in messages(b"4", b"5", b"6", b"7"))
 
 
 def test_what_comes_while_the_stream_is_lost_goes_behind_what_goes_again(window):
     window.add(messages(b"1", b"2"))
     taken(window)
-    window.begin_again()
+    window.rewind()
     window.add(messages(b"3"))
     assert taken(window) == [(1, [b"1", b"2"]), (3, [b"3"])]
 
@@ -101,7 +101,7 @@ def test_outcomes_of_a_second_stream_go_on_in_the_middle(window):
     window.add(messages(b"1", b"2", b"3"))
     taken(window)
     window.settle(confirmed(1, 1))
-    window.begin_again()
+    window.rewind()
     taken(window)
     window.settle(confirmed(2, 2, pb.OUTCOME_DUPLICATE))
     assert not window
@@ -127,6 +127,6 @@ def test_an_outcome_out_of_turn_is_an_error(window, confirm):
 def test_an_outcome_of_what_was_not_sent_again_yet_is_an_error(window):
     window.add(messages(b"1"))
     taken(window)
-    window.begin_again()
+    window.rewind()
     with pytest.raises(ProtocolError, match="from 1"):
         window.settle(confirmed(1, 1))

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.client.store.delivery import Settlements, runs
+from forebay.client.store.delivery import SettlementBuffer, consecutive_runs
 from forebay.pb.store.v1 import store_pb2 as pb
 
 
@@ -35,7 +35,7 @@ def missed():
 
 @pytest.fixture
 def settlements(first, many, missed):
-    return Settlements(3, first, many, missed)
+    return SettlementBuffer(3, first, many, missed)
 
 
 def taken(settlements):
@@ -63,7 +63,7 @@ def test_each_disposition_has_runs_of_its_own(settlements):
     found = {disposition: (first, count) for first, count, disposition in taken(settlements)}
     assert found[pb.DISPOSITION_REJECT] == (2, 1)
     assert found[pb.DISPOSITION_REQUEUE] == (3, 1)
-    assert settlements.given == 4
+    assert settlements.submitted == 4
 
 
 def test_the_first_and_enough_are_told_once_for_each_request(settlements, first, many):
@@ -86,7 +86,7 @@ def test_credit_goes_with_the_next_request_or_once_it_is_enough(settlements, man
 
 @given(st.sets(st.integers(1, 60)).flatmap(lambda numbers: st.permutations(sorted(numbers))))
 def test_runs_hold_the_same_numbers_and_are_as_few_as_can_be(numbers):
-    found = list(runs(list(numbers)))
+    found = list(consecutive_runs(list(numbers)))
     assert [number for first, count in found for number in range(first, first + count)] == sorted(numbers)
     assert all(first + count < behind for (first, count), (behind, _) in pairwise(found))
 
@@ -94,18 +94,18 @@ def test_runs_hold_the_same_numbers_and_are_as_few_as_can_be(numbers):
 def test_a_loss_misses_nothing_where_all_is_durable(settlements, missed):
     settlements.ack(1)
     settlements.durable = 1
-    settlements.lose()
+    settlements.mark_lost()
     assert not missed.count
 
 
 def test_a_loss_misses_what_is_not_durable(settlements, missed):
     settlements.ack(1)
-    settlements.lose()
-    settlements.lose()
+    settlements.mark_lost()
+    settlements.mark_lost()
     assert missed.count == 1
 
 
 def test_what_is_settled_after_a_loss_is_missed(settlements, missed):
-    settlements.lose()
+    settlements.mark_lost()
     settlements.ack(1)
     assert missed.count == 1

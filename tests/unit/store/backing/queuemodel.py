@@ -21,13 +21,13 @@ class QueueModel:
 
     def __init__(self):
         self.messages: dict[int, Message] = {}
-        self.arriving: set[int] = set()
+        self.uncommitted: set[int] = set()
         self.held: set[int] = set()
         self.durable: dict[int, Message] = {}
 
     @property
     def ready(self):
-        return sorted(self.messages.keys() - self.arriving - self.held)
+        return sorted(self.messages.keys() - self.uncommitted - self.held)
 
     def octets(self, seqs):
         return sum(len(self.messages[seq].content) for seq in seqs)
@@ -36,7 +36,7 @@ class QueueModel:
         for seq, arrival in enumerate(arrivals, first):
             stored = not arrival.embedded
             self.messages[seq] = Message(arrival.content, arrival.id, stored, arrival.expiry, arrival.persistent)
-            self.arriving.add(seq)
+            self.uncommitted.add(seq)
 
     def written(self):
         """All that has happened is on the disk."""
@@ -44,7 +44,7 @@ class QueueModel:
 
     def settle(self):
         self.written()
-        self.arriving.clear()
+        self.uncommitted.clear()
 
     def hand_out(self, seqs, *, counted):
         self.held.update(seqs)
@@ -65,5 +65,5 @@ class QueueModel:
     def restart(self):
         """Only what the disk has is left."""
         self.messages = {seq: replace(message) for seq, message in self.durable.items()}
-        self.arriving.clear()
+        self.uncommitted.clear()
         self.held.clear()

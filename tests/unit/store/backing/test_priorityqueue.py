@@ -167,7 +167,7 @@ class Histories(RuleBasedStateMachine):
 
     @rule()
     def settle(self):
-        assert settle(self.queue) == len(self.model.arriving)
+        assert settle(self.queue) == len(self.model.uncommitted)
         self.model.settle()
 
     @rule(count=st.integers(1, 20), counted=st.booleans())
@@ -236,7 +236,7 @@ class Histories(RuleBasedStateMachine):
     @rule(position=st.tuples(st.integers(0, TOP), st.integers(0, 12)), count=st.integers(1, 10))
     def browse(self, position, count):
         start = position[0] << RANK | position[1]
-        expected = [name for name in sorted(self.model.messages.keys() - self.model.arriving) if name >= start]
+        expected = [name for name in sorted(self.model.messages.keys() - self.model.uncommitted) if name >= start]
         found, at = [], start
         while True:
             browsed = self.run(self.queue.browse(at, count, ALL))

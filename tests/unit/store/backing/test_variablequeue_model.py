@@ -62,7 +62,7 @@ class Histories(RuleBasedStateMachine):
 
     @rule()
     def settle(self):
-        assert settle(self.queue) == len(self.model.arriving)
+        assert settle(self.queue) == len(self.model.uncommitted)
         self.model.settle()
 
     @rule(count=st.integers(15, 40))
@@ -204,7 +204,7 @@ class Histories(RuleBasedStateMachine):
 
     @rule(start=st.integers(0, 30), count=st.integers(1, 10))
     def browse(self, start, count):
-        expected = [seq for seq in sorted(self.model.messages.keys() - self.model.arriving) if seq >= start]
+        expected = [seq for seq in sorted(self.model.messages.keys() - self.model.uncommitted) if seq >= start]
         browsed = self.run(self.queue.browse(start, count, ALL))
         assert seqs(browsed.runs) == expected[:count]
         assert contents(browsed.runs) == [self.model.messages[seq].content for seq in expected[:count]]

@@ -19,7 +19,7 @@ async def test_a_crash_after_a_checkpoint_loses_nothing(monkeypatch, max_priorit
 
     source.send([message("q", BODIES[1])])
     live = hub._queues["uid-q"].live
-    live.mark_numbers()  # as a round does for the mirrors
+    live.mark_sequences()  # as a round does for the mirrors
     with monkeypatch.context() as patch:
         patch.setattr("forebay.msgstore.queueindex.JOURNAL_LIMIT", 0)
         live.checkpoint()

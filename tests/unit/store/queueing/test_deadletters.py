@@ -2,7 +2,7 @@
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing import deadletters
-from forebay.store.queueing.deadletters import EXPIRED, MAXLEN, REJECTED, cycles, letter, origin
+from forebay.store.queueing.deadletters import EXPIRED, MAXLEN, REJECTED, make_dead_letter, origin, would_cycle
 
 
 def kept(**fields):
@@ -14,12 +14,12 @@ def history(message):
 
 
 def again(message, queue, reason, now=2000):
-    return letter(message.SerializeToString(), queue, reason, "dead", now)
+    return make_dead_letter(message.SerializeToString(), queue, reason, "dead", now)
 
 
 def test_a_letter_is_the_message_at_another_address():
     content = kept(address="a.b", body=b"x", headers={"h": "v"}, priority=3, publisher="p", number=9, ttl_ms=77)
-    message = letter(content, "q", EXPIRED, "dead", 1000)
+    message = make_dead_letter(content, "q", EXPIRED, "dead", 1000)
     assert (message.address, message.body, message.headers["h"], message.priority) == ("dead", b"x", "v", 3)
     assert (message.publisher, message.number, message.HasField("ttl_ms")) == ("", 0, False)
     (death,) = message.deaths
@@ -30,7 +30,7 @@ def test_a_letter_is_the_message_at_another_address():
 
 
 def test_the_same_queue_and_reason_are_counted_and_come_first():
-    message = letter(kept(address="a"), "q", REJECTED, "dead", 1000)
+    message = make_dead_letter(kept(address="a"), "q", REJECTED, "dead", 1000)
     message = again(message, "wait", EXPIRED)
     message = again(message, "q", REJECTED, 3000)
     assert history(message) == [("q", REJECTED, 2), ("wait", EXPIRED, 1)]
@@ -40,7 +40,7 @@ def test_the_same_queue_and_reason_are_counted_and_come_first():
 
 
 def test_a_ttl_of_0_is_told_and_an_older_one_forgotten():
-    message = letter(kept(address="a", ttl_ms=0), "q", EXPIRED, "dead", 1)
+    message = make_dead_letter(kept(address="a", ttl_ms=0), "q", EXPIRED, "dead", 1)
     assert message.deaths[0].HasField("original_ttl_ms")
     message = again(message, "q", EXPIRED)
     assert not message.deaths[0].HasField("original_ttl_ms")
@@ -50,13 +50,13 @@ def test_a_round_without_a_rejection_is_a_cycle():
     def deaths(*pairs):
         return [pb.Death(queue=queue, reason=reason) for queue, reason in pairs]
 
-    assert not cycles([], "a")
-    assert not cycles(deaths(("b", EXPIRED)), "a")
-    assert cycles(deaths(("a", MAXLEN)), "a")
-    assert cycles(deaths(("b", EXPIRED), ("a", EXPIRED)), "a")
-    assert not cycles(deaths(("b", EXPIRED), ("a", REJECTED)), "a")
-    assert not cycles(deaths(("b", REJECTED), ("a", EXPIRED)), "a")
-    assert cycles(deaths(("b", EXPIRED), ("a", EXPIRED), ("c", REJECTED)), "a")
+    assert not would_cycle([], "a")
+    assert not would_cycle(deaths(("b", EXPIRED)), "a")
+    assert would_cycle(deaths(("a", MAXLEN)), "a")
+    assert would_cycle(deaths(("b", EXPIRED), ("a", EXPIRED)), "a")
+    assert not would_cycle(deaths(("b", EXPIRED), ("a", REJECTED)), "a")
+    assert not would_cycle(deaths(("b", REJECTED), ("a", EXPIRED)), "a")
+    assert would_cycle(deaths(("b", EXPIRED), ("a", EXPIRED), ("c", REJECTED)), "a")
 
 
 def test_the_origin_is_what_was_stamped():

@@ -7,16 +7,16 @@ import pytest
 from forebay.msgstore import queuemarks
 from forebay.msgstore.queuemarks import QueueMarks
 from forebay.store.queueing import dedup, gaps
-from forebay.store.queueing.dedup import Numbers
+from forebay.store.queueing.dedup import PublisherSequences
 
 
 def commit(numbers, marks):
-    for name, value in numbers.news().items():
+    for name, value in numbers.take_marks().items():
         marks.set(name, value)
 
 
 def restarted(marks, unmarked=()):
-    numbers = Numbers(marks.set)
+    numbers = PublisherSequences(marks.set)
     numbers.restore(marks.values(), unmarked)
     return numbers
 
@@ -51,7 +51,7 @@ def test_messages_for_other_queues_cost_no_marks():
     numbers = restarted(marks)
     for first in range(0, 100, 4):
         numbers.take(b"p", first, [0, 2], 0)
-    assert (marks.values(), numbers.news(), numbers.news()) == ({}, {b"p": 98}, {})
+    assert (marks.values(), numbers.take_marks(), numbers.take_marks()) == ({}, {b"p": 98}, {})
 
 
 def test_the_least_recent_publisher_is_forgotten_with_its_gaps(monkeypatch):

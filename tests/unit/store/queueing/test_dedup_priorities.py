@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.store.queueing.dedup import Numbers
+from forebay.store.queueing.dedup import PublisherSequences
 from support.common.powerloss import PowerLossDisk
 from support.store.backingqueues import Stores
 
@@ -22,6 +22,6 @@ async def test_a_mark_that_only_one_level_has_does_not_count(written):
 
 
 def test_numbers_between_recovered_messages_are_not_taken_for_stored():
-    numbers = Numbers(lambda name, value: None)
+    numbers = PublisherSequences(lambda name, value: None)
     numbers.restore({b"p": 3}, [(b"p", 6), (b"p", 4)])
     assert numbers.known(b"p", 0, range(9)) == {0, 1, 2, 3, 4, 6}

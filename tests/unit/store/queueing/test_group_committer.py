@@ -6,7 +6,7 @@ import pytest
 
 from forebay.msgstore import Taken
 from forebay.store.backing.protocol import Batch
-from forebay.store.queueing.group_committer import Rounds, Safety
+from forebay.store.queueing.group_committer import FsyncPolicy, GroupCommitter
 from support.common.fakeclock import FakeClock
 
 
@@ -19,7 +19,7 @@ class Member:
     def __init__(self):
         self.happened = 0
         self.settled = []
-        self.news = asyncio.Event()
+        self.take_marks = asyncio.Event()
 
     def take(self):
         return Batch((Taken(self.happened),), (self.happened,), (0,))
@@ -29,52 +29,52 @@ class Member:
 
     def settle(self, batch):
         self.settled.append(batch.arrivals[0])
-        self.news.set()
+        self.take_marks.set()
 
     def crash(self, error):
         raise error
 
     async def until_settled(self):
         async with asyncio.timeout(20):
-            self.news.clear()
-            await self.news.wait()
+            self.take_marks.clear()
+            await self.take_marks.wait()
 
 
 @pytest.fixture
-async def rounds():
-    rounds = Rounds(None, None, FakeClock(), Safety())
-    running = asyncio.ensure_future(rounds.run())
-    yield rounds
+async def committer():
+    committer = GroupCommitter(None, None, FakeClock(), FsyncPolicy())
+    running = asyncio.ensure_future(committer.run())
+    yield committer
     running.cancel()
     await asyncio.gather(running, return_exceptions=True)
-    await rounds.close()
+    await committer.close()
 
 
-async def test_what_may_wait_is_safe_soon_though_nothing_else_happens(rounds):
+async def test_what_may_wait_is_safe_soon_though_nothing_else_happens(committer):
     member = Member()
     member.happened = 1
-    rounds.add_soon(member)
+    committer.add_lazy(member)
     await member.until_settled()
     assert member.settled == [1]
 
 
-async def test_what_may_wait_goes_with_what_may_not(rounds):
+async def test_what_may_wait_goes_with_what_may_not(committer):
     patient, hurried = Member(), Member()
     patient.happened = hurried.happened = 1
-    rounds.add_soon(patient)
-    rounds.add(hurried)
+    committer.add_lazy(patient)
+    committer.add(hurried)
     await hurried.until_settled()
     assert (patient.settled, hurried.settled) == ([1], [1])
-    assert rounds.writes == 2
+    assert committer.writes == 2
     patient.happened = 2
-    rounds.add_soon(patient)
+    committer.add_lazy(patient)
     await patient.until_settled()
     assert (patient.settled, hurried.settled) == ([1, 2], [1])
 
 
-async def test_many_queues_are_safe_together(rounds):
+async def test_many_queues_are_safe_together(committer):
     members = [Member() for _ in range(9)]
     for member in members:
-        rounds.add(member)
+        committer.add(member)
     await members[-1].until_settled()
     assert [member.settled for member in members] == [[0]] * 9

@@ -3,14 +3,14 @@
 import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.queueing.exchange import widths
-from forebay.store.queueing.incoming_batch import Intake
+from forebay.store.queueing.exchange import fanouts
+from forebay.store.queueing.incoming_batch import IncomingBatch
 from forebay.store.queueing.messages import Messages
 
 
 def intake(*messages, publisher="", first=0, **options):
     taken = Messages.of(messages or [pb.Message(address="a")])
-    batch = Intake(taken, 1234, publisher=publisher, first=first, **options)
+    batch = IncomingBatch(taken, 1234, publisher=publisher, first=first, **options)
     batch.ids = [number.to_bytes(16, "big") for number in range(len(batch))]
     return batch
 
@@ -65,6 +65,6 @@ def test_expiry_is_fixed_by_the_shorter():
 
 
 def test_how_many_queues_a_message_reaches():
-    assert widths([], 2) == [0, 0]
-    assert widths([(1, range(2)), (2, range(2))], 2) == [2, 2]
-    assert widths([(1, [0, 2]), (2, [2])], 3) == [1, 0, 2]
+    assert fanouts([], 2) == [0, 0]
+    assert fanouts([(1, range(2)), (2, range(2))], 2) == [2, 2]
+    assert fanouts([(1, [0, 2]), (2, [2])], 3) == [1, 0, 2]

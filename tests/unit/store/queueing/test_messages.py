@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.queueing.incoming_batch import Intake
+from forebay.store.queueing.incoming_batch import IncomingBatch
 from forebay.store.queueing.messages import Messages, read_batch
 
 plain = st.builds(
@@ -34,7 +34,7 @@ def test_a_request_is_read_as_the_generated_class_reads_it(messages, first):
 
 @given(st.lists(st.one_of(plain, full), min_size=1, max_size=4))
 def test_columns_are_what_the_messages_say_read_one_by_one_or_not(messages):
-    intake = Intake(Messages.of(messages), 1000)
+    intake = IncomingBatch(Messages.of(messages), 1000)
     ttls = [message.ttl_ms if message.HasField("ttl_ms") else None for message in messages]
     assert intake.addresses == [message.address for message in messages]
     assert intake.ttls == (ttls if any(ttl is not None for ttl in ttls) else None)
@@ -69,4 +69,4 @@ def test_octets_that_are_no_messages_are_found_out():
     for contents in ([b"\xff"], [sound, b"\xff" * len(sound)], [sound[:-1]]):
         request = b"".join(b"\x1a" + bytes([len(content)]) + content for content in contents)
         with pytest.raises(DecodeError):
-            Intake(read_batch(request).messages, 1000)
+            IncomingBatch(read_batch(request).messages, 1000)

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.store.errors import UnknownDeliveryError
-from forebay.store.queueing.outstanding import Outstanding
+from forebay.store.queueing.outstanding import OutstandingDeliveries
 
 from .runs import run_of
 
@@ -21,7 +21,7 @@ def messages(spans):
 
 @given(st.lists(STEPS, max_size=40))
 def test_it_is_as_a_dictionary_of_numbers(steps):
-    outstanding, known = Outstanding(), {}
+    outstanding, known = OutstandingDeliveries(), {}
     for what, first, count in steps:
         if what == "add":
             for at in range(count):
@@ -39,7 +39,7 @@ def test_it_is_as_a_dictionary_of_numbers(steps):
 
 
 def test_consecutive_ones_are_kept_as_one():
-    outstanding = Outstanding()
+    outstanding = OutstandingDeliveries()
     for first in range(0, 10_000, 100):
         outstanding.add(run_of(first, 100))
     assert len(outstanding._spans) == 1
@@ -47,7 +47,7 @@ def test_consecutive_ones_are_kept_as_one():
 
 
 def test_levels_stay_apart():
-    outstanding = Outstanding()
+    outstanding = OutstandingDeliveries()
     outstanding.add(run_of(0, 2, level=1))
     outstanding.add(run_of(2, 2, level=2))
     assert messages(outstanding.take(1, 4)) == [(1, 0), (1, 1), (2, 2), (2, 3)]

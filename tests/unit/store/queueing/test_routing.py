@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.store.queueing import routing
-from forebay.store.queueing.routing import Routes
+from forebay.store.queueing.routing import RoutingTable
 
 WORDS = st.sampled_from(["a", "b", "*", "#"])
 PATTERNS = st.lists(WORDS, min_size=1, max_size=6).map(".".join)
@@ -23,7 +23,7 @@ def matches(pattern, address):
 @given(st.lists(st.lists(PATTERNS, max_size=3), max_size=4), st.lists(ADDRESSES, min_size=1, max_size=5))
 def test_an_address_reaches_the_queues_whose_pattern_fits(bindings, addresses):
     names = {f"q{place}": patterns for place, patterns in enumerate(bindings)}
-    routes = Routes()
+    routes = RoutingTable()
     routes.bind(names)
     for address in addresses * 2:
         expected = [name for name, patterns in names.items() if any(matches(p, address) for p in patterns)]
@@ -31,7 +31,7 @@ def test_an_address_reaches_the_queues_whose_pattern_fits(bindings, addresses):
 
 
 def test_other_bindings_count_at_once():
-    routes = Routes()
+    routes = RoutingTable()
     routes.bind({"q": ["a"]})
     assert routes.queues("a") == ("q",)
     routes.bind({"r": ["a"]})
@@ -39,16 +39,16 @@ def test_other_bindings_count_at_once():
 
 
 def test_many_hashes_cost_no_more_than_they_are_long():
-    routes = Routes()
+    routes = RoutingTable()
     routes.bind({"q": [".".join(["#", "a"] * 30)]})
     assert routes.queues(".".join(["a"] * 60)) == ("q",)
     assert routes.queues(".".join(["b"] * 200)) == ()
 
 
 def test_what_is_remembered_is_bounded(monkeypatch):
-    monkeypatch.setattr(routing, "REMEMBERED", 3)
-    routes = Routes()
+    monkeypatch.setattr(routing, "MAX_CACHED_ADDRESSES", 3)
+    routes = RoutingTable()
     routes.bind({"q": ["*"]})
     for number in range(10):
         assert routes.queues(str(number)) == ("q",)
-        assert len(routes._known) <= 3
+        assert len(routes._cache) <= 3

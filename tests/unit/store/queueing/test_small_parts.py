@@ -5,27 +5,27 @@ from math import inf
 import pytest
 
 from forebay.store.queueing import memory
-from forebay.store.queueing.consumers import Capacity
+from forebay.store.queueing.consumers import ConsumerCapacity
 from forebay.store.queueing.prequeue import Role, decide
 from forebay.store.queueing.spec import QueueSpec
-from forebay.store.queueing.timer import LONGEST, Timer
+from forebay.store.queueing.timer import MAX_DELAY, Timer
 from support.common.fakeclock import FakeClock
 
 
 class TestCapacity:
     def test_it_is_the_part_of_the_last_seconds(self):
         clock = FakeClock()
-        capacity = Capacity(clock)
-        assert capacity.part() == 0
-        capacity.note(True)
+        capacity = ConsumerCapacity(clock)
+        assert capacity.fraction() == 0
+        capacity.record(True)
         clock.advance(5)
-        assert capacity.part() == pytest.approx(0.5)
-        capacity.note(False)
+        assert capacity.fraction() == pytest.approx(0.5)
+        capacity.record(False)
         clock.advance(5)
-        assert capacity.part() == pytest.approx(0.25)
-        capacity.note(True)
+        assert capacity.fraction() == pytest.approx(0.25)
+        capacity.record(True)
         clock.advance(500)
-        assert capacity.part() == pytest.approx(1)
+        assert capacity.fraction() == pytest.approx(1)
 
 
 class TestTimer:
@@ -45,7 +45,7 @@ class TestTimer:
         clock, rung = FakeClock(), []
         timer = Timer(clock, lambda: rung.append(1))
         timer.set(1e9)
-        await clock.run(LONGEST + 1)
+        await clock.run(MAX_DELAY + 1)
         assert rung == [1]
         timer.set(-5)
         await clock.run(0)
@@ -62,15 +62,15 @@ class TestTimer:
 
 class TestMemoryTarget:
     def test_below_half_of_what_is_allowed_all_stays(self):
-        assert memory.target(499, 1000, [5.0]) == inf
+        assert memory.target_duration(499, 1000, [5.0]) == inf
 
     def test_above_it_queues_keep_less_the_more_there_is(self):
-        assert memory.target(1000, 1000, [4.0, 2.0, inf]) == pytest.approx(1.5)
-        assert memory.target(2000, 1000, [4.0, 2.0]) == pytest.approx(0.75)
+        assert memory.target_duration(1000, 1000, [4.0, 2.0, inf]) == pytest.approx(1.5)
+        assert memory.target_duration(2000, 1000, [4.0, 2.0]) == pytest.approx(0.75)
 
     def test_where_nothing_moves_nothing_stays(self):
-        assert memory.target(600, 1000, [inf]) == 0.0
-        assert memory.target(600, 1000, []) == 0.0
+        assert memory.target_duration(600, 1000, [inf]) == 0.0
+        assert memory.target_duration(600, 1000, []) == 0.0
 
 
 @pytest.mark.parametrize(
@@ -83,4 +83,4 @@ class TestMemoryTarget:
     ],
 )
 def test_a_queue_decides_what_it_is(durable, found, role):
-    assert decide(QueueSpec("q", "uid", durable=durable), found=found) is role
+    assert decide(QueueSpec("q", "uid", durable=durable), exists=found) is role

@@ -5,11 +5,19 @@ import itertools
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.store.queueing.pending_confirm import CONFIRMED, DUPLICATE, REFUSED, UNROUTED, ConfirmWindow, Share, Ticket
+from forebay.store.queueing.pending_confirm import (
+    CONFIRMED,
+    DUPLICATE,
+    REFUSED,
+    UNROUTED,
+    ConfirmWaiter,
+    ConfirmWindow,
+    PendingConfirm,
+)
 
 
 def ticket(first, count, done=None):
-    return Ticket(first, count, 0, done or (lambda _: None))
+    return PendingConfirm(first, count, 0, done or (lambda _: None))
 
 
 def codes(runs):
@@ -50,7 +58,7 @@ def test_what_a_queue_has_lost_is_refused_with_the_reason():
     batch = ticket(1, 3)
     batch.wait()
     batch.note(range(3), CONFIRMED)
-    Share(batch, [1, 2]).failed("it crashed")
+    ConfirmWaiter(batch, [1, 2]).failed("it crashed")
     batch.close()
     first, second = batch.outcomes()
     assert (first.count, first.outcome, first.reason) == (1, CONFIRMED, "")
