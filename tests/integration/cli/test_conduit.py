@@ -170,10 +170,10 @@ async def test_peers_are_watched(example):
     ("arguments", "status", "message"),
     [
         pytest.param(("pub", "/a"), 2, "there is nothing to publish", id="nothing"),
-        pytest.param(("pub", "a", "x"), 1, "does not start with / or **", id="uri"),
+        pytest.param(("pub", "a", "x"), 1, "must start with / or **", id="uri"),
         pytest.param(("close", "0a0b"), 1, "no session with a peer of the id 0a0b", id="peer"),
-        pytest.param(("close", "somebody"), 2, "is no id", id="id"),
-        pytest.param(("sub", "/a", "--join", "here"), 2, "take udp/host:port", id="join"),
+        pytest.param(("close", "somebody"), 2, "is not a valid peer ID", id="id"),
+        pytest.param(("sub", "/a", "--join", "here"), 2, "must be udp/host:port", id="join"),
         pytest.param(
             ("pub", "/a", "x", "--join", "udp/127.0.0.1:9", "--wait", "0.2"), 2, "no peer was found", id="alone"
         ),

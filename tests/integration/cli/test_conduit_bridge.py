@@ -27,7 +27,7 @@ async def test_samples_go_over_until_a_signal_ends_it(tmp_path):
         }
         arguments = [text for option in options.items() for text in option]
         async with started("conduit", "bridge", *arguments) as bridge:
-            await bridge.logged("there is a session of zenoh")
+            await bridge.logged("zenoh session opened")
             directory = device.participant.node.declarations.directory
             await device.until(lambda: directory.targets_for_uri("/plant/oven").peers)
             await device.publisher("/plant/oven").write([b"warm"])
@@ -40,7 +40,7 @@ async def test_samples_go_over_until_a_signal_ends_it(tmp_path):
             await eventually(lambda: publisher.put(b"on") or first.done())
             assert (first.result().uri, first.result().payloads[0]) == ("/lab/lamp", b"on")
             assert await bridge.ended() == 0
-        [end] = bridge.events("the bridge has ended")
+        [end] = bridge.events("bridge stopped")
     assert (end["outward"], end["unnamed"], end["away"]) == (1, 0, 0)
     assert end["inward"] >= 1
 
@@ -49,8 +49,8 @@ async def test_wrong_options_are_told_with_what_to_do():
     result = await forebay("conduit", "bridge", "--peer", "press:7448")
     assert (result.status, result.err.strip()) == (
         2,
-        "Error: peers is 'press:7448': take udp/host:port or tcp/host:port",
+        "Error: peers is 'press:7448': must be udp/host:port or tcp/host:port",
     )
     result = await forebay("conduit", "bridge", "--to-zenoh", "plant")
     assert result.status == 1
-    assert "outward has 'plant': it does not start with / or **" in result.err
+    assert "outward has the invalid pattern 'plant': it must start with / or **" in result.err

@@ -69,7 +69,7 @@ def test_what_is_given():
     ],
 )
 def test_a_window_that_is_too_large_is_named(given, field):
-    with pytest.raises(FieldError, match="take 1 to 8191") as raised:
+    with pytest.raises(FieldError, match="must be between 1 and 8191") as raised:
         settings_of(**given)
     assert raised.value.violation.field == field
 
@@ -98,7 +98,7 @@ def test_where_it_listens(given, around, host):
 
 def test_a_group_needs_an_address_of_ipv4():
     spec = spec_of(listeners={"multicast": {}, "udp": {"address": "2001:db8::7"}})
-    with pytest.raises(FieldError, match="groups are of IPv4"):
+    with pytest.raises(FieldError, match="multicast requires an IPv4 address"):
         transport_settings(spec, "::", [])
 
 

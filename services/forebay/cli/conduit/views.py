@@ -23,7 +23,7 @@ KINDS = {
     KindChoice.SELECTION: pb.DECLARATION_KIND_SELECTION,
     KindChoice.LIVELINESS: pb.DECLARATION_KIND_LIVELINESS,
 }
-PEER_COLUMNS = ("peer", "address", ">lease", "since", ">not acknowledged", "extras")
+PEER_COLUMNS = ("peer", "address", ">lease", "since", ">unacknowledged", "extras")
 
 
 async def show_peers(address: str, tls: Path | None, output: Output) -> None:
@@ -40,7 +40,7 @@ async def show_peers(address: str, tls: Path | None, output: Output) -> None:
 
 def node_rows(node: pb.GetNodeResponse) -> list[tuple[str, object]]:
     """Return the node's addresses and counters as table rows."""
-    endpoints = [("datagrams", node.address), ("streams", node.stream_address), ("group", node.group)]
+    endpoints = [("UDP address", node.address), ("TCP address", node.stream_address), ("multicast group", node.group)]
     return [
         *((name, endpoint) for name, endpoint in endpoints if endpoint),
         ("resources", node.resources),

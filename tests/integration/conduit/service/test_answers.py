@@ -98,7 +98,7 @@ async def test_what_cannot_be_answered_is_refused(make_node, attach):
     async def nothing(query):
         return []
 
-    with pytest.raises(InvalidArgumentError, match="does not start with /"):
+    with pytest.raises(InvalidArgumentError, match="must start with /"):
         await attached.answer("recipe", nothing)
     await attached.answer("/recipe", nothing)
     with pytest.raises(ResourceExhaustedError, match=r"limits\.resources is 1"):

@@ -124,7 +124,7 @@ async def test_a_node_without_a_sound_configuration_waits_for_one(make_node, att
     results = await press.apply()
     [violation] = results["ConduitNode/press"].violations
     assert violation.field == "spec.conduits[0]"
-    assert "take 1 to 8191" in violation.description
+    assert "must be between 1 and 8191" in violation.description
     press.spec["conduits"] = [{}]
     await press.applied()
     await (await attach(press)).publisher(URI)

@@ -132,7 +132,7 @@ async def test_whoever_is_not_attached_declares_nothing(make_node, attach):
     await press.start()
     attached = await attach(press)
     request = pb.DeclarePublisherRequest(client=b"somebody else   ", uri=URI)
-    with pytest.raises(AioRpcError, match="no such client is attached: call Attach"):
+    with pytest.raises(AioRpcError, match="the client is not attached: call Attach"):
         await attached._stub.DeclarePublisher(request)
 
 
@@ -180,7 +180,7 @@ async def test_what_is_wrong_with_a_request_is_named(make_node, attach, what, re
 async def test_a_publisher_that_spills_needs_a_spill(make_node, attach):
     press = make_node()
     await press.start()
-    with pytest.raises(FailedPreconditionError, match="the node has no Spill: give the ConduitNode a spillRef"):
+    with pytest.raises(FailedPreconditionError, match="the node has no Spill: set spillRef on the ConduitNode"):
         await (await attach(press)).publisher(URI, congestion=pb.CONGESTION_SPILL)
 
 
@@ -195,7 +195,7 @@ async def test_one_stream_reads_a_subscriber_at_a_time_and_another_goes_on(make_
     await publisher.write(numbered(10))
     assert await collect(first, 10) == numbered(10)
     request = pb.SubscribeRequest(client=first.client, subscriber=first.number)
-    with pytest.raises(AioRpcError, match="another stream reads subscriber"):
+    with pytest.raises(AioRpcError, match="another stream is reading subscriber"):
         await attached._stub.Subscribe(request).read()
     first._call.cancel()
     [client] = press.service.node.attachments

@@ -149,7 +149,7 @@ async def test_a_slow_subscriber_is_ended_and_others_lose_nothing(busy):
         async for delivery in lazy:
             found.extend(delivery.samples)
 
-    with pytest.raises(ResourceExhaustedError, match="read more slowly than samples come") as raised:
+    with pytest.raises(ResourceExhaustedError, match="queue overflowed") as raised:
         await read()
     assert raised.value.reason == "TOO_SLOW"
     assert found == numbered(len(found))

@@ -169,11 +169,11 @@ async def test_what_cannot_be_asked_is_refused(make_node, outside):
     await outside(press.place)
     await peers(press, 1)
     async with press.client() as client:
-        with pytest.raises(UnimplementedError, match="has not agreed on queries"):
+        with pytest.raises(UnimplementedError, match="has not negotiated queries"):
             [response async for response in client.query("/recipe/*")]
-        with pytest.raises(InvalidArgumentError, match="does not start with /"):
+        with pytest.raises(InvalidArgumentError, match="must start with /"):
             [response async for response in client.query("recipe")]
-        with pytest.raises(InvalidArgumentError, match="deadline is 1000 s: give more than 0, and at most 300"):
+        with pytest.raises(InvalidArgumentError, match="deadline is 1000 s: must be greater than 0 and at most 300"):
             [response async for response in client.query("/recipe", deadline=1000)]
 
 

@@ -106,7 +106,7 @@ async def test_publishers_wait_while_the_spill_is_away(spilling, attach, valkey)
     publishing = asyncio.ensure_future(publisher.publish(numbered(100, 100)))
     [degradation] = await eventually(press.degradations)
     assert (degradation.reason, degradation.kind, degradation.name) == ("SpillUnavailable", "Spill", "spill")
-    assert "publishers that spill wait" in degradation.message
+    assert "publishers that spill are blocked" in degradation.message
     assert not publishing.done()
     await valkey.start()
     assert (await publishing).accepted == 100

@@ -41,9 +41,9 @@ def test_bridges_of_a_network_know_each_other_by_their_ids():
 @pytest.mark.parametrize(
     ("change", "problem"),
     [
-        ({"peers": ["press:7448"]}, "peers is 'press:7448': take udp/host:port or tcp/host:port"),
-        ({"listen": "tcp/127.0.0.1:0"}, "listen is 'tcp/127.0.0.1:0': take udp/"),
-        ({"group": "udp/10.0.0.1:7447"}, "group is 'udp/10.0.0.1:7447': take an address in 224.0.0.0/4"),
+        ({"peers": ["press:7448"]}, "peers is 'press:7448': must be udp/host:port or tcp/host:port"),
+        ({"listen": "tcp/127.0.0.1:0"}, "listen is 'tcp/127.0.0.1:0': must start with udp/"),
+        ({"group": "udp/10.0.0.1:7447"}, "group is 'udp/10.0.0.1:7447': must be a multicast address in 224.0.0.0/4"),
     ],
     ids=["peer", "listen", "group"],
 )
@@ -57,15 +57,15 @@ def test_keys_come_from_files(tmp_path):
     file.write_bytes(b"sixteen octets--")
     assert build_bridge(WAYS._replace(keys=[f"7={file}"])).node.settings.keys == {7: b"sixteen octets--"}
     file.write_bytes(b"short")
-    with pytest.raises(InputError, match="key 7 has 5 octets: take 16 to 64"):
+    with pytest.raises(InputError, match="key 7 is 5 bytes long: use 16 to 64"):
         build_bridge(WAYS._replace(keys=[f"7={file}"]))
 
 
 @pytest.mark.parametrize("text", ["file", "=file", "one=file"])
 def test_a_key_that_is_none_is_told(text):
-    with pytest.raises(InputError, match="does not fit") as caught:
+    with pytest.raises(InputError, match="invalid --key") as caught:
         build_bridge(WAYS._replace(keys=[text]))
-    assert caught.value.remedy == "Give ID=FILE, as 1=/etc/forebay/key."
+    assert caught.value.remedy == "Specify ID=FILE, such as 1=/etc/forebay/key."
 
 
 async def test_a_port_that_is_taken_is_told_with_the_remedy():
@@ -73,7 +73,7 @@ async def test_a_port_that_is_taken_is_told_with_the_remedy():
         taken.bind(("127.0.0.1", 0))
         with pytest.raises(InputError, match="the node cannot listen: ") as caught:
             await run_bridge(WAYS._replace(listen=f"udp/127.0.0.1:{taken.getsockname()[1]}"))
-    assert caught.value.remedy == "Give another --listen."
+    assert caught.value.remedy == "Choose another address with --listen."
 
 
 async def test_without_zenoh_it_says_how_to_install_it(monkeypatch):

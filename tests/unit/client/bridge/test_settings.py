@@ -9,13 +9,13 @@ from forebay.client.bridge.zenoh_session import configuration
 @pytest.mark.parametrize(
     ("options", "problem"),
     [
-        ({"outward": ("plant",)}, "outward has 'plant': it does not start with / or \\*\\*"),
-        ({"inward": ("/a//b",)}, "inward has '/a//b': it holds //"),
-        ({"inward": ("/a/**", "/*/b")}, "inward: '/a/\\*\\*' and '/\\*/b' match the same URIs"),
-        ({"prefix": "/site"}, "prefix is '/site': take a key as plant/conduit"),
+        ({"outward": ("plant",)}, "outward has the invalid pattern 'plant': it must start with / or \\*\\*"),
+        ({"inward": ("/a//b",)}, "inward has the invalid pattern '/a//b': it contains //"),
+        ({"inward": ("/a/**", "/*/b")}, "inward: '/a/\\*\\*' and '/\\*/b' overlap"),
+        ({"prefix": "/site"}, "prefix is '/site': must be a key without wildcards, such as plant/conduit"),
         ({"prefix": "site/*"}, "prefix is 'site/\\*'"),
-        ({"conduit": -1}, "conduit is -1: take 0 or more"),
-        ({"waiting_samples": 0}, "waiting_samples is 0: take 1 or more"),
+        ({"conduit": -1}, "conduit is -1: must be at least 0"),
+        ({"waiting_samples": 0}, "waiting_samples is 0: must be at least 1"),
     ],
 )
 def test_what_makes_no_bridge_is_named(options, problem):
@@ -43,10 +43,10 @@ def test_options_go_before_the_file(tmp_path):
     ids=["mode", "endpoint"],
 )
 def test_what_zenoh_does_not_take_is_told(made):
-    with pytest.raises(BridgeSettingError, match="zenoh does not take its settings"):
+    with pytest.raises(BridgeSettingError, match="invalid zenoh settings"):
         configuration(ZenohSettings(**made))
 
 
 def test_a_missing_file_is_told(tmp_path):
-    with pytest.raises(BridgeSettingError, match="zenoh does not take its settings"):
+    with pytest.raises(BridgeSettingError, match="invalid zenoh settings"):
         configuration(ZenohSettings(tmp_path / "none.json5"))

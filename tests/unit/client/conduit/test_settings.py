@@ -30,13 +30,15 @@ def test_other_places_are_refused(text):
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        pytest.param({"listen": "tcp/127.0.0.1:1"}, "listen is 'tcp/127.0.0.1:1': take udp/", id="listen"),
-        pytest.param({"streams": "udp/127.0.0.1:1"}, "streams is 'udp/127.0.0.1:1': take tcp/", id="streams"),
-        pytest.param({"group": "udp/10.0.0.1:1"}, "take an address in 224", id="no group"),
-        pytest.param({"group": "udp/[ff02::1]:1"}, "take IPv4 addresses", id="group of IPv6"),
+        pytest.param({"listen": "tcp/127.0.0.1:1"}, "listen is 'tcp/127.0.0.1:1': must start with udp/", id="listen"),
+        pytest.param(
+            {"streams": "udp/127.0.0.1:1"}, "streams is 'udp/127.0.0.1:1': must start with tcp/", id="streams"
+        ),
+        pytest.param({"group": "udp/10.0.0.1:1"}, "must be a multicast address in 224", id="no group"),
+        pytest.param({"group": "udp/[ff02::1]:1"}, "must be IPv4 addresses", id="group of IPv6"),
         pytest.param({"peers": ("nowhere",)}, "peers is 'nowhere'", id="peers"),
-        pytest.param({"spill_octets": 0}, "spill_octets is 0: take more than 0", id="spill"),
-        pytest.param({"queue_samples": 0}, "queue_samples is 0: take more than 0", id="queue"),
+        pytest.param({"spill_octets": 0}, "spill_octets is 0: must be greater than 0", id="spill"),
+        pytest.param({"queue_samples": 0}, "queue_samples is 0: must be greater than 0", id="queue"),
     ],
 )
 def test_settings_that_cannot_be_used_are_named(options, message):

@@ -72,7 +72,7 @@ def test_clients_and_their_events_are_bounded(monkeypatch):
     monkeypatch.setattr(module, "MAX_EVENTS", 2)
     attachments = Attachments()
     client = attachments.attach("one", ())
-    with pytest.raises(ResourceExhaustedError, match="1 clients are attached"):
+    with pytest.raises(ResourceExhaustedError, match="limit of 1 attached clients"):
         attachments.attach("two", ())
     for rid in range(5):
         client.emit(DeclarationEvent(DeclarationChange.REFUSED, DeclarationKind.RESOURCE, b"", rid))

@@ -134,7 +134,7 @@ def test_a_peer_that_asks_and_does_not_take_the_answers_loses_its_session(net):
     for number in range(100):
         source.register.receive(peer, Query(2, False, 0, number, "/none", b""), net.now)
     source.node.housekeep(net.now)
-    assert peer.reason == "it does not take what it is told"
+    assert peer.reason == "the peer is not acknowledging messages"
     net.run(5.0)
     assert sink.sim.listener.changes == ["connected", "disconnected", "connected"]
 
@@ -244,7 +244,7 @@ def test_peers_that_come_and_go_leave_nothing(net):
     assert not register.sample_buffer._waiting
     assert [use.owner for uses in register.routing.uses._qos.values() for use in uses] == [OWN]
     assert [each.peer_id for each in source.participant.known()] == [b"", b""]
-    assert len(node.transmission.writer(0).conduit.fragmenter._takes) == 0
+    assert len(node.transmission.writer(0).conduit.fragmenter._peer_limits) == 0
 
 
 def test_a_query_or_an_answer_that_is_too_large_is_an_error_for_who_gives_it(net):

@@ -272,7 +272,7 @@ def test_who_stands_on_a_resource_that_is_refused_gets_nothing_more(net, cut_off
     source.subscribe("/a/*")
     source.write(publisher, b"1")
     definition = next(each for each in source.register.own.definitions.values() if each.uri == "/a/*")
-    source.register.definer._fail(definition, ResultStatus.OTHER, "no answer came")
+    source.register.definer._fail(definition, ResultStatus.OTHER, "no reply from")
     net.run(0.1)
     source.write(publisher, b"2")
     net.run(0.1)

@@ -254,7 +254,9 @@ def test_an_unreliable_sample_whose_rest_does_not_come_is_given_up_after_its_tim
     net.run(2.9)
     assert sink.listener.losses == []
     net.run(0.2)
-    assert [(loss.received, loss.reason) for loss in sink.listener.losses] == [(3, "its other pieces did not come")]
+    assert [(loss.received, loss.reason) for loss in sink.listener.losses] == [
+        (3, "the remaining fragments did not arrive")
+    ]
 
 
 def test_a_large_sample_that_its_subscriber_refuses_comes_again_whole():
@@ -299,7 +301,7 @@ def test_when_the_session_ends_within_a_large_sample_that_is_told():
 
 def test_the_octets_of_a_peer_are_enough_for_its_largest_sample():
     session = SessionSettings(b"x", extras=ALL)
-    with pytest.raises(SettingError, match="reassembly_octets is 1000: take largest_sample, which is 1048576, or more"):
+    with pytest.raises(SettingError, match=r"reassembly_bytes is 1000: must be at least largest_sample \(1048576\)"):
         NodeSettings(session, reassembly_bytes=1000)
 
 

@@ -188,7 +188,7 @@ def test_of_room_for_spilled_samples_it_tells_once():
 def test_a_sample_beyond_the_limit_is_an_error_and_nothing_is_sent():
     net = SimNet()
     source, sink = pair(net)
-    with pytest.raises(SampleTooLargeError, match="mtu of 1472 octets"):
+    with pytest.raises(SampleTooLargeError, match="mtu of 1472 bytes"):
         source.write(source.publish(RID), b"fits", b"x" * 1500)
     net.run(1.0)
     assert sink.received[RID] == []

@@ -204,12 +204,10 @@ def test_who_is_not_sought_by_the_one_that_restarted_makes_itself_known():
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        pytest.param({"keys": {1: b"short"}, "key_id": 1}, "key 1 has 5 octets: take 16 to 64", id="short"),
-        pytest.param(
-            {"keys": {1: OLD}, "key_id": 2}, r"key_id is 2, and there is no such key: take one of \[1\]", id="none"
-        ),
-        pytest.param({"keys": {300: OLD}, "key_id": 300}, "the id of a key is 300: take 0 to 255", id="id"),
-        pytest.param({"keys": dict.fromkeys(range(17), OLD), "key_id": 1}, "there are 17 keys", id="many"),
+        pytest.param({"keys": {1: b"short"}, "key_id": 1}, "key 1 is 5 bytes long: use 16 to 64", id="short"),
+        pytest.param({"keys": {1: OLD}, "key_id": 2}, r"key_id is 2: must be one of \[1\]", id="none"),
+        pytest.param({"keys": {300: OLD}, "key_id": 300}, "invalid key ID 300: must be between 0 and 255", id="id"),
+        pytest.param({"keys": dict.fromkeys(range(17), OLD), "key_id": 1}, "17 keys are configured", id="many"),
         pytest.param({"keys": {1: OLD}, "key_id": 1, "tolerance": 0}, "tolerance is 0", id="tolerance"),
         pytest.param({"keys": {1: OLD}, "key_id": 1, "max_senders": 0}, "max_senders is 0", id="senders"),
     ],
@@ -239,5 +237,5 @@ def test_a_seal_takes_room_in_a_datagram():
 
 def test_a_key_can_not_be_changed_where_there_is_none():
     net = SimNet(16)
-    with pytest.raises(SettingError, match="the node has no authentication"):
+    with pytest.raises(SettingError, match="authentication is not enabled"):
         start(net, "a", None).node.rotate({1: OLD}, 1)

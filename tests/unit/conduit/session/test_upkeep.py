@@ -88,7 +88,7 @@ def test_the_lease_that_a_peer_advertised_ends_its_session(house):
     posted = house.upkeep.run(1.0)
     assert AddressedMessage(Close(ME, CloseReason.OK), "a", YOU) in posted
     assert house.changes[-1] == ("disconnected", YOU, None)
-    assert "lease of 1 s" in house.events[-1].reason
+    assert "nothing received for 1 s" in house.events[-1].reason
     assert house.states == [(NEW, "b", "established")]
 
 

@@ -150,9 +150,9 @@ def test_keys_of_these_sizes_are_used(size: int):
 @pytest.mark.parametrize(
     ("key_id", "size", "message"),
     [
-        (1, 15, "key 1 has 15 octets: take 16 to 64 random ones"),
-        (1, 65, "key 1 has 65 octets: take 16 to 64 random ones"),
-        (256, 32, "the id of a key is 256: take 0 to 255"),
+        (1, 15, "key 1 is 15 bytes long: use 16 to 64 random bytes"),
+        (1, 65, "key 1 is 65 bytes long: use 16 to 64 random bytes"),
+        (256, 32, "invalid key ID 256: must be between 0 and 255"),
     ],
 )
 def test_other_keys_are_refused_with_a_remedy(key_id: int, size: int, message: str):

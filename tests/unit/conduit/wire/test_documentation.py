@@ -42,8 +42,8 @@ DECLARATIONS = {
     "commit": "Commit",
     "result": "Result",
     "forget resource, publisher, subscriber, selection": "ForgetSubscriber",
-    "liveliness token, our own": "TokenDeclaration",
-    "forget token, our own": "ForgetToken",
+    "liveliness token (Forebay)": "TokenDeclaration",
+    "forget token (Forebay)": "ForgetToken",
 }
 
 
@@ -58,17 +58,17 @@ def rows(title: str) -> dict[str, str]:
 
 
 def test_all_messages_and_declarations_are_there():
-    assert rows("message").keys() == NAMES.keys()
-    assert rows("declaration").keys() == DECLARATIONS.keys()
+    assert rows("Message").keys() == NAMES.keys()
+    assert rows("Declaration").keys() == DECLARATIONS.keys()
 
 
-@pytest.mark.parametrize(("name", "octets"), rows("message").items())
+@pytest.mark.parametrize(("name", "octets"), rows("Message").items())
 def test_the_example_of_a_message_is_one(name: str, octets: str):
     messages, malformed = decode(bytes.fromhex(octets), 14)
     assert ([type(message).__name__ for message in messages], malformed) == ([NAMES[name]], None)
 
 
-@pytest.mark.parametrize(("name", "octets"), rows("declaration").items())
+@pytest.mark.parametrize(("name", "octets"), rows("Declaration").items())
 def test_the_example_of_a_declaration_is_one(name: str, octets: str):
     ((message,), malformed) = decode(bytes.fromhex(octets), 14)
     assert ([type(found).__name__ for found in message.declarations], malformed) == ([DECLARATIONS[name]], None)

@@ -149,15 +149,15 @@ def test_the_rest_of_the_protocol_needs_none(name: str):
 @pytest.mark.parametrize(("octets", "message"), OWN.values(), ids=OWN.keys())
 def test_messages_of_our_own_go_to_those_alone_who_agreed(octets: str, message: Message):
     check_agreed(message, OURS)
-    with pytest.raises(NotAgreedError, match=f"the peer takes no {type(message).__name__}: it has not agreed on"):
+    with pytest.raises(NotAgreedError, match=f"cannot send {type(message).__name__}: the peer has not negotiated"):
         check_agreed(message, NO_EXTRAS)
 
 
 def test_what_is_missing_is_named():
     message = declare(TokenDeclaration(1, "/a"), SelectionDeclaration(~1, "/*"))
-    with pytest.raises(NotAgreedError, match="has not agreed on liveliness and queries; ask a peer that offers it"):
+    with pytest.raises(NotAgreedError, match="has not negotiated liveliness and queries; use a peer that supports it"):
         check_agreed(message, NO_EXTRAS)
-    with pytest.raises(NotAgreedError, match="has not agreed on liveliness;"):
+    with pytest.raises(NotAgreedError, match="has not negotiated liveliness;"):
         check_agreed(message, Extras(Extra.QUERIES))
 
 

@@ -72,7 +72,7 @@ def test_something_else_on_the_channel_interrupts():
     channel = Channel()
     channel.add(fragments(5)[:2])
     channel.reassembler.interrupted()
-    assert channel.lost == [IncompleteSample(5, 3, 2, "its other pieces did not come")]
+    assert channel.lost == [IncompleteSample(5, 3, 2, "the remaining fragments did not arrive")]
     channel.reassembler.interrupted()
     assert channel.add(fragments(5)[2:]) == []
     assert len(channel.lost) == 1
@@ -88,7 +88,7 @@ def test_the_same_base_may_come_again():
 def test_a_sample_beyond_the_limit_is_given_up_at_its_first_piece():
     channel = Channel(limit=200)
     assert channel.add(fragments(5)) == []
-    assert channel.lost == [IncompleteSample(5, 3, 0, "it is larger than the 200 octets that this node takes")]
+    assert channel.lost == [IncompleteSample(5, 3, 0, "the sample exceeds this node's limit of 200 bytes")]
 
 
 def test_a_sample_of_the_limit_passes():
@@ -105,7 +105,7 @@ def test_empty_pieces_do_not_add_up():
 def test_a_count_that_cannot_be_is_told(pieces: int):
     channel = Channel()
     assert channel.add([Fragment(5, pieces, Data(0, True, False, 5, 1, None, b"x"))]) == []
-    assert channel.lost == [IncompleteSample(5, pieces, 0, f"it is told to have {pieces} pieces")]
+    assert channel.lost == [IncompleteSample(5, pieces, 0, f"invalid fragment count {pieces}")]
 
 
 @pytest.mark.parametrize(("size", "pieces"), [(101, 3), (99, 3), (100, 4)], ids=["larger", "smaller", "another count"])
@@ -113,7 +113,7 @@ def test_a_piece_that_does_not_fit_is_told(size: int, pieces: int):
     channel = Channel()
     wrong = Fragment(5, pieces, Data(0, True, False, 6, 1, None, bytes(size)))
     assert channel.add([fragments(5)[0], wrong]) == []
-    assert channel.lost == [IncompleteSample(5, 3, 1, "piece 1 does not fit to the first one")]
+    assert channel.lost == [IncompleteSample(5, 3, 1, "fragment 1 is inconsistent with the first fragment")]
 
 
 @pytest.mark.parametrize("base", [0, 127, 128, 16383])

@@ -31,7 +31,7 @@ def test_a_datagram_goes_behind_its_length(size: int):
 def test_a_wrong_length_ends_the_stream(octets: bytes):
     buffer = FrameBuffer()
     assert buffer.feed(frame(b"good") + octets) == [b"good"]
-    assert buffer.problem == (5, "a length of a datagram in the stream is not 1 to 65535")
+    assert buffer.problem == (5, "invalid frame length: must be between 1 and 65535")
     assert buffer.feed(frame(b"late")) == []
     assert buffer.end() == buffer.problem
 
@@ -40,7 +40,7 @@ def test_a_wrong_length_ends_the_stream(octets: bytes):
 def test_short_input_is_told(cut: int):
     buffer = FrameBuffer()
     buffer.feed(frame(b"good") + frame(bytes(200))[:cut])
-    assert buffer.end() == (5, f"the stream ends after {cut} octets of a datagram")
+    assert buffer.end() == (5, f"the stream ends after {cut} bytes of an incomplete datagram")
 
 
 def test_a_buffer_may_have_a_lower_limit():

@@ -19,49 +19,55 @@ DATAGRAMS = 100_000 * SCALE
 @pytest.mark.parametrize(
     ("octets", "reason"),
     [
-        pytest.param("00", "no message has the id 0", id="id 0"),
-        pytest.param("15", "no message has the id 21", id="an id without a body"),
-        pytest.param("1f", "no message has the id 31", id="the highest id"),
+        pytest.param("00", "unknown message ID 0", id="id 0"),
+        pytest.param("15", "unknown message ID 21", id="an id without a body"),
+        pytest.param("1f", "unknown message ID 31", id="the highest id"),
         pytest.param("01", "the datagram ends before the mask", id="nothing behind the id"),
         pytest.param("0185", "the datagram ends before the mask", id="half a number"),
-        pytest.param("018500", "the mask has zeros at its upper end", id="a number that is padded"),
-        pytest.param("01" + "ff" * 9 + "02", f"the mask is not below {1 << 64}", id="a number of 65 bits"),
-        pytest.param("01" + "ff" * 60_000, f"the mask is not below {1 << 64}", id="a number without an end"),
-        pytest.param("0201ff01", "the count of locators is 255, the datagram ends after 0 octets", id="locators"),
+        pytest.param("018500", "the mask has a non-minimal encoding", id="a number that is padded"),
+        pytest.param("01" + "ff" * 9 + "02", f"the mask must be less than {1 << 64}", id="a number of 65 bits"),
+        pytest.param("01" + "ff" * 60_000, f"the mask must be less than {1 << 64}", id="a number without an end"),
         pytest.param(
-            "210101", "the count of properties is 1, the datagram ends after 0 octets", id="too few properties"
+            "0201ff01", "the count of locators is 255, but only 0 bytes remain in the datagram", id="locators"
         ),
-        pytest.param("0500", "the peer id has 0 octets, not 1 to 16", id="no peer id"),
-        pytest.param("1011" + "aa" * 17, "the peer id has 17 octets, not 1 to 16", id="a long peer id"),
+        pytest.param(
+            "210101", "the count of properties is 1, but only 0 bytes remain in the datagram", id="too few properties"
+        ),
+        pytest.param("0500", "the peer ID is 0 bytes long; expected 1 to 16", id="no peer id"),
+        pytest.param("1011" + "aa" * 17, "the peer ID is 17 bytes long; expected 1 to 16", id="a long peer id"),
         pytest.param("0501aa", "the datagram ends before the reason", id="no reason"),
-        pytest.param("2301" + "01aa" + "8080808010", f"the lease is not below {1 << 32}", id="a lease"),
-        pytest.param("6780800102020135", "the number of a sample is not below 16384", id="a number of 15 bits"),
-        pytest.param("6780000202" + "0135", "the number of a sample has zeros at its upper end", id="padded number"),
-        pytest.param("6701820000", "the id of a resource has zeros at its upper end", id="padded id"),
-        pytest.param("670102800000", "the payload has zeros at its upper end", id="padded length"),
-        pytest.param("6701020342", "the payload has 3 octets, the datagram ends after 1", id="a short payload"),
+        pytest.param("2301" + "01aa" + "8080808010", f"the lease must be less than {1 << 32}", id="a lease"),
+        pytest.param("6780800102020135", "the sequence number must be less than 16384", id="a number of 15 bits"),
+        pytest.param("6780000202" + "0135", "the sequence number has a non-minimal encoding", id="padded number"),
+        pytest.param("6701820000", "the id of a resource has a non-minimal encoding", id="padded id"),
+        pytest.param("670102800000", "the payload has a non-minimal encoding", id="padded length"),
+        pytest.param(
+            "6701020342", "the payload is 3 bytes long, but only 1 remain in the datagram", id="a short payload"
+        ),
         pytest.param("670102", "the datagram ends before the payload", id="no payload"),
         pytest.param("6701", "the datagram ends before the id of a resource", id="no resource"),
-        pytest.param("67", "the datagram ends before the number of a sample", id="a sample without a number"),
-        pytest.param("ee8180", "the datagram ends before the number of a sample", id="half a synch"),
-        pytest.param("0f808001", "the number of a sample is not below 16384", id="a number of an ack"),
+        pytest.param("67", "the datagram ends before the sequence number", id="a sample without a number"),
+        pytest.param("ee8180", "the datagram ends before the sequence number", id="half a synch"),
+        pytest.param("0f808001", "the sequence number must be less than 16384", id="a number of an ack"),
         pytest.param("2f0080", "the datagram ends before the mask", id="half a mask"),
-        pytest.param("138002", "the conduit is not below 256", id="a conduit"),
+        pytest.param("138002", "the conduit must be less than 256", id="a conduit"),
         pytest.param("13", "the datagram ends before the conduit", id="no conduit"),
         pytest.param("06000101", "the datagram ends before the id of a declaration", id="half a declaration"),
-        pytest.param("06000100", "no declaration has the kind 0", id="declaration of kind 0"),
-        pytest.param("0600010e", "no declaration has the kind 14", id="declaration of kind 14"),
-        pytest.param("060001030200", "no subscription mode is 0", id="mode 0"),
-        pytest.param("060001030206", "no subscription mode is 6", id="mode 6"),
-        pytest.param("0600010302038080808010", f"the origin of a subscription is not below {1 << 32}", id="a period"),
-        pytest.param("0600020402", "the datagram ends before the query of a selection", id="fewer declarations"),
-        pytest.param("12030247040201", "a fragment does not tell how many there are", id="fragments uncounted"),
+        pytest.param("06000100", "unknown declaration kind 0", id="declaration of kind 0"),
+        pytest.param("0600010e", "unknown declaration kind 14", id="declaration of kind 14"),
+        pytest.param("060001030200", "unknown subscription mode 0", id="mode 0"),
+        pytest.param("060001030206", "unknown subscription mode 6", id="mode 6"),
         pytest.param(
-            "520302", "the datagram ends before the message behind the marker of a fragment", id="marker alone"
+            "0600010302038080808010", f"the origin of a subscription must be less than {1 << 32}", id="a period"
         ),
-        pytest.param("52030201", "a message with the id 1 is no fragment", id="no fragment"),
-        pytest.param("08010203", "the count of samples is 3, the datagram ends after 0 octets", id="half a batch"),
-        pytest.param("1a" + "00" * 40, "no message has the id 26", id="sealed, and not opened"),
+        pytest.param("0600020402", "the datagram ends before the query of a selection", id="fewer declarations"),
+        pytest.param("12030247040201", "the fragment has no fragment count", id="fragments uncounted"),
+        pytest.param("520302", "the datagram ends before the message after the fragment marker", id="marker alone"),
+        pytest.param("52030201", "a message with ID 1 cannot be fragmented", id="no fragment"),
+        pytest.param(
+            "08010203", "the count of samples is 3, but only 0 bytes remain in the datagram", id="half a batch"
+        ),
+        pytest.param("1a" + "00" * 40, "unknown message ID 26", id="sealed, and not opened"),
     ],
 )
 def test_the_reason_is_told(octets: str, reason: str):
@@ -72,7 +78,7 @@ def test_the_reason_is_told(octets: str, reason: str):
 def test_what_came_before_is_kept_and_the_place_told():
     messages, malformed = decode(bytes.fromhex("01050c07ff"), 14)
     assert messages == [Scout(5), Ping(7)]
-    assert malformed == (4, "no message has the id 31")
+    assert malformed == (4, "unknown message ID 31")
 
 
 def test_samples_before_damage_are_kept_and_the_place_told():
